@@ -1,6 +1,6 @@
 //! A bucket of S3, or of a service that speaks like it.
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use aws_config::{BehaviorVersion, Region, SdkConfig, timeout::TimeoutConfig};
 use aws_sdk_s3::{
@@ -12,6 +12,7 @@ use aws_sdk_s3::{
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use planner::backup::{Credentials, Listed, S3};
+use tokio::sync::mpsc;
 
 use crate::{
     error::{Error, Kind},
@@ -179,11 +180,30 @@ impl Bucket {
         Ok(read)
     }
 
+    /// An object in pieces, for a reader that blocks.
+    ///
+    /// # Errors
+    /// It is not there, or cannot be read.
+    pub async fn pieces(&self, path: &str) -> Result<mpsc::Receiver<io::Result<Vec<u8>>>, Error> {
+        let (mut body, _) = self.stream(path).await?;
+        let (sender, pieces) = mpsc::channel(4);
+        tokio::spawn(async move {
+            while let Some(piece) = body.next().await {
+                let piece = piece.map(|piece| piece.to_vec()).map_err(io::Error::other);
+                let is_last = piece.is_err();
+                if sender.send(piece).await.is_err() || is_last {
+                    return;
+                }
+            }
+        });
+        Ok(pieces)
+    }
+
     /// An object as it comes, and its size in bytes.
     ///
     /// # Errors
     /// It is not there, or cannot be read.
-    pub async fn stream(&self, path: &str) -> Result<(ByteStream, u64), Error> {
+    async fn stream(&self, path: &str) -> Result<(ByteStream, u64), Error> {
         let answer = self
             .client
             .get_object()

@@ -14,7 +14,7 @@ use crate::{
 
 /// The key service.
 #[derive(Debug)]
-pub struct Kms(Client);
+pub struct Kms(pub(crate) Client);
 
 /// A secret that only a KMS key gives back.
 #[derive(Clone, Debug, PartialEq, Eq)]

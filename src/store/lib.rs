@@ -3,6 +3,7 @@
 //! It must never know what etcd is, or decide what is kept.
 
 mod backup;
+mod backup_key;
 mod bucket;
 mod checked;
 mod directory;
@@ -23,4 +24,4 @@ pub use envelope::open_envelope;
 pub use error::{Error, Kind};
 pub use kms::{Guarded, Kms};
 pub use planner::backup::Credentials;
-pub use sealed::{InvalidRecipient, Opened, Pieces, check_recipients};
+pub use sealed::{InvalidRecipient, Opened, Pieces, Transient, check_recipients, seal};

@@ -66,6 +66,51 @@ pub(crate) fn new_identity() -> (String, String) {
     )
 }
 
+/// An identity that exists in the memory of this process alone.
+pub struct Transient(pq::Identity);
+
+impl Transient {
+    /// A new one.
+    pub fn generate() -> Self {
+        Self(pq::Identity::generate())
+    }
+
+    /// For whom others seal what only this opens.
+    pub fn recipient(&self) -> String {
+        self.0.to_public().to_string()
+    }
+
+    /// Decrypts a whole file.
+    ///
+    /// # Errors
+    /// It was made for another recipient, or was changed.
+    pub fn open(&self, sealed: &[u8]) -> Result<Vec<u8>, Error> {
+        age::decrypt(&self.0, sealed).map_err(|error| {
+            let kind = match error {
+                age::DecryptError::NoMatchingKeys => Kind::WrongKey,
+                _ => Kind::Damaged,
+            };
+            Error::new(kind, "decrypting", error.to_string())
+        })
+    }
+}
+
+/// Encrypts something small for all recipients.
+///
+/// # Errors
+/// One of them cannot be a recipient.
+pub fn seal(content: &[u8], recipients: &[String]) -> Result<Vec<u8>, Error> {
+    let failed = |why: String| Error::new(Kind::Other, "encrypting", why);
+    let encryptor = encryptor(recipients).map_err(|error| failed(error.to_string()))?;
+    let mut sealed = Vec::new();
+    let written = encryptor.wrap_output(&mut sealed).and_then(|mut writer| {
+        writer.write_all(content)?;
+        writer.finish().map(|_| ())
+    });
+    written.map_err(|error| failed(error.to_string()))?;
+    Ok(sealed)
+}
+
 /// Encrypts what is written to it, and hands the file on in parts. It blocks, so it has a thread of its own.
 pub(crate) struct Sealer(StreamWriter<Parts>);
 

@@ -1,4 +1,4 @@
-//! Keys that never leave their service, as KMS has them (its API reference, `Encrypt` and `Decrypt`).
+//! Keys that never leave their service, as KMS has them (its API reference).
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -9,9 +9,18 @@ use crate::http::{Reply, Request};
 pub const KEY: &str =
     "arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab";
 
-/// What was encrypted: the secret and its context, by the number that stands for it outside.
+/// What was encrypted: the secret and its context, by the number that stands for it outside. And the one key that
+/// somebody made.
 #[derive(Debug, Default)]
-pub(crate) struct Secrets(Vec<(String, Value)>);
+pub(crate) struct Secrets(Vec<(String, Value)>, Option<Made>);
+
+#[derive(Debug)]
+struct Made {
+    alias: String,
+    state: &'static str,
+    policy: String,
+    rotation: Value,
+}
 
 impl Secrets {
     /// Takes a secret in as if it had been encrypted without a context.
@@ -43,10 +52,51 @@ impl Secrets {
                     Reply::new(400, error.to_string())
                 }
             }
-            _ => Reply::new(
-                400,
-                json!({ "__type": "UnsupportedOperationException" }).to_string(),
-            ),
+            Some(target) => {
+                let operation = target.trim_start_matches("TrentService.");
+                let answer = self.look_after(operation, &body);
+                answer.map_or_else(
+                    |error| Reply::new(400, json!({ "__type": error }).to_string()),
+                    reply,
+                )
+            }
+            None => Reply::new(400, json!({ "__type": "MissingAction" }).to_string()),
         }
+    }
+
+    /// What becomes of the key that somebody made.
+    fn look_after(&mut self, operation: &str, body: &Value) -> Result<Value, &'static str> {
+        let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
+        if operation == "CreateKey" {
+            self.1 = Some(Made {
+                alias: String::new(),
+                state: "Enabled",
+                policy: "{}".to_owned(),
+                rotation: Value::Null,
+            });
+        }
+        let key = self.1.as_mut().ok_or("NotFoundException")?;
+        let id = text("KeyId");
+        if id.starts_with("alias/") && id != key.alias {
+            return Err("NotFoundException");
+        }
+        match operation {
+            "CreateAlias" => key.alias = text("AliasName"),
+            "DeleteAlias" => key.alias.clear(),
+            "PutKeyPolicy" => key.policy = text("Policy"),
+            "EnableKeyRotation" => key.rotation = body["RotationPeriodInDays"].clone(),
+            "EnableKey" => key.state = "Enabled",
+            "CancelKeyDeletion" => key.state = "Disabled",
+            "ScheduleKeyDeletion" => key.state = "PendingDeletion",
+            "CreateKey" | "DescribeKey" | "GetKeyPolicy" | "GetKeyRotationStatus" => {}
+            _ => return Err("UnsupportedOperationException"),
+        }
+        Ok(json!({
+            "KeyId": KEY,
+            "KeyMetadata": { "KeyId": KEY, "Arn": KEY, "KeyState": key.state },
+            "Policy": key.policy,
+            "KeyRotationEnabled": !key.rotation.is_null(),
+            "RotationPeriodInDays": key.rotation,
+        }))
     }
 }
