@@ -84,6 +84,29 @@ pub struct HostFacts {
     /// either.
     #[serde(skip)]
     pub ca_error: String,
+    /// Every etcd that runs there, whoever started it. Never kept: it matters only before a member is taken over.
+    #[serde(skip)]
+    pub processes: Vec<Process>,
+    /// Files of cron that do something for etcd. Never kept either.
+    #[serde(skip)]
+    pub jobs: Vec<String>,
+}
+
+/// An etcd that runs, as the kernel knows it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Process {
+    /// Its unit; empty if it has none.
+    pub unit: String,
+    /// Path of its program.
+    pub executable: String,
+    /// With the program first.
+    pub arguments: Vec<String>,
+    /// Those variables that are options of etcd.
+    pub environment: BTreeMap<String, String>,
+    /// Text of its configuration file; empty if it has none.
+    pub configuration: String,
+    /// It runs in a container.
+    pub is_contained: bool,
 }
 
 /// A user of the host.
@@ -241,6 +264,30 @@ pub struct CertificateFact {
     /// Owner of the certificate; empty if an older build saw it.
     #[serde(default)]
     pub user: String,
+    /// Why its timer, which tries each day, could not have renewed it; empty if it could.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub renewal_error: String,
+    /// Since when that is so, milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub renewal_fails_since_ms: i64,
+    /// When the first certificate ends that it was signed through, milliseconds since 1970; 0 if an older build saw it.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub chain_not_after_ms: i64,
+}
+
+impl CertificateFact {
+    /// From when on nobody trusts it: it ends with the first certificate that it was signed through.
+    pub fn ends_ms(&self) -> i64 {
+        match self.chain_not_after_ms {
+            0 => self.not_after_ms,
+            chain_ms => chain_ms.min(self.not_after_ms),
+        }
+    }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde gives a reference")]
+fn is_zero(number: &i64) -> bool {
+    *number == 0
 }
 
 /// What the local member answers.
@@ -268,6 +315,9 @@ pub struct EtcdFact {
     /// How much of that is in use; the rest is free space in the file.
     #[serde(default)]
     pub database_used_bytes: u64,
+    /// Time within which nearly all writes to its log were on the disk, in milliseconds; 0 if nobody asked. Never kept.
+    #[serde(skip)]
+    pub disk_ms: u32,
     /// The version that the cluster works as, which follows that of its oldest member; empty in a state, because it changes
     /// some seconds after a change.
     #[serde(skip)]
@@ -338,6 +388,12 @@ pub struct CaFact {
     /// Paths of it that its service cannot read; an older build did not tell.
     #[serde(default)]
     pub closed: Vec<String>,
+    /// SHA-256 of each part of its keys, by what it is called in sentences; an older build did not tell.
+    #[serde(default)]
+    pub parts: BTreeMap<String, String>,
+    /// Why its intermediate cannot sign, by a trial; empty if it can.
+    #[serde(default)]
+    pub trial_error: String,
 }
 
 /// A TCP port.

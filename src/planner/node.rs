@@ -23,6 +23,8 @@ pub struct NodeConfig {
     pub host_key: Option<String>,
     /// More names for its server certificate.
     pub server_sans: Vec<String>,
+    /// Whatever tells the machine from the one that takes its place.
+    pub machine: Option<String>,
 }
 
 /// A node whose addresses are settled.
@@ -36,6 +38,8 @@ pub struct Node {
     pub advertise: String,
     /// More names for its server certificate.
     pub server_sans: Vec<String>,
+    /// Whatever tells the machine from the one that takes its place.
+    pub machine: Option<String>,
 }
 
 /// Resolves the addresses of all nodes; what is wrong is collected at `nodes`.
@@ -111,6 +115,7 @@ pub fn resolve(
             address,
             advertise,
             server_sans: config.server_sans.clone(),
+            machine: config.machine.clone(),
         };
         nodes.insert(parsed, node);
     }

@@ -51,6 +51,32 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
+    /// How many hosts it can lose, if it would not survive that these are gone too.
+    fn dies_without(&self, _gone: &[String], _known: &Observed) -> Option<usize> {
+        None
+    }
+
+    /// Nodes that go to other machines by a change. Several go one after the other.
+    fn moves(&self, _wanted: &Self) -> Vec<NodeKey> {
+        Vec::new()
+    }
+
+    /// The same with these nodes where another configuration has them.
+    #[must_use]
+    fn moved(&self, _wanted: &Self, _keys: &[NodeKey]) -> Self {
+        self.clone()
+    }
+
+    /// Whether a node is on the machine that it was on.
+    fn stays(was: &Node, now: &Node) -> bool {
+        was.address == now.address
+    }
+
+    /// Whether it does its work without a node: a host that does not answer at once is left out then.
+    fn can_spare(&self, _key: &NodeKey) -> bool {
+        false
+    }
+
     /// SHA-256 of what makes a creation the same one.
     fn creation_fingerprint(&self) -> String;
 
@@ -106,7 +132,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn leaving(&self, wanted: &Self) -> Vec<NodeKey> {
         let stays = |(key, node): &(&NodeKey, &Node)| {
             let now = wanted.nodes().get(*key);
-            now.is_some_and(|now| now.address == node.address)
+            now.is_some_and(|now| Self::stays(node, now))
         };
         let leaving = self
             .nodes()
@@ -119,7 +145,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn joining(&self, before: &Self) -> BTreeSet<NodeKey> {
         let was_there = |(key, node): &(&NodeKey, &Node)| {
             let was = before.nodes().get(*key);
-            was.is_some_and(|was| was.address == node.address)
+            was.is_some_and(|was| Self::stays(was, node))
         };
         let joining = self.nodes().iter().filter(|node| !was_there(node));
         joining.map(|(key, _)| key.clone()).collect()
@@ -229,6 +255,46 @@ pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
     leaving
         .map(|key| format!("take it off {}", before.called(&key)))
         .collect()
+}
+
+/// Puts nodes first that are on their new machines already: a change that was cut off has moved them. Gives how many.
+pub fn begun<D: OnHosts>(before: &D, moves: &mut [NodeKey], seen: &Observed) -> usize {
+    let is_there = |key: &NodeKey| {
+        let owner = seen.host(key).and_then(|host| host.owner.as_ref());
+        owner.is_some_and(|owner| owner.id == before.id())
+    };
+    moves.sort_by_key(|key| !is_there(key));
+    moves.iter().filter(|key| is_there(key)).count()
+}
+
+/// What an apply would do that moves nodes one after the other: each as if it was the only one.
+pub fn outlook_of_moves<D: OnHosts>(
+    view: &View<D>,
+    before: &D,
+    mut moves: Vec<NodeKey>,
+) -> Outlook {
+    let begun = begun(before, &mut moves, &view.seen);
+    let (there, rest) = moves.split_at(begun);
+    let mut known = view.known.clone();
+    let fact = |key: &NodeKey| Some((key.clone(), view.seen.hosts.get(key)?.clone()));
+    known.hosts.extend(there.iter().filter_map(fact));
+    let mut all = Outlook::default();
+    // What was begun is completed first.
+    let first = (begun > 0).then_some(&[][..]);
+    for keys in first.into_iter().chain(rest.chunks(1)) {
+        let wanted = before.moved(&view.wanted, &[there, keys].concat());
+        let mut seen = known.clone();
+        seen.hosts.extend(keys.iter().filter_map(fact));
+        let one = D::outlook(&View {
+            wanted: wanted.succeeding(before),
+            seen,
+            ..view.clone()
+        });
+        all.steps.extend(one.steps);
+        all.blocked.extend(one.blocked);
+        all.refusal = all.refusal.or(one.refusal);
+    }
+    all
 }
 
 /// What an apply would do, as far as it is known.

@@ -36,6 +36,20 @@ impl Problems {
         self.push(false, place, summary.into(), detail.into());
     }
 
+    /// Refuses attributes that change by the same apply as `what`, which needs one of its own. Each comes with whether it
+    /// changes.
+    pub fn refuse_together<const N: usize>(
+        &mut self,
+        what: &str,
+        detail: &str,
+        others: [(&str, bool); N],
+    ) {
+        for (attribute, _) in others.into_iter().filter(|(_, changes)| *changes) {
+            let summary = format!("{attribute} cannot change together with {what}");
+            self.error(&[attribute], summary, detail);
+        }
+    }
+
     /// Whether one of them is an error.
     pub fn has_errors(&self) -> bool {
         self.0.iter().any(|problem| problem.is_error)

@@ -1,6 +1,8 @@
 //! Renewal of certificates by timers: units, rhythm, and when one is late.
 
-use crate::{duration, facts::CertificateFact, problem::Problems, rendered::RenderedFile};
+use crate::{
+    backup::instant, duration, facts::CertificateFact, problem::Problems, rendered::RenderedFile,
+};
 
 /// The helper as timers call it.
 pub const TIMER_HELPER: &str = "/opt/etcd-node/current/etcd-node";
@@ -128,10 +130,31 @@ pub(crate) fn lives_otherwise(certificate: &CertificateFact, lifetime_s: u32) ->
 
 /// Two thirds of a life; the timers look every quarter of an hour, so a day later somebody must know.
 pub(crate) fn is_late(certificate: &CertificateFact, now_ms: i64) -> bool {
-    let life = certificate.not_after_ms - certificate.not_before_ms;
+    let life = certificate.ends_ms() - certificate.not_before_ms;
     let due = certificate.not_before_ms + life / 3 * 2;
     let grace = (life / 10).min(24 * 3_600_000);
     now_ms > due + grace
+}
+
+/// How long trials of a renewal may fail before it is drift: a CA or a host may be down for a moment.
+const TRIALS_MS: i64 = 3_600_000;
+
+/// That a certificate could not be renewed if it were due. No apply mends that, and each plan says it: on the day that
+/// somebody closes a port, and not when the certificate ends.
+pub(crate) fn unrenewable(
+    what: &str,
+    certificate: &CertificateFact,
+    now_ms: i64,
+) -> Option<String> {
+    let since_ms = certificate.renewal_fails_since_ms;
+    let is_failing = !certificate.renewal_error.is_empty() && now_ms - since_ms > TRIALS_MS;
+    is_failing.then(|| {
+        format!(
+            "{what} could not be renewed since {}: {}",
+            instant(since_ms),
+            certificate.renewal_error
+        )
+    })
 }
 
 /// Lifetime limits of the CA's claims (E23), in seconds.

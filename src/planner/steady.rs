@@ -52,6 +52,7 @@ fn steady(host: &HostFacts) -> HostFacts {
         certificate.fingerprint.clear();
         certificate.not_before_ms = 0;
         certificate.not_after_ms = 0;
+        certificate.chain_not_after_ms = 0;
     }
     if let Some(etcd) = &mut host.etcd {
         etcd.leader_id = etcd.leader_id.min(1);

@@ -23,6 +23,11 @@ pub fn record_file(schedule: &Name) -> String {
     format!("/var/lib/etcd-node/backups/{schedule}.json")
 }
 
+/// The same for Prometheus; written by the helper.
+pub fn metrics_file(schedule: &Name) -> String {
+    format!("/var/lib/etcd-node/metrics/backup-{schedule}.prom")
+}
+
 /// What was done, for people; written by the helper.
 pub fn log_file(schedule: &Name) -> String {
     format!("/var/log/etcd-backups/{schedule}.log")

@@ -44,6 +44,12 @@ pub struct Job {
     pub cleans_bucket: bool,
     /// The file with secrets; none if there are none.
     pub secrets_file: Option<String>,
+    /// Of a CA, which is saved instead of a cluster, the directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_directory: Option<String>,
+    /// Days after which this host restores the newest backup again, to see that it can be; none if it never does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rehearsal_days: Option<u32>,
 }
 
 /// A member of the cluster.
@@ -133,8 +139,17 @@ pub struct Secrets {
     /// For deleting what has expired; the former if there is none.
     #[serde(default)]
     pub deleting: Option<Credentials>,
+    /// For reading; the first if there is none.
+    #[serde(default)]
+    pub reading: Option<Credentials>,
+    /// What opens backups that no KMS key guards.
+    #[serde(default)]
+    pub identity: Option<String>,
     /// URL that is called after a backup was verified.
     pub success_url: Option<String>,
     /// URL that is called when one has failed.
     pub failure_url: Option<String>,
+    /// URL that is called after a rehearsal went well.
+    #[serde(default)]
+    pub rehearsal_url: Option<String>,
 }

@@ -3,16 +3,18 @@
 mod destination;
 mod files;
 mod job;
+mod key;
 mod manifest;
 mod name;
 mod record;
 mod retention;
 
 pub use destination::{Destination, Keys, S3Config};
-pub use files::{DIRECTORIES, job_file, log_file, record_file, secrets_file};
+pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
 pub use job::{
     Credentials, Encryption, FORMAT as JOB_FORMAT, Job, Kms, Member, Retention, S3, Secrets, Tls,
 };
+pub use key::{BackupKey, SeenKey};
 pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
 pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder, instant};
 pub use record::{FORMAT as RECORD_FORMAT, Record};

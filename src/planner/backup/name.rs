@@ -20,6 +20,8 @@ pub const FINAL_NAME: &str = "final";
 
 /// Ending of the encrypted snapshot.
 const SNAPSHOT: &str = ".db.age";
+/// Ending of the word that it was restored once.
+const REHEARSED: &str = ".rehearsed";
 /// Ending of what is said about it.
 const MANIFEST: &str = ".json";
 
@@ -75,6 +77,11 @@ impl BackupName {
     /// The encrypted snapshot.
     pub fn snapshot(&self) -> String {
         format!("{}{SNAPSHOT}", self.stem())
+    }
+
+    /// Says that it was restored, and how.
+    pub fn rehearsed(&self) -> String {
+        format!("{}{REHEARSED}", self.stem())
     }
 
     /// What is said about it. It is written last, so a backup that has one is whole.

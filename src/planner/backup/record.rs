@@ -14,10 +14,17 @@ pub struct Record {
     pub verified_ms: i64,
     /// Where it lies.
     pub object: String,
-    /// Since when each run has failed; 0 if the last one went well.
-    pub failing_since_ms: i64,
-    /// Runs that failed since then.
+    /// Runs that failed since the last one that went well.
     pub failures: u32,
     /// Why the last one failed.
     pub error: String,
+    /// When a backup was last restored here to see that it can be; 0 for never.
+    #[serde(default)]
+    pub rehearsed_ms: i64,
+    /// Why the last one could not be.
+    #[serde(default)]
+    pub rehearsal_error: String,
+    /// SHA-256 of what is saved only when it changes: the keys of a CA.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub content: String,
 }

@@ -77,8 +77,13 @@ pub fn expired(
     let whole: Vec<BackupName> = whole.filter(|name| owner.has(name)).collect();
     let kept: BTreeSet<&BackupName> = whole.iter().take(retention.keep_last.max(1)).collect();
     let oldest_s = now_s - i64::from(retention.days) * DAY_S;
+    let rehearsed: BTreeMap<String, &BackupName> =
+        whole.iter().map(|name| (name.rehearsed(), name)).collect();
     let is_expired = |file: &&Listed| {
         let path = file.path.strip_suffix(UNFINISHED).unwrap_or(&file.path);
+        if let Some(name) = rehearsed.get(path) {
+            return !kept.contains(name) && name.taken_s < oldest_s;
+        }
         match BackupName::parse(path) {
             Some((name, _)) if !owner.has(&name) || kept.contains(&name) => false,
             Some((name, _)) if whole.contains(&name) => name.taken_s < oldest_s,

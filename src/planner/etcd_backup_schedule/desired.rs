@@ -8,13 +8,14 @@ use crate::{
         Destination, Encryption, FINAL_NAME, Keys, Retention, S3, S3Config, SNAPSHOT_NAME, Tls,
     },
     etcd_cluster::names::HOME,
+    issuer::Issuer,
     name::{Name, NodeKey},
     node::{self, Node, NodeConfig},
     place,
     problem::Problems,
 };
 
-/// The cluster that is backed up.
+/// The cluster that is backed up, or the CA.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
     /// Its name.
@@ -25,6 +26,34 @@ pub struct Cluster {
     pub client_name: String,
     /// Its members.
     pub members: BTreeMap<NodeKey, Member>,
+    /// Of a CA, its directory.
+    pub ca_directory: Option<String>,
+}
+
+impl Cluster {
+    /// A CA. The backups of one that was made anew under the name are kept apart by its root.
+    pub fn of_ca(issuer: &Issuer, nodes: impl Iterator<Item = NodeKey>) -> Option<Self> {
+        let member = || Member {
+            url: String::new(),
+            tls: Tls::default(),
+            configuration_file: String::new(),
+        };
+        Some(Self {
+            name: Name::parse(&format!("ca-{}", issuer.name)).ok()?,
+            id: issuer.fingerprint.as_ref()?.get(..16)?.to_owned(),
+            client_name: String::new(),
+            members: nodes.map(|key| (key, member())).collect(),
+            ca_directory: Some(issuer.directory.clone()),
+        })
+    }
+
+    /// As sentences call it.
+    pub(super) fn called(&self) -> String {
+        match &self.ca_directory {
+            Some(_) => format!("CA {}", self.name.as_str().trim_start_matches("ca-")),
+            None => format!("etcd cluster {}", self.name),
+        }
+    }
 }
 
 /// A member, as a client on its own host needs it.
@@ -61,6 +90,10 @@ pub struct Config {
     pub keep_last: Option<i64>,
     /// Node whose host deletes expired ones in the bucket.
     pub cleaner: Option<String>,
+    /// Node whose host restores backups to see that they can be.
+    pub rehearser: Option<String>,
+    /// Days between two such rehearsals.
+    pub rehearsal_days: Option<i64>,
     /// Changes with secrets that are given; none if there are none.
     pub secrets_version: Option<i64>,
 }
@@ -90,6 +123,8 @@ pub struct Desired {
     pub retention: Retention,
     /// Node whose host deletes expired ones in the bucket.
     pub cleaner: Option<NodeKey>,
+    /// Node whose host restores backups to see that they can be, and the days between.
+    pub rehearsal: Option<(NodeKey, u32)>,
     /// Version of the secrets; none if there are none.
     pub secrets_version: Option<i64>,
     /// What an import wants to find again on the hosts; opaque here.
@@ -121,7 +156,12 @@ impl Desired {
                 "Backups are taken on hosts of members, under the same node keys. Leave nodes out for all of them.",
             );
         }
-        let calendar = schedule::read(config.schedule.as_deref().unwrap_or("30m"), problems);
+        // The keys of a CA are looked at often, saved when they have changed, and needed for as long as certificates last.
+        let (often, days) = match &cluster.ca_directory {
+            Some(_) => ("5m", 365),
+            None => ("30m", 90),
+        };
+        let calendar = schedule::read(config.schedule.as_deref().unwrap_or(often), problems);
         let destination = Destination::read(
             config.s3.as_ref(),
             config.directory.clone(),
@@ -137,7 +177,7 @@ impl Desired {
                 problems,
             );
         }
-        let retention = read_retention(config, problems);
+        let retention = read_retention(config, days, problems);
         let cleaner = config.cleaner.as_deref().and_then(|key| {
             let found = nodes.keys().find(|node| node.as_str() == key).cloned();
             if found.is_none() {
@@ -149,6 +189,7 @@ impl Desired {
             }
             found
         });
+        let rehearsal = read_rehearsal(config, &cluster, problems);
         if problems.has_errors() {
             return None;
         }
@@ -169,6 +210,7 @@ impl Desired {
             directory,
             retention: retention?,
             cleaner,
+            rehearsal,
             secrets_version: config.secrets_version,
             record: String::new(),
         })
@@ -190,8 +232,39 @@ impl Desired {
     }
 }
 
-fn read_retention(config: &Config, problems: &mut Problems) -> Option<Retention> {
-    let days = u32::try_from(config.days.unwrap_or(90))
+/// Who restores backups to see that they can be. A cluster lends a host for it only while it has one to spare.
+fn read_rehearsal(
+    config: &Config,
+    cluster: &Cluster,
+    problems: &mut Problems,
+) -> Option<(NodeKey, u32)> {
+    let wanted = config.rehearser.as_ref()?;
+    let key = NodeKey::parse(wanted).ok();
+    let key = key.filter(|key| config.nodes.contains_key(key.as_str()));
+    if key.is_none() {
+        let detail = format!("\"{wanted}\" is no key of nodes.");
+        problems.error(&["rehearsal", "node"], "No such node", detail);
+    }
+    let days = u32::try_from(config.rehearsal_days.unwrap_or(7)).ok();
+    let days = days.filter(|days| (1..=365).contains(days));
+    if days.is_none() {
+        let detail = "Choose 1 to 365.";
+        problems.error(&["rehearsal", "days"], "Invalid number of days", detail);
+    }
+    if cluster.ca_directory.is_none() && cluster.members.len() < 3 {
+        let detail = "A rehearsal takes memory and disk of a host, and members of so small a cluster have none to spare. Restore a \
+                      backup on another machine now and then.";
+        problems.error(&["rehearsal"], "No host to spare", detail);
+    }
+    if config.s3.is_none() {
+        let detail = "It restores what is in the bucket. Add a block s3.";
+        problems.error(&["rehearsal"], "Nothing to rehearse", detail);
+    }
+    key.zip(days)
+}
+
+fn read_retention(config: &Config, days: i64, problems: &mut Problems) -> Option<Retention> {
+    let days = u32::try_from(config.days.unwrap_or(days))
         .ok()
         .filter(|days| (1..=36_500).contains(days));
     if days.is_none() {
@@ -267,6 +340,25 @@ mod tests {
             s3(|s3| s3.endpoint = Some("minio:9000".to_owned())),
             ["s3.endpoint: Invalid URL"]
         );
+    }
+
+    #[test]
+    fn only_a_host_that_can_be_spared_rehearses() {
+        let rehearse = |node: &str, change: fn(&mut Config)| {
+            told(|config| {
+                config.rehearser = Some(node.to_owned());
+                change(config);
+            })
+        };
+        assert_eq!(rehearse("3", |_| {}), Vec::<String>::new());
+        assert_eq!(rehearse("9", |_| {}), ["rehearsal.node: No such node"]);
+        let never = rehearse("3", |config| config.rehearsal_days = Some(0));
+        assert_eq!(never, ["rehearsal.days: Invalid number of days"]);
+        let nowhere = rehearse("3", |config| {
+            config.s3 = None;
+            config.directory = Some("/var/lib/etcd/backups".to_owned());
+        });
+        assert_eq!(nowhere, ["rehearsal: Nothing to rehearse"]);
     }
 
     #[test]

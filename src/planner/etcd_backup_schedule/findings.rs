@@ -2,7 +2,7 @@
 
 use super::{
     desired::Desired,
-    install::{files, timer},
+    install::{files, rehearsal_days, timer},
     schedule::interval_s,
     step::{Manifest, Step},
 };
@@ -21,6 +21,7 @@ const FAILURES: u32 = 2;
 /// Backups that may be missing, and seconds beside that, before it is drift.
 const MISSED: i64 = 3;
 const SLACK_S: i64 = 900;
+const DAY_MS: i64 = 86_400_000;
 
 pub(super) fn findings(
     desired: &Desired,
@@ -56,7 +57,8 @@ pub(super) fn findings(
             step: Step::Install { node: node() },
         })
         .collect();
-    if let Some(sentence) = backup(desired, seen, key, host) {
+    let rehearsal = || rehearsal(desired, key, host);
+    if let Some(sentence) = backup(desired, seen, key, host).or_else(rehearsal) {
         found.push(Finding {
             sentence,
             step: Step::TakeBackup { node: node() },
@@ -124,8 +126,28 @@ fn backup(desired: &Desired, seen: &Observed, key: &NodeKey, host: &HostFacts) -
     }
 }
 
+/// Why a backup is restored on this host now, to see that it can be: the last one could not, or it is long ago.
+fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<String> {
+    let days = rehearsal_days(desired, key).filter(|_| desired.is_enabled)?;
+    let record = record(desired, host).unwrap_or_default();
+    if !record.rehearsal_error.is_empty() {
+        return Some(format!(
+            "the newest backup cannot be restored: {}",
+            record.rehearsal_error
+        ));
+    }
+    let age_ms = host.now_ms - record.rehearsed_ms;
+    match record.rehearsed_ms {
+        0 => Some(String::new()),
+        rehearsed_ms => (age_ms > i64::from(days) * MISSED * DAY_MS).then(|| {
+            let since = instant(rehearsed_ms);
+            format!("no backup was restored to see that it can be since {since}")
+        }),
+    }
+}
+
 /// When the newest backup was taken that lies where they should, in milliseconds since 1970.
-pub(super) fn newest(desired: &Desired, seen: &Observed) -> Option<i64> {
+pub fn newest(desired: &Desired, seen: &Observed) -> Option<i64> {
     let location = desired.location();
     let records = desired
         .nodes

@@ -1,9 +1,12 @@
 //! What a host gets.
 
-use super::desired::Desired;
+use super::desired::{Cluster, Desired};
 use crate::{
-    backup::{DIRECTORIES, JOB_FORMAT, Job, Member, job_file, record_file, secrets_file},
-    etcd_cluster::server_name,
+    backup::{
+        DIRECTORIES, Encryption, JOB_FORMAT, Job, Member, Retention, SNAPSHOT_NAME, job_file,
+        record_file, secrets_file,
+    },
+    etcd_cluster::{names::HOME, server_name},
     item::Item,
     name::{Name, NodeKey},
     place::parents,
@@ -22,38 +25,66 @@ pub fn timer(schedule: &Name) -> String {
 }
 
 fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
-    let cluster = &desired.cluster;
-    let here = cluster.members.get(key)?;
-    let members = cluster.members.iter().map(|(node, member)| Member {
-        node: node.clone(),
-        url: member.url.clone(),
-    });
     let order = desired.nodes.keys().position(|node| node == key)?;
     Some(Job {
-        format: JOB_FORMAT,
         name: desired.name.clone(),
-        cluster: cluster.name.clone(),
-        cluster_id: cluster.id.clone(),
-        client_name: cluster.client_name.clone(),
-        node: key.clone(),
         order: u32::try_from(order).unwrap_or(u32::MAX),
-        members: members.collect(),
-        server_name: server_name(&cluster.client_name),
-        tls: here.tls.clone(),
-        configuration_file: here.configuration_file.clone(),
-        encryption: desired.encryption.clone(),
         s3: desired.s3.clone(),
         directory: desired.directory.clone(),
         retention: desired.retention,
         cleans_bucket: desired.cleaner.as_ref() == Some(key),
         secrets_file: desired.secrets_version.map(|_| secrets_file(&desired.name)),
+        rehearsal_days: rehearsal_days(desired, key),
+        ..once(&desired.cluster, key, desired.encryption.clone())?
+    })
+}
+
+/// Days between two rehearsals on the host of a node, if it has any.
+pub(super) fn rehearsal_days(desired: &Desired, key: &NodeKey) -> Option<u32> {
+    let rehearsal = desired.rehearsal.as_ref();
+    rehearsal.and_then(|(node, days)| (node == key).then_some(*days))
+}
+
+/// One backup on the host of a node, in the directory that is there for backups.
+pub fn once(cluster: &Cluster, key: &NodeKey, encryption: Encryption) -> Option<Job> {
+    let here = cluster.members.get(key)?;
+    let members = cluster.members.iter().map(|(node, member)| Member {
+        node: node.clone(),
+        url: member.url.clone(),
+    });
+    Some(Job {
+        format: JOB_FORMAT,
+        name: Name::parse(SNAPSHOT_NAME).expect("a name"),
+        cluster: cluster.name.clone(),
+        cluster_id: cluster.id.clone(),
+        client_name: cluster.client_name.clone(),
+        node: key.clone(),
+        order: 0,
+        members: members.collect(),
+        server_name: server_name(&cluster.client_name, &here.tls.ca_file),
+        tls: here.tls.clone(),
+        configuration_file: here.configuration_file.clone(),
+        encryption,
+        s3: None,
+        directory: Some(format!("{HOME}/backups")),
+        retention: Retention {
+            days: u32::MAX,
+            keep_last: usize::MAX,
+        },
+        cleans_bucket: false,
+        secrets_file: None,
+        ca_directory: cluster.ca_directory.clone(),
+        rehearsal_days: None,
     })
 }
 
 /// What to do, and the units. It holds no secrets.
 pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     let mut files = vec![
-        RenderedFile::unit(&service(&desired.name), service_file(desired)),
+        RenderedFile::unit(
+            &service(&desired.name),
+            service_file(desired, rehearsal_days(desired, key).is_some()),
+        ),
         RenderedFile::unit(&timer(&desired.name), timer_file(desired)),
     ];
     files.extend(job(desired, key).map(|job| {
@@ -67,7 +98,7 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
 }
 
 /// It reads the key of the cluster's user, so it is root, and may write where backups and their records lie alone.
-fn service_file(desired: &Desired) -> String {
+fn service_file(desired: &Desired, rehearses: bool) -> String {
     let Desired {
         name,
         cluster,
@@ -81,7 +112,7 @@ fn service_file(desired: &Desired) -> String {
     format!(
         "# Written by terraform-provider-etcd.\n\
          [Unit]\n\
-         Description=Back up etcd cluster {}\n\
+         Description=Back up {}\n\
          After=network-online.target\n\
          Wants=network-online.target\n\
          \n\
@@ -90,8 +121,10 @@ fn service_file(desired: &Desired) -> String {
          ExecStart={TIMER_HELPER} backup {name}\n\
          Nice=10\n\
          IOSchedulingPriority=7\n\
-         {}",
-        cluster.name,
+         {}{}",
+        cluster.called(),
+        // The member beside it needs its memory. What belongs to files can be taken back.
+        if rehearses { "MemoryHigh=1G\n" } else { "" },
         sandbox("CAP_DAC_READ_SEARCH", &writable),
     )
 }
@@ -101,7 +134,7 @@ fn timer_file(desired: &Desired) -> String {
     format!(
         "# Written by terraform-provider-etcd.\n\
          [Unit]\n\
-         Description=Back up etcd cluster {}\n\
+         Description=Back up {}\n\
          \n\
          [Timer]\n\
          OnCalendar={}\n\
@@ -109,7 +142,8 @@ fn timer_file(desired: &Desired) -> String {
          \n\
          [Install]\n\
          WantedBy=timers.target\n",
-        desired.cluster.name, desired.calendar,
+        desired.cluster.called(),
+        desired.calendar,
     )
 }
 

@@ -13,6 +13,7 @@ mod step;
 
 pub use checks::View;
 pub use desired::{Cluster, Config, Desired, Member};
-pub use install::{installed, observed_paths, service, timer};
+pub use findings::newest;
+pub use install::{installed, observed_paths, once, service, timer};
 pub use plan::plan;
 pub use step::{Manifest, Step};

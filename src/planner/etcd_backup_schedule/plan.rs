@@ -22,8 +22,8 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
         .map(|key| desired.called(key))
         .collect();
     let timers = format!(
-        "back up cluster {} by timers on {}: {}",
-        desired.cluster.name,
+        "back up {} by timers on {}: {}",
+        desired.cluster.called(),
         called.join(", "),
         desired.calendar
     );
@@ -109,6 +109,45 @@ mod tests {
             failed(2),
             &expect![[r#"
             2 (10.0.1.12): backups fail: writing s3://acme/k8s/x failed: Access Denied (AccessDenied)
+            take a backup on 2
+            ready"#]],
+        );
+    }
+
+    #[test]
+    fn a_backup_that_cannot_be_restored_is_drift() {
+        let rehearse = |wanted: &mut Desired| wanted.rehearsal = Some((key("2"), 7));
+        let told = |days: i64, error: &str| {
+            let mut wanted = desired();
+            rehearse(&mut wanted);
+            let mut hosts = applied(&wanted);
+            let host = hosts.get_mut(&key("2")).expect("a host");
+            host.now_ms = 1_797_845_400_000;
+            let record = Record {
+                rehearsed_ms: host.now_ms - days * 86_400_000,
+                rehearsal_error: error.to_owned(),
+                ..record(&wanted, host).expect("a record")
+            };
+            set_record(host, &record);
+            drift(&wanted, &observe(hosts))
+        };
+        assert_eq!(told(8, ""), [""; 0]);
+        assert_eq!(
+            told(30, ""),
+            [
+                "2 (10.0.1.12): no backup was restored to see that it can be since 2026-11-21 09:30 UTC"
+            ]
+        );
+        assert_eq!(
+            told(1, "its checksum does not fit"),
+            ["2 (10.0.1.12): the newest backup cannot be restored: its checksum does not fit"]
+        );
+        // The first one is done by the apply that asks for it.
+        check(
+            rehearse,
+            |_| {},
+            &expect![[r#"
+            write the schedule and its timer on 2
             take a backup on 2
             ready"#]],
         );

@@ -20,7 +20,7 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         let step = Step::Install { node: node.clone() };
         found.push(Finding { sentence, step });
     };
-    if host.owner.is_none() {
+    if host.owner.is_none() || desired.issuer.has_moved(host) {
         install(String::new());
     }
     for sentence in finding::of_files(host, &DIRECTORIES, &files(desired), &units(desired)) {
@@ -58,7 +58,7 @@ pub(super) fn is_valid(desired: &Desired, host: &HostFacts) -> bool {
         fact.key_matches
             && fact.chain_error.is_empty()
             && fact.dns_names.contains(&desired.cluster.client_name)
-            && fact.not_after_ms > host.now_ms
+            && fact.ends_ms() > host.now_ms
     })
 }
 
@@ -86,7 +86,7 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
             "{key} has mode {:04o} and owner {}, wanted {:04o} and {}",
             fact.key_mode, fact.key_user, desired.key_mode, desired.user
         )
-    } else if fact.not_after_ms <= host.now_ms {
+    } else if fact.ends_ms() <= host.now_ms {
         format!("{path} has expired, and the cluster refuses it")
     } else if is_late(fact, host.now_ms) {
         format!("renewal of {path} is overdue")

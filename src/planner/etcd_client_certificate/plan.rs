@@ -5,7 +5,7 @@ use super::{
     findings::{findings, is_valid},
     step::Step,
 };
-use crate::{finding, observed::Observed, on_hosts::OnHosts as _};
+use crate::{finding, observed::Observed, on_hosts::OnHosts as _, renewal::unrenewable};
 
 /// Steps from `seen` to `desired`, in order, and what is waited on.
 pub fn plan(desired: &Desired, seen: &Observed) -> (Vec<Step>, Vec<String>) {
@@ -23,7 +23,15 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
 
 /// What differs on hosts that were seen, sorted, one fact each.
 pub(super) fn drift(desired: &Desired, seen: &Observed) -> Vec<String> {
-    finding::drift(desired, seen, |key, host| findings(desired, key, host))
+    let mut sentences = finding::drift(desired, seen, |key, host| findings(desired, key, host));
+    let path = &desired.certificate_file;
+    sentences.extend(desired.nodes.keys().filter_map(|key| {
+        let host = seen.host(key)?;
+        let why = unrenewable(path, host.certificates.get(path)?, host.now_ms)?;
+        Some(format!("{}: {why}", desired.called(key)))
+    }));
+    sentences.sort();
+    sentences
 }
 
 /// `ready`, or which hosts the cluster refuses.

@@ -4,10 +4,12 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use super::{
     desired::Desired,
+    kept::Trust,
     loopback, names,
     observed::Observed,
     place::{clone, is_clone},
     reach,
+    readdress::staying,
     remains::is_remains,
     trust::check_root,
     user::check_user,
@@ -71,14 +73,37 @@ pub(super) fn admit(
             problems,
         );
         check_address(node, host, key, problems);
-        check_ports(desired, key, node, host, problems);
-        check_foreign(desired, key, node, host, problems);
+        // A member that is taken over listens there, and its files may have the names of ours.
+        if desired.trust != Trust::Kept {
+            check_ports(desired, key, node, host, problems);
+            check_foreign(desired, key, node, host, problems);
+        }
         check_root(desired, key, node, host, problems);
     }
     loopback::warn(desired, observed, problems);
     reach::warn(desired, observed, problems);
     check_user(desired, observed, problems);
     check_exists(desired, observed, id, problems);
+}
+
+/// The same for members that stay on their machines and get other ports or addresses there.
+pub(super) fn admit_elsewhere(
+    before: &Desired,
+    desired: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
+    for (key, was, now) in staying(before, desired) {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        if was.address != now.address {
+            check_address(now, host, key, problems);
+        }
+        if before.ports() != desired.ports() {
+            check_ports(desired, key, now, host, problems);
+        }
+    }
 }
 
 /// An entry in the register of a CA.
@@ -295,8 +320,8 @@ fn check_foreign(
                         node.host
                     )
                 } else {
-                    "Another tool made it. Adopting clusters of other tools is not supported yet; \
-                     choose another name, or move it away if it is a left-over. Nothing was changed."
+                    "Another tool made it. Set take_over = true to take its cluster over; else choose another name, \
+                     or move it away if it is a left-over. Nothing was changed."
                         .to_owned()
                 },
             );

@@ -67,6 +67,13 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
         }
         Role::Client => {}
     }
+    if let Some(former) = desired
+        .former_places
+        .get(key)
+        .filter(|_| role != Role::Client)
+    {
+        sans.extend(former.names.iter().cloned());
+    }
     let (dns_names, ip_addresses) = split_sans(sans);
     Subject {
         common_name,

@@ -1,6 +1,6 @@
 //! Which changes of an existing cluster are refused at plan, and the way to them.
 
-use super::{desired::Desired, leave};
+use super::{desired::Desired, leave, readdress, takeover};
 use crate::problem::Problems;
 
 /// Compares what is with what is configured; collects what this release does not do.
@@ -17,45 +17,44 @@ pub(super) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
         );
     }
     leave::check(prior, wanted, problems);
-    for (key, node) in &prior.nodes {
-        let other = wanted.nodes.get(key);
-        if other
-            .is_some_and(|other| other.address == node.address && other.advertise != node.advertise)
-        {
-            problems.error(
-                &["nodes", key.as_str()],
-                "What a member advertises cannot change yet",
-                format!(
-                    "Node {key} is known to the others as {}. Set that again. Nothing was changed.",
-                    node.advertise
-                ),
-            );
-        }
-    }
-    for (attribute, is, should) in [
-        ("client_port", prior.client_port, wanted.client_port),
-        ("peer_port", prior.peer_port, wanted.peer_port),
-    ] {
-        if is != should {
-            problems.error(
-                &[attribute],
-                "Ports cannot change yet",
-                format!("{attribute} is {is} and would be {should}. Nothing was changed."),
-            );
-        }
-    }
+    readdress::check(prior, wanted, problems);
+    takeover::refuse(prior, wanted, problems);
     if prior.issuer.name != wanted.issuer.name {
-        problems.error(
-            &["issuer"],
-            "The CA cannot change yet",
-            format!(
-                "The certificates come from {} and would come from {}. Nothing was changed.\nHint: If {} only stands \
-                 for the CA, as mock_outputs do, apply the unit of the CA {} first: a destroy that was refused takes its \
-                 outputs away, and an apply brings them back.",
-                prior.issuer.name, wanted.issuer.name, wanted.issuer.name, prior.issuer.name
-            ),
-        );
+        other_ca(prior, wanted, problems);
     }
+}
+
+/// Going to another CA takes two restarts of each member, so nothing else is done by the way.
+fn other_ca(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
+    let (is, should) = (&prior.issuer.name, &wanted.issuer.name);
+    let others = [
+        ("version", prior.version != wanted.version),
+        ("nodes", prior.nodes != wanted.nodes),
+        ("client_port", prior.client_port != wanted.client_port),
+        ("peer_port", prior.peer_port != wanted.peer_port),
+        ("user", prior.user != wanted.user),
+        (
+            "restore",
+            wanted
+                .restore
+                .as_ref()
+                .is_some_and(|restore| !restore.is_over),
+        ),
+    ];
+    let way = format!(
+        "Apply the change from {is} to {should} alone, and this one after it. Nothing was changed."
+    );
+    problems.refuse_together("the CA", &way, others);
+    problems.warning(
+        &["issuer"],
+        format!("Cluster {} goes from the CA {is} to {should}", prior.name),
+        format!(
+            "Clients on other hosts need the root of {should} before, beside the one that they trust, and certificates \
+             from it afterwards; an etcd_client_certificate gets both in the same apply.\nHint: If {should} only stands \
+             for the CA, as mock_outputs do, apply the unit of the CA {is} first: a destroy that was refused takes its \
+             outputs away, and an apply brings them back."
+        ),
+    );
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! All checks of a cluster, each with the moments at which it runs.
 
 use super::{
-    admission::{admit, check_name},
+    admission::{admit, admit_elsewhere, check_name},
     begun::check_begun,
     change::refuse,
     desired::Desired,
@@ -11,10 +11,13 @@ use super::{
     names,
     not_applied::check_seen,
     observed::Observed,
+    other_ca::{is_ahead, warn},
     place::misplaced,
     quota::check_quota,
+    readdress,
     refusal::Refusal,
     restore::unfit,
+    takeover,
     trust::reissued,
     unfit::{check_settings, check_token_files},
     user::check_user,
@@ -48,7 +51,7 @@ const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
 const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 
-const CHECKS: [Check<View>; 20] = [
+const CHECKS: [Check<View>; 26] = [
     // The apply of a plan that was refused for these never comes.
     row(PLANS, |view, problems| {
         check_settings(view.before.as_ref(), &view.wanted, problems);
@@ -91,6 +94,18 @@ const CHECKS: [Check<View>; 20] = [
             admit(&joining, &view.seen, Some(&view.wanted.id), problems);
         }
     }),
+    row(CHANGES, |view, problems| {
+        if let Some(before) = &view.before {
+            let seen = with(view, &view.answers.places);
+            admit_elsewhere(before, &view.wanted, &seen, problems);
+        }
+    }),
+    row(&[Stage::PlanChange], |view, problems| {
+        readdress::warn(&view.wanted, &view.answers.places, problems);
+    }),
+    row(&[Stage::Change], |view, problems| {
+        readdress::refuse(&view.wanted, &view.seen, problems);
+    }),
     // Creations: once more after the lock was taken, because somebody else may have made it meanwhile.
     row(CREATIONS, |view, problems| {
         if view.replaced.is_none() {
@@ -99,6 +114,9 @@ const CHECKS: [Check<View>; 20] = [
     }),
     row(CREATIONS, |view, problems| {
         admit(&view.wanted, &view.seen, view.own_id(), problems);
+    }),
+    row(CREATIONS, |view, problems| {
+        takeover::check(&view.wanted, &view.seen, problems);
     }),
     row(CREATIONS, |view, problems| {
         if let Some(registered) = &view.answers.registered {
@@ -151,6 +169,21 @@ const CHECKS: [Check<View>; 20] = [
             problems.error(&["issuer"], summary, detail);
         }
     }),
+    row(&[Stage::PlanChange], |view, problems| {
+        if view.wanted.former_issuer.is_some() {
+            warn(&view.wanted, &view.seen, problems);
+        }
+    }),
+    row(&[Stage::Change], |view, problems| {
+        if is_ahead(&view.wanted, &view.seen) {
+            problems.error(
+                &["issuer"],
+                "The cluster is on its way to another CA",
+                "Some members trust that one alone by now, and would let in nobody with a certificate of this one. Name it as the \
+                 issuer again, and apply; then change back. Nothing was changed.",
+            );
+        }
+    }),
     // The database may have grown since the plan.
     row(CHANGES, |view, problems| {
         if let Some(before) = &view.before {
@@ -176,6 +209,7 @@ const CHECKS: [Check<View>; 20] = [
     row(&[Stage::Read], |view, problems| {
         if !view.seen.is_gone() {
             warnings(&view.wanted, &view.seen, problems);
+            takeover::warn(&view.wanted, &view.seen, problems);
         }
     }),
 ];

@@ -1,13 +1,16 @@
 //! A cluster as it should be: known, valid, complete.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use semver::Version;
 
 use super::{
-    former::Former,
+    former::{Former, FormerPlace},
+    kept::{Trust, roots_path},
     metrics::MetricsAddress,
     names,
+    overlap::Overlap,
+    passage::Passage,
     restored::Restore,
     role::{is_scope, may_have},
 };
@@ -40,6 +43,8 @@ pub struct Config {
     pub metrics_port: Option<i64>,
     /// Where metrics are listened for; `loopback`.
     pub metrics_address: Option<String>,
+    /// Hour of the day at which databases are defragmented; none.
+    pub defragmentation_hour: Option<i64>,
     /// Attributes that are options of etcd, as texts.
     pub options: BTreeMap<&'static str, String>,
     /// More options of etcd.
@@ -48,6 +53,10 @@ pub struct Config {
     pub server_sans: Vec<String>,
     /// Lifetime of leaves; `17520h`.
     pub certificate_lifetime: Option<String>,
+    /// Whether timers renew certificates; they do.
+    pub renewal_timers: Option<bool>,
+    /// Another one has all certificates issued anew.
+    pub renew_trigger: Option<String>,
     /// What the creation put into the names in certificates; none before it, or if an older build made it.
     pub certificate_scope: Option<String>,
     /// The system user of the members; none if an older build made the cluster.
@@ -56,6 +65,8 @@ pub struct Config {
     pub archives: Archives,
     /// The backup that its data comes from, if it does.
     pub restore: Option<Restore>,
+    /// Its members are those of another tool, and keep their certificates.
+    pub takes_over: bool,
 }
 
 /// A cluster as it should be.
@@ -77,12 +88,22 @@ pub struct Desired {
     pub metrics_port: Option<u16>,
     /// Where it is listened on.
     pub metrics_address: MetricsAddress,
+    /// Hour of the day, in UTC, at which databases are defragmented, if they are.
+    pub defragmentation_hour: Option<u8>,
     /// The options of etcd that a user chooses.
     pub options: Options,
     /// More names for all server certificates.
     pub server_sans: Vec<String>,
     /// Lifetime of leaves, in seconds.
     pub certificate_lifetime_s: u32,
+    /// Timers on the hosts renew them.
+    pub has_timers: bool,
+    /// Another one has all certificates issued anew.
+    pub renew_trigger: Option<String>,
+    /// It is another one than before. A change that begins knows it.
+    pub is_renewed: bool,
+    /// Fingerprints of certificates that this change replaces.
+    pub replaced: BTreeSet<String>,
     /// What only this creation has in the names that let certificates in; none if an older build made it.
     pub certificate_scope: Option<String>,
     /// The system user that its members run as.
@@ -93,8 +114,20 @@ pub struct Desired {
     pub restore: Option<Restore>,
     /// Members of before that have no place in it. A change that begins knows them.
     pub former: Vec<Former>,
+    /// Where members were that are elsewhere on their machines from now on. A change that begins knows it.
+    pub former_places: BTreeMap<NodeKey, FormerPlace>,
     /// Its CA.
     pub issuer: Issuer,
+    /// The CA of before, if it is another one. A change that begins knows it.
+    pub former_issuer: Option<Issuer>,
+    /// Both CAs, on the way from one to the other.
+    pub overlap: Option<Overlap>,
+    /// What it puts up with on that way; none if it is on none.
+    pub passage: Option<Passage>,
+    /// Whose certificates its members show and accept.
+    pub trust: Trust,
+    /// They kept those of an older tool until now. A change that begins knows it.
+    pub was_kept: bool,
     /// What an import wants to find again on a host; opaque here.
     pub record: String,
 }
@@ -136,6 +169,7 @@ impl Desired {
         let options = version.as_ref().map(|version| {
             Options::read(&config.options, &config.extra_options, version, problems)
         });
+        let defragmentation_hour = read_hour(config.defragmentation_hour, problems);
         let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
         check_scope(config, problems);
         let user = config
@@ -155,17 +189,37 @@ impl Desired {
             peer_port: peer_port?,
             metrics_port,
             metrics_address,
+            defragmentation_hour,
             options: options?,
             server_sans: config.server_sans.clone(),
             certificate_lifetime_s: lifetime?,
+            has_timers: config.renewal_timers != Some(false),
+            renew_trigger: config.renew_trigger.clone(),
+            is_renewed: false,
+            replaced: BTreeSet::new(),
             certificate_scope: config.certificate_scope.clone(),
             user,
             archives: config.archives.clone(),
             restore: config.restore.clone(),
             former: Vec::new(),
+            former_places: BTreeMap::new(),
             issuer,
+            former_issuer: None,
+            overlap: None,
+            passage: None,
+            trust: if config.takes_over {
+                Trust::Kept
+            } else {
+                Trust::Issuer
+            },
+            was_kept: false,
             record: String::new(),
         })
+    }
+
+    /// What asks for a restore in place, if anything does.
+    pub(super) fn restore_trigger(&self) -> Option<&str> {
+        self.restore.as_ref()?.trigger.as_deref()
     }
 
     /// `initial-cluster-token`: unique for each cluster ever made, so that two never meet.
@@ -195,6 +249,15 @@ impl Desired {
     /// Client URL of a node.
     pub fn client_url(&self, node: &Node) -> String {
         address::https(&node.advertise, self.client_port)
+    }
+
+    /// The roots that its members trust.
+    pub fn trusted_path(&self) -> String {
+        match (&self.overlap, self.trust) {
+            (Some(overlap), _) => overlap.path(),
+            (None, Trust::Issuer) => self.issuer.root_path(),
+            (None, Trust::Kept | Trust::Both) => roots_path(&self.name),
+        }
     }
 
     /// How the helper on the host reaches its member.
@@ -395,6 +458,19 @@ fn different_ports(config: &Config, ports: [Option<u16>; 3], problems: &mut Prob
             );
         }
     }
+}
+
+/// Reads the hour of the day.
+fn read_hour(hour: Option<i64>, problems: &mut Problems) -> Option<u8> {
+    let read = hour.and_then(|hour| u8::try_from(hour).ok().filter(|hour| *hour < 24));
+    if let Some(hour) = hour.filter(|_| read.is_none()) {
+        problems.error(
+            &["defragmentation_hour"],
+            "Invalid hour",
+            format!("{hour} is no hour of the day (0 to 23)."),
+        );
+    }
+    read
 }
 
 /// It comes back from hosts in an import, and stands in files there.

@@ -1,6 +1,7 @@
 //! Drift in sentences.
 
-use super::{desired::Desired, findings, observed::Observed, place};
+use super::{desired::Desired, findings, names, observed::Observed, place, role::Role};
+use crate::renewal::unrenewable;
 
 /// What differs on hosts that were seen: one fact each, beginning with node key and host, sorted,
 /// with nothing in it that changes by itself. Empty while the cluster is still being made.
@@ -15,11 +16,17 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
         return sentences;
     }
     for (key, found) in findings::all(desired, observed) {
-        for finding in found {
-            if !finding.sentence.is_empty() {
-                sentences.push(format!("{}: {}", desired.called(key), finding.sentence));
-            }
-        }
+        let found = found.into_iter().map(|finding| finding.sentence);
+        let unrenewable = observed.host(key).into_iter().flat_map(|host| {
+            Role::ALL.into_iter().filter_map(|role| {
+                let stem = names::certificate_stem(&desired.name, key, role.as_str());
+                let fact = host.certificates.get(&format!("{stem}.crt"))?;
+                unrenewable(&format!("the {role} certificate"), fact, host.now_ms)
+            })
+        });
+        let found = found.chain(unrenewable);
+        let found = found.filter(|sentence| !sentence.is_empty());
+        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
     }
     sentences.sort();
     sentences.dedup();

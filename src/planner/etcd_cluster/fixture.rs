@@ -22,9 +22,9 @@ use crate::{
 /// When everything was made, in milliseconds.
 pub(super) const MADE_MS: i64 = 1_790_000_000_000;
 /// An hour later.
-pub(super) const NOW_MS: i64 = MADE_MS + 3_600_000;
+pub(crate) const NOW_MS: i64 = MADE_MS + 3_600_000;
 
-pub(super) fn key(text: &str) -> NodeKey {
+pub(crate) fn key(text: &str) -> NodeKey {
     NodeKey::parse(text).expect("a key")
 }
 
@@ -69,7 +69,7 @@ pub(super) fn read(config: &Config) -> Desired {
     desired
 }
 
-pub(super) fn desired(members: usize) -> Desired {
+pub(crate) fn desired(members: usize) -> Desired {
     read(&config(members))
 }
 
@@ -221,6 +221,10 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
         };
         certificates.insert(format!("{stem}.crt"), fact);
     }
+    if desired.defragmentation_hour.is_some() {
+        let [timer, _] = super::defragmentation_units(&desired.name);
+        units.insert(timer, unit(true, ""));
+    }
     let root = CertificateFact {
         present: true,
         fingerprint: desired.issuer.fingerprint.clone().unwrap_or_default(),
@@ -233,6 +237,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
             started_with: fingerprint(desired, key, node),
             bootstrapped: existing,
             restored: None,
+            origin: None,
         };
         Manifest::new(desired, key, &noted)
     };
@@ -282,12 +287,12 @@ pub(super) fn bare(desired: &Desired, key: &NodeKey) -> HostFacts {
 }
 
 /// All hosts after an apply; the first member leads.
-pub(super) fn observed(desired: &Desired) -> Observed {
+pub(crate) fn observed(desired: &Desired) -> Observed {
     let host = |key: &NodeKey| (key.clone(), Fact::Known(host(desired, key)));
     Observed::of(desired.nodes.keys().map(host).collect())
 }
 
-pub(super) fn host_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut HostFacts {
+pub(crate) fn host_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut HostFacts {
     match observed.hosts.get_mut(&key(node)) {
         Some(Fact::Known(host)) => host,
         other => panic!("{node} is {other:?}"),
@@ -304,24 +309,24 @@ pub(super) fn data_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut Fi
     file_mut(observed, node, &format!("/var/lib/etcd/etcd-k8s-{node}"))
 }
 
-pub(super) fn etcd_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut EtcdFact {
+pub(crate) fn etcd_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut EtcdFact {
     host_mut(observed, node).etcd.as_mut().expect("a member")
 }
 
-pub(super) fn unit_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut UnitFact {
+pub(crate) fn unit_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut UnitFact {
     let name = format!("etcd-k8s-{node}.service");
     let host = host_mut(observed, node);
     host.units.get_mut(&name).expect("a unit")
 }
 
 /// The host cannot be reached.
-pub(super) fn lose(observed: &mut Observed, node: &str) {
+pub(crate) fn lose(observed: &mut Observed, node: &str) {
     let fact = Fact::Unknown("connection timed out".to_owned());
     observed.hosts.insert(key(node), fact);
 }
 
 /// The member is stopped.
-pub(super) fn stop(observed: &mut Observed, node: &str) {
+pub(crate) fn stop(observed: &mut Observed, node: &str) {
     let unit = unit_mut(observed, node);
     "inactive".clone_into(&mut unit.active_state);
     unit.active_since_ms = 0;
@@ -331,7 +336,7 @@ pub(super) fn stop(observed: &mut Observed, node: &str) {
 }
 
 /// The member runs and does not answer.
-pub(super) fn silence(observed: &mut Observed, node: &str) {
+pub(crate) fn silence(observed: &mut Observed, node: &str) {
     host_mut(observed, node).etcd = Some(EtcdFact {
         error: "connection refused".to_owned(),
         ..EtcdFact::default()
@@ -339,7 +344,7 @@ pub(super) fn silence(observed: &mut Observed, node: &str) {
 }
 
 /// No member sees a quorum.
-pub(super) fn without_quorum(observed: &mut Observed) {
+pub(crate) fn without_quorum(observed: &mut Observed) {
     for fact in observed.hosts.values_mut() {
         if let Fact::Known(HostFacts {
             etcd: Some(etcd), ..

@@ -1,4 +1,4 @@
-//! Members of before that have no place in the configuration of now.
+//! Members of before: those that have no place in the configuration of now, and those that have another one.
 
 use crate::name::NodeKey;
 
@@ -13,4 +13,15 @@ pub struct Former {
     pub peer_url: String,
     /// Its client URL.
     pub client_url: String,
+}
+
+/// Where a member was before a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FormerPlace {
+    /// How the helper on its host reached it.
+    pub endpoint: String,
+    /// What the member list knew it by.
+    pub(super) peer_url: String,
+    /// What others called it: its certificates keep that until it is restarted.
+    pub(super) names: [String; 2],
 }

@@ -2,9 +2,11 @@
 
 use super::{
     certificate::{CERTIFICATE_MODE, KEY_MODE},
+    defragmentation,
     desired::Desired,
-    names,
+    kept, names,
     observed::Observed,
+    origin::Origin,
     render::{Phase, files, files_to_join},
     role::Role,
 };
@@ -15,7 +17,7 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
     // Names that people and older tools look for; with two CAs on a host the last one has them.
     let link = |name: &str| Item::Link {
         path: format!("{}/{name}", names::TLS),
-        target: desired.issuer.root_path(),
+        target: desired.trusted_path(),
         is_courtesy: true,
     };
     let mut items = vec![user(desired)];
@@ -36,6 +38,38 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
     items
 }
 
+/// What a host needs before its member is taken over from another tool. Its data may lie where that of others will.
+pub fn before_takeover(desired: &Desired) -> Vec<Item> {
+    let directories = names::DIRECTORIES.into_iter();
+    let directories = directories.filter(|(path, _)| *path != names::HOME);
+    let directories = directories.map(|(path, mode)| Item::SharedDirectory {
+        path: path.to_owned(),
+        mode,
+    });
+    std::iter::once(user(desired)).chain(directories).collect()
+}
+
+/// The certificates and keys that such a member keeps: where each is, where its copy goes, and the mode of that.
+pub fn kept_copies(
+    desired: &Desired,
+    key: &NodeKey,
+    origin: &Origin,
+) -> Vec<(String, String, u32)> {
+    let pairs = [(Role::Peer, &origin.peer), (Role::Server, &origin.server)];
+    let copies = pairs.into_iter().flat_map(|(role, pair)| {
+        let stem = kept::stem(&desired.name, key, role);
+        [
+            (
+                pair.certificate.clone(),
+                format!("{stem}.crt"),
+                CERTIFICATE_MODE,
+            ),
+            (pair.key.clone(), format!("{stem}.key"), KEY_MODE),
+        ]
+    });
+    copies.collect()
+}
+
 /// Files, what makes units start at boot, and one reload for all of it.
 pub fn written(desired: &Desired, key: &NodeKey, phase: Phase) -> Vec<Item> {
     let files = files(desired, key, &desired.nodes[key], phase).into_iter();
@@ -47,17 +81,31 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: Phase) -> Vec<Item> {
             is_courtesy: false,
         });
     let items = files.map(Item::File).chain(wanted);
-    items.chain([Item::Reload]).collect()
+    let unwanted = defragmentation::left(desired).into_iter().map(Item::Absent);
+    items.chain(unwanted).chain([Item::Reload]).collect()
 }
 
 /// Units of a node that start at boot, and for which target.
 pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
-    let timers = Role::ALL.map(|role| {
-        let timer = format!("{}.timer", names::renewal(&desired.name, role.as_str()));
-        (timer, "timers.target")
-    });
+    let timers = timers(desired).map(|timer| (timer, "timers.target"));
+    let timers = timers.into_iter().filter(|_| desired.has_timers);
     let member = (names::unit(&desired.name, key), "multi-user.target");
-    std::iter::once(member).chain(timers).collect()
+    let [timer, _] = defragmentation::units(&desired.name);
+    let wanted = desired
+        .defragmentation_hour
+        .map(|_| (timer, "timers.target"));
+    let units = std::iter::once(member).chain(timers);
+    units.chain(wanted).collect()
+}
+
+/// Timers that neither tick nor start at boot.
+pub fn idle_timers(desired: &Desired) -> Vec<String> {
+    let timers = timers(desired).into_iter();
+    timers.filter(|_| !desired.has_timers).collect()
+}
+
+fn timers(desired: &Desired) -> [String; 3] {
+    Role::ALL.map(|role| format!("{}.timer", names::renewal(&desired.name, role.as_str())))
 }
 
 /// What gives a member that is stopped to the user that it should have: data, keys and unit.

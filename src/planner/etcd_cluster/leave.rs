@@ -35,6 +35,14 @@ pub(super) fn joining(before: &Desired, wanted: &Desired) -> Desired {
     joining
 }
 
+/// Nodes that are on other machines from now on.
+pub(super) fn moves(before: &Desired, wanted: &Desired) -> Vec<NodeKey> {
+    let joining = wanted.joining(before).into_iter();
+    joining
+        .filter(|key| before.nodes.contains_key(key))
+        .collect()
+}
+
 /// Former members that are still in the member list, each with its entry.
 fn listed<'a>(desired: &'a Desired, observed: &'a Observed) -> Vec<(&'a Former, &'a MemberFact)> {
     let members = observed.members().unwrap_or_default();
@@ -87,10 +95,7 @@ pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>,
     if let Some((former, member)) = listed.first()
         && let Err(reason) = may_leave(desired, observed, &former.key, member.id)
     {
-        return Err(format!(
-            "{} ({}) cannot leave: {reason}",
-            former.key, former.host
-        ));
+        return Err(cannot_leave(former, &reason));
     }
     let voters = voters(desired, observed);
     let steps = listed.iter().zip(1..).map(|((former, member), gone)| {
@@ -106,37 +111,88 @@ pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>,
     Ok(steps.collect())
 }
 
+/// Why former members cannot leave while the member list is not told: they may still vote, and a member that is taken off
+/// its host before it has left the list is a vote that is lost.
+pub(super) fn untold(desired: &Desired, observed: &Observed) -> Option<String> {
+    let former = desired.former.first()?;
+    if observed.members().is_some() {
+        return None;
+    }
+    let reason = told(desired, observed).err()?;
+    Some(cannot_leave(former, &reason))
+}
+
+fn cannot_leave(former: &Former, reason: &Unsafe) -> String {
+    format!("{} ({}) cannot leave: {reason}", former.key, former.host)
+}
+
 /// Whether one member goes on alone by this very change: the others are lost already.
 pub(super) fn is_saved(before: &Desired, wanted: &Desired) -> bool {
-    let trigger = |desired: &Desired| desired.restore.as_ref()?.trigger.clone();
     let restore = wanted.restore.as_ref();
     restore.is_some_and(|restore| restore.survivor().is_some())
-        && trigger(before) != trigger(wanted)
+        && before.restore_trigger() != wanted.restore_trigger()
 }
 
 /// Refuses changes of membership that would cost the cluster, or that nobody could carry out.
 pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems) {
     let (former, joining) = (former(before, wanted), joining(before, wanted));
+    let moves = moves(before, wanted);
     let stays = before.nodes.len() - former.len();
     if stays == 0 {
+        let way = if moves.len() < 2 {
+            "The new host gets its data from a member that stays. Add it as one more node, and apply; then take the former node \
+             away."
+        } else {
+            "If the state is lost on the way, the cluster is found again by a host that stays. Move all members but one, and \
+             apply; then move the last one."
+        };
         problems.error(
             &["nodes"],
             "No member would stay",
-            "The others get their data from a member that stays. Move the nodes one at a time, each with an apply of its \
-             own. Nothing was changed.",
+            format!("{way} Nothing was changed."),
         );
         return;
     }
+    let is_restored = wanted.restore_trigger().is_some()
+        && wanted.restore_trigger() != before.restore_trigger()
+        && !is_saved(before, wanted);
+    if let Some(gone) = former.first().filter(|_| is_restored) {
+        problems.error(
+            &["restore"],
+            "Members leave by an apply of their own",
+            format!(
+                "Node \"{}\" leaves, and would go on with the data of before while the others get that of the backup. Restore \
+                 first, with all nodes as they were; name those whose hosts are lost in gone_nodes. Nothing was changed.",
+                gone.key
+            ),
+        );
+    }
     let exchanged = former.len().min(joining.nodes.len());
     let spare = before.nodes.len() - quorum(before.nodes.len());
-    if exchanged > spare.max(1) && !is_saved(before, wanted) {
+    let is_named = |key: &NodeKey| wanted.nodes[key].machine.is_some();
+    let are_there = moves.len() == exchanged && moves.iter().all(is_named);
+    if exchanged > spare.max(1) && !are_there && !is_saved(before, wanted) {
         problems.error(
             &["nodes"],
             format!("{exchanged} members would be exchanged at once"),
             format!(
-                "A cluster of {} can lose {spare}, and their hosts may be gone already. Exchange one at a time, each with \
-                 an apply of its own. Nothing was changed.",
+                "A cluster of {} can lose {spare}, and the machines that they are on may be replaced by this very run. \
+                 Exchange one at a time, each with an apply of its own. Or give all nodes machine, an id that changes with \
+                 the machine: then a plan that replaces too many is refused, and these members move one after the other. \
+                 Nothing was changed.",
                 before.nodes.len()
+            ),
+        );
+    }
+    let only_moved = before.moved(wanted, &moves);
+    if moves.len() > 1 && only_moved.is_other(wanted) && !is_saved(before, wanted) {
+        problems.error(
+            &["nodes"],
+            "Members move by an apply of their own",
+            format!(
+                "{} members go to other machines, one after the other, and something else would change too. Apply one, then \
+                 the other. Nothing was changed.",
+                moves.len()
             ),
         );
     }
@@ -146,26 +202,14 @@ pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
             was.address == node.address || was.host == node.host
         };
         if let Some(former) = former.iter().find(on_its_host) {
-            let (summary, detail) = if former.key == *key {
-                (
-                    "The address of a member cannot change yet".to_owned(),
-                    format!(
-                        "{} stays the host of node \"{key}\", and its address would be another one. Move the member to \
-                         another host, or set the address again.",
-                        node.host
-                    ),
-                )
-            } else {
-                (
-                    format!("Node \"{}\" cannot be renamed", former.key),
-                    format!(
-                        "Its key stands in names and paths on {} for life. Call it \"{}\" again.",
-                        node.host, former.key
-                    ),
-                )
-            };
-            let detail = format!("{detail} Nothing was changed.");
-            problems.error(&["nodes", key.as_str()], summary, detail);
+            problems.error(
+                &["nodes", key.as_str()],
+                format!("Node \"{}\" cannot be renamed", former.key),
+                format!(
+                    "Its key stands in names and paths on {} for life. Call it \"{}\" again. Nothing was changed.",
+                    node.host, former.key
+                ),
+            );
         }
     }
 }
@@ -175,15 +219,20 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::{
-            fixture::{config, desired, host_mut, key, observed, read, silence},
+            fixture::{config, desired, host_mut, key, lose_data, observed, read, silence, unlist},
             plan::plan,
+            restored::Restore,
         },
         facts::{Fact, HostFacts},
     };
 
-    /// The cluster of three after a change of its nodes, and what hosts say that stay.
     fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
-        let before = desired(3);
+        changed_of(3, change)
+    }
+
+    /// A cluster after a change of its nodes, and what hosts say that stay.
+    fn changed_of(members: usize, change: impl Fn(&mut Desired)) -> (Desired, Observed) {
+        let before = desired(members);
         let mut wanted = before.clone();
         change(&mut wanted);
         wanted.former = former(&before, &wanted);
@@ -247,6 +296,41 @@ mod tests {
     }
 
     #[test]
+    fn no_member_leaves_while_the_list_is_not_told() {
+        let (wanted, mut seen) = changed(|wanted| drop(wanted.nodes.remove(&key("3"))));
+        for node in ["1", "2"] {
+            let etcd = host_mut(&mut seen, node).etcd.as_mut().expect("a member");
+            etcd.members.clear();
+            etcd.error = "permission denied".to_owned();
+        }
+        let blocked = plan(&wanted, &seen).blocked;
+        let reason =
+            "3 (10.0.1.13) cannot leave: no member that sees a quorum told the member list";
+        assert!(blocked[0].starts_with(reason), "{blocked:?}");
+    }
+
+    #[test]
+    fn members_without_data_make_way_for_one_that_cannot_leave_before() {
+        let (wanted, mut seen) = changed_of(5, |wanted| drop(wanted.nodes.remove(&key("1"))));
+        let first = crate::etcd_cluster::fixture::id(&key("1"));
+        host_mut(&mut seen, "2").heard.insert(first);
+        for node in ["3", "4"] {
+            lose_data(&wanted, &mut seen, node);
+        }
+        assert_eq!(plan(&wanted, &seen).blocked, [""; 0]);
+        assert_eq!(
+            steps(&wanted, &seen),
+            ["remove member 8e9e0033 of 3, whose data is lost"]
+        );
+        unlist(&mut seen, "3");
+        assert!(
+            steps(&wanted, &seen)[0].starts_with("remove 1 (10.0.1.11) from the cluster"),
+            "{:?}",
+            steps(&wanted, &seen)
+        );
+    }
+
+    #[test]
     fn a_dead_host_is_replaced_by_another_one() {
         let (wanted, seen) = changed(|wanted| {
             let node = fourth(wanted);
@@ -285,23 +369,49 @@ mod tests {
             }
         };
         assert_eq!(check(&|wanted| exchange(wanted, &["2"])), None);
+        let lone = {
+            let (before, mut wanted, mut problems) = (desired(1), desired(1), Problems::default());
+            exchange(&mut wanted, &["1"]);
+            super::check(&before, &wanted, &mut problems);
+            problems.0.remove(0).summary
+        };
+        assert_eq!(lone, "No member would stay");
         let two = check(&|wanted| exchange(wanted, &["2", "3"]));
         assert_eq!(two.as_deref(), Some("2 members would be exchanged at once"));
+        let named = |wanted: &mut Desired| {
+            exchange(wanted, &["1", "2"]);
+            for node in wanted.nodes.values_mut() {
+                node.machine = Some(node.host.clone());
+            }
+        };
+        assert_eq!(check(&named), None);
         let all = check(&|wanted| exchange(wanted, &["1", "2", "3"]));
         assert_eq!(all.as_deref(), Some("No member would stay"));
+        let and_more = check(&|wanted| {
+            named(wanted);
+            wanted.client_port += 1;
+        });
+        assert_eq!(
+            and_more.as_deref(),
+            Some("Members move by an apply of their own")
+        );
+        let restored = check(&|wanted| {
+            wanted.nodes.remove(&key("3"));
+            wanted.restore = Some(Restore {
+                from: "latest".to_owned(),
+                trigger: Some("now".to_owned()),
+                ..Restore::default()
+            });
+        });
+        assert_eq!(
+            restored.as_deref(),
+            Some("Members leave by an apply of their own")
+        );
         let renamed = check(&|wanted| {
             let node = wanted.nodes.remove(&key("3")).expect("a node");
             wanted.nodes.insert(key("4"), node);
         });
         assert_eq!(renamed.as_deref(), Some("Node \"3\" cannot be renamed"));
-        let moved = check(&|wanted| {
-            let node = wanted.nodes.get_mut(&key("3")).expect("a node");
-            node.address = [10, 0, 9, 9].into();
-        });
-        assert_eq!(
-            moved.as_deref(),
-            Some("The address of a member cannot change yet")
-        );
         assert_eq!(check(&|wanted| drop(wanted.nodes.remove(&key("2")))), None);
     }
 }

@@ -5,7 +5,7 @@ use super::{
     leave::may_leave,
     membership::{Standing, standing},
     observed::Observed,
-    safety::may_disrupt,
+    safety::{may_disrupt, nobody_serves},
     step::{Plan, Step},
 };
 use crate::name::NodeKey;
@@ -25,7 +25,9 @@ pub(super) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<V
         ));
     }
     for step in &wave {
-        if !observed.bootstrapped() && step.disrupts() {
+        // A cluster of another tool has one, and no host has written it down.
+        let is_new = !observed.bootstrapped() && !matches!(step, Step::TakeOver { .. });
+        if is_new && step.disrupts() {
             violations.push(Violation(format!(
                 "{step}: the cluster has had no quorum yet"
             )));
@@ -47,21 +49,24 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
     };
     match step {
         Step::RestartMember { node, .. } if learns(node) => None,
-        Step::RestartMember { node, .. } | Step::Defragment { node, .. } => {
-            may_disrupt(desired, observed, node)
-                .err()
-                .map(|reason| reason.to_string())
+        Step::RestartMember { node, .. }
+        | Step::Defragment { node, .. }
+        | Step::TakeOver { node, .. } => may_disrupt(desired, observed, node)
+            .err()
+            .map(|reason| reason.to_string()),
+        Step::RestartTogether { .. } => {
+            (!nobody_serves(desired, observed)).then(|| "a member serves".to_owned())
         }
-        Step::RemoveMember { node, member_id } => match may_disrupt(desired, observed, node) {
-            Err(reason) => Some(reason.to_string()),
-            Ok(()) => (!listed(*member_id)).then(|| "its member is not in the list".to_owned()),
-        },
-        Step::RetireMember {
+        Step::RemoveMember { node, member_id }
+        | Step::RetireMember {
             node, member_id, ..
         } => match may_leave(desired, observed, node, *member_id) {
             Err(reason) => Some(reason.to_string()),
             Ok(()) => (!listed(*member_id)).then(|| "its member is not in the list".to_owned()),
         },
+        Step::UpdateMember { node, .. } => {
+            (!votes(node)).then(|| "its member does not vote".to_owned())
+        }
         Step::MoveLeader { to, .. } => {
             (!observed.is_healthy(to)).then(|| format!("{to} is not known to be healthy"))
         }

@@ -1,10 +1,19 @@
-//! What lets a cluster take writes again whose database was full: etcd refuses them until its alarm is taken back.
+//! What keeps databases below their quota, and lets a cluster take writes again whose database was full: etcd refuses
+//! them until its alarm is taken back.
 
 use super::{
-    desired::Desired, names, observed::Observed, quota::is_nearly_full, safety::tolerance,
-    status::raised, step::Step,
+    desired::Desired,
+    names,
+    observed::Observed,
+    quota::is_nearly_full,
+    safety::{may_disrupt, tolerance},
+    status::raised,
+    step::Step,
 };
 use crate::name::NodeKey;
+
+/// Free space that is given back before the alarm, as a part of the quota. etcd's file grows in steps of 16 MiB.
+const WORTH_PERCENT: u64 = 20;
 
 /// What helps the member of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,23 +28,33 @@ impl Relief {
     /// What is wrong with the member.
     pub(super) fn sentence(self, desired: &Desired, key: &NodeKey) -> String {
         let member = names::member(&desired.name, key);
-        let why = match self {
-            Self::Defragment => "its database is full, and a part of that is free space",
-            Self::Disarm => "its database was full, and has room again",
-        };
-        format!("{member} refuses writes: {why}")
+        match self {
+            Self::Defragment => {
+                format!(
+                    "the database of {member} is near its quota, and a part of it is free space"
+                )
+            }
+            Self::Disarm => {
+                format!("{member} refuses writes: its database was full, and has room again")
+            }
+        }
     }
 }
 
-/// What a member needs after an alarm that a database is full. Nothing where all of it is in use: that takes a larger
+/// What a member needs whose database is full, or was when the alarm was raised. Nothing where all of it is in use: that takes a larger
 /// quota, or a history that is compacted.
 pub(super) fn relief(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<Relief> {
+    let etcd = observed.member(key)?;
+    let has_room = |bytes: u64| bytes > 0 && !is_nearly_full(desired, bytes);
     let mut alarms = raised(desired, observed);
     alarms.retain(|(_, kind)| kind == "NOSPACE");
-    let etcd = observed.member(key).filter(|_| !alarms.is_empty())?;
-    let has_room = |bytes: u64| bytes > 0 && !is_nearly_full(desired, bytes);
-    if !has_room(etcd.database_size_bytes) {
-        return has_room(etcd.database_used_bytes).then_some(Relief::Defragment);
+    let (size, used) = (etcd.database_size_bytes, etcd.database_used_bytes);
+    if !has_room(size) {
+        // Before the alarm it must be worth it, and never stand in the way of anything else.
+        let pays = size.saturating_sub(used) >= desired.quota_bytes() / 100 * WORTH_PERCENT
+            && may_disrupt(desired, observed, key).is_ok();
+        let is_due = has_room(used) && (!alarms.is_empty() || pays);
+        return is_due.then_some(Relief::Defragment);
     }
     // A member that has left the cluster leaves its alarm.
     let answers = |id: u64| {
@@ -115,6 +134,17 @@ mod tests {
                 .iter()
                 .any(|step| step.starts_with("take back"))
         );
+    }
+
+    #[test]
+    fn free_space_is_given_back_before_the_alarm() {
+        let (desired, mut seen) = full(2040, 100);
+        for node in ["1", "2", "3"] {
+            etcd_mut(&mut seen, node).alarms.clear();
+        }
+        let why = "2 (10.0.1.12): the database of etcd-k8s-2 is near its quota, and a part of it is free space";
+        assert_eq!(drift(&desired, &seen)[1], why);
+        assert_eq!(loud(&desired, &seen).len(), 4);
     }
 
     #[test]

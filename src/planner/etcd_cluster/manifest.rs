@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{desired::Desired, restored::Restored};
+use super::{desired::Desired, origin::Origin, restored::Restored};
 use crate::name::NodeKey;
 
 /// The cluster as this host last knew it.
@@ -40,6 +40,9 @@ pub struct Manifest {
     /// The backup that its data is from; none if it is from no backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<Restored>,
+    /// The member that another tool runs here, until it is taken over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
     /// What an import wants to find again; opaque here.
     #[serde(default)]
     pub record: String,
@@ -54,6 +57,8 @@ pub(super) struct Noted {
     pub(super) bootstrapped: bool,
     /// As [`Manifest::restored`].
     pub(super) restored: Option<Restored>,
+    /// As [`Manifest::origin`].
+    pub(super) origin: Option<Origin>,
 }
 
 impl Manifest {
@@ -63,6 +68,7 @@ impl Manifest {
             started_with: self.started_with.clone(),
             bootstrapped: self.bootstrapped,
             restored: self.restored.clone(),
+            origin: self.origin.clone(),
         }
     }
 
@@ -89,10 +95,17 @@ impl Manifest {
             started_with: noted.started_with.clone(),
             bootstrapped: noted.bootstrapped,
             restored: noted.restored.clone(),
+            origin: noted.origin.clone(),
             fingerprint: desired.fingerprint(),
             certificate_scope: desired.certificate_scope.clone(),
             record: desired.record.clone(),
         }
+    }
+
+    /// Ports that the cluster has claimed on this host.
+    pub(super) fn ports(&self) -> Vec<u16> {
+        let always = [self.client_port, self.peer_port];
+        always.into_iter().chain(self.metrics_port).collect()
     }
 
     /// Reads what a host has; `None` if it is not there or of a newer format.

@@ -1,7 +1,7 @@
 //! How nodes stand in the member list. Matched by id or exact peer URL, never by name.
 
-use super::{desired::Desired, observed::Observed};
-use crate::{facts::MemberFact, name::NodeKey, node::Node};
+use super::{desired::Desired, observed::Observed, written::is_written};
+use crate::{facts::MemberFact, name::NodeKey};
 
 /// How a node stands in the member list.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -36,12 +36,22 @@ pub(super) fn standing<'a>(
 
 /// Whether an entry is that of a node by its peer URL.
 pub(super) fn is_of_node(desired: &Desired, member: &MemberFact) -> bool {
-    let mut nodes = desired.nodes.values();
-    nodes.any(|node| member.peer_urls.contains(&desired.peer_url(node)))
+    let mut keys = desired.nodes.keys();
+    keys.any(|key| is_named(desired, key, member))
+}
+
+/// Whether an entry has the peer URL that a node has, or had before this change.
+fn is_named(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
+    let Some(node) = desired.nodes.get(key) else {
+        return false;
+    };
+    let former = desired.former_places.get(key);
+    member.peer_urls.contains(&desired.peer_url(node))
+        || former.is_some_and(|former| member.peer_urls.contains(&former.peer_url))
 }
 
 /// Members that belong to no node, and to none of before: somebody added them, or changed the peer URL of one of ours.
-pub(super) fn unknown_members<'a>(
+pub(crate) fn unknown_members<'a>(
     desired: &Desired,
     observed: &'a Observed,
 ) -> Vec<&'a MemberFact> {
@@ -59,21 +69,19 @@ pub(super) fn unknown_members<'a>(
 }
 
 /// A stranger in words: `member 8e9e05c52164694d (https://10.0.1.10:2380)`.
-pub(super) fn called(member: &MemberFact) -> String {
+pub(crate) fn called(member: &MemberFact) -> String {
     format!("member {:x} ({})", member.id, member.peer_urls.join(", "))
 }
 
 fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberFact) -> bool {
-    let names = |node: &Node| member.peer_urls.contains(&desired.peer_url(node));
-    if desired.nodes.get(key).is_some_and(names) {
+    if is_named(desired, key, member) {
         return true;
     }
     // Who answers on a host that is not the node's own is another one's member.
-    let is_anothers = desired.nodes.values().any(names);
     let answers = observed
         .member(key)
         .is_some_and(|etcd| etcd.member_id == member.id);
-    answers && !is_anothers
+    (answers || is_written(desired, observed, key, member)) && !is_of_node(desired, member)
 }
 
 #[cfg(test)]

@@ -6,6 +6,10 @@ use crate::{facts::Fact, name::NodeKey, problem::Problems};
 /// Nodes whose hosts were not seen and would be otherwise if they had been, in sentences. Without them
 /// an apply would seem to have done what it did not even try.
 pub(super) fn not_applied(before: &Desired, wanted: &Desired, observed: &Observed) -> Vec<String> {
+    // The others go to another CA without them, and every later plan says what they lack.
+    if wanted.former_issuer.is_some() {
+        return Vec::new();
+    }
     let waits = |key: &&NodeKey| {
         observed.host(key).is_none()
             && (!before.nodes.contains_key(*key) || is_other_on(before, wanted, key))
@@ -55,6 +59,7 @@ fn is_other_on(before: &Desired, wanted: &Desired, key: &NodeKey) -> bool {
             files(&listed, key, &desired.nodes[key], Phase::Existing),
             Role::ALL.map(|role| subject(desired, key, role, &[])),
             desired.certificate_lifetime_s,
+            (desired.has_timers, desired.renew_trigger.clone()),
             desired.version.clone(),
         )
     };

@@ -1,6 +1,6 @@
 //! A cluster as it was seen.
 
-use super::{manifest::Manifest, names};
+use super::{manifest::Manifest, names, origin::Origin};
 use crate::{
     facts::{EtcdFact, Fact, MemberFact},
     name::{Name, NodeKey},
@@ -23,6 +23,17 @@ impl Observed {
     /// The manifest on a node's host.
     pub fn manifest(&self, key: &NodeKey) -> Option<Manifest> {
         Manifest::parse(&self.host(key)?.owner.as_ref()?.manifest)
+    }
+
+    /// The text of the configuration file of a member, as its host has it.
+    pub(super) fn configuration(&self, cluster: &Name, key: &NodeKey) -> Option<&str> {
+        let path = names::configuration(cluster, key);
+        self.host(key)?.files.get(&path)?.content.as_deref()
+    }
+
+    /// The member that another tool still runs in the place of that of a node.
+    pub(super) fn origin(&self, key: &NodeKey) -> Option<Origin> {
+        self.manifest(key)?.origin
     }
 
     /// Whether the cluster had its first quorum, by what any host wrote down.

@@ -176,7 +176,8 @@ fn moved(desired: &Desired, key: &NodeKey, host: &HostFacts, before: &Observed) 
     }
     let is_same = !host.machine_id.is_empty() && before.machine(key) == Some(&host.machine_id);
     is_same.then(|| {
-        "it is the machine that the node had, and the address of a member there cannot change yet"
+        "it is the machine that the node had. To give its member another address there, change that and leave host as it \
+         was, apply, and change host after it"
             .to_owned()
     })
 }

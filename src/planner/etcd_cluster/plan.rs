@@ -6,17 +6,20 @@ use super::{
     desired::Desired,
     findings::{self, Finding, Remedy},
     leader::move_leader_first,
-    leave::leave,
+    leave::{leave, untold},
     maintenance::{Relief, defragment},
     membership::{Standing, standing},
     names,
     observed::Observed,
+    permission::denied,
     place,
-    rejoin::{can_run, is_idle, rejoin},
+    readdress::{is_renamed, update},
+    rejoin::{can_run, is_idle, make_way, rejoin},
     render::fingerprint,
     restore,
-    safety::{may_disrupt, may_disrupt_later, quorum, tolerance, voters},
+    safety::{may_disrupt, may_disrupt_later, nobody_serves, quorum, tolerance, voters},
     step::{Plan, Step, mended},
+    takeover,
     trust::without_ca,
     unseen::unseen,
     upgrade::{change_format, runs_another, snapshot_first},
@@ -81,6 +84,9 @@ fn plan_for(
     if !plan.blocked.is_empty() {
         return plan;
     }
+    if let Some(takeover) = takeover::plan(desired, observed) {
+        return takeover;
+    }
     let bootstrapped = observed.bootstrapped();
     if !bootstrapped {
         plan.blocked = unseen(desired, observed);
@@ -108,24 +114,42 @@ fn plan_for(
         found.sort_by_key(|finding| finding.remedy);
     }
     for (key, found) in &all {
-        quiet(desired, key, found, &mut plan.steps);
+        prepared(desired, key, found, &mut plan.steps);
+        if !(bootstrapped && keeps_names(desired, observed, key, found)) {
+            certified(key, found, &mut plan.steps);
+        }
         if !waits(desired, observed, key, found) {
             written(key, found, &mut plan.steps);
         }
     }
     if bootstrapped {
+        let together = restart_together(desired, observed, &all);
+        if !together.is_empty() {
+            plan.steps.extend(together);
+            return plan;
+        }
+        plan.blocked.extend(untold(desired, observed));
         match leave(desired, observed) {
             Ok(steps) => plan.steps.extend(steps),
             Err(reason) => {
                 // Others may be mended first, and then it can.
-                plan.blocked.push(reason);
+                let lost: Vec<&NodeKey> = nodes_with(&all, Remedy::Rejoin).collect();
+                let way = make_way(desired, observed, &lost);
+                plan.blocked.extend(way.is_none().then_some(reason));
                 starts(desired, observed, &all, &mut plan);
+                plan.steps.extend(way);
                 return plan;
             }
         }
         plan.steps.extend(snapshot_first(desired, observed));
         plan.steps.extend(change_format(desired, observed));
         plan.steps.extend(finishes(&all));
+        for key in nodes_with(&all, Remedy::Update).filter(|key| !owes_restart(&all, key)) {
+            match updated(desired, observed, key) {
+                Ok(step) => plan.steps.extend(step),
+                Err(reason) => plan.blocked.push(reason),
+            }
+        }
         starts(desired, observed, &all, &mut plan);
         let learns =
             |key: &NodeKey| matches!(standing(desired, observed, key), Standing::Learner(_));
@@ -137,6 +161,7 @@ fn plan_for(
             .partition(|key| learns(key) && owes_restart(&all, key));
         // One that runs with other options than it should may never catch up.
         for key in learners {
+            plan.steps.extend(renamed(desired, observed, &all, key));
             plan.steps.extend(rewritten(desired, observed, &all, key));
             plan.steps.push(restart(desired, observed, key));
         }
@@ -186,6 +211,12 @@ fn has(found: &[Finding], remedy: impl Fn(Remedy) -> bool) -> bool {
 
 /// Steps that no client notices.
 fn quiet(desired: &Desired, key: &NodeKey, found: &[Finding], steps: &mut Vec<Step>) {
+    prepared(desired, key, found, steps);
+    certified(key, found, steps);
+}
+
+/// What its host gets for a member.
+fn prepared(desired: &Desired, key: &NodeKey, found: &[Finding], steps: &mut Vec<Step>) {
     let node = || key.clone();
     if has(found, |remedy| remedy == Remedy::Prepare) {
         steps.push(Step::PrepareHost { node: node() });
@@ -197,16 +228,57 @@ fn quiet(desired: &Desired, key: &NodeKey, found: &[Finding], steps: &mut Vec<St
             version,
         });
     }
+}
+
+fn certified(key: &NodeKey, found: &[Finding], steps: &mut Vec<Step>) {
     for role in super::Role::ALL {
         if has(found, |remedy| remedy == Remedy::Issue(role)) {
-            steps.push(Step::IssueCertificate { node: node(), role });
+            let node = key.clone();
+            steps.push(Step::IssueCertificate { node, role });
         }
+    }
+}
+
+/// Whether a member needs the names in its certificates until it is restarted.
+fn keeps_names(desired: &Desired, observed: &Observed, key: &NodeKey, found: &[Finding]) -> bool {
+    has(found, owes) && can_run(desired, observed, key) && is_renamed(desired, observed, key)
+}
+
+/// New certificates for a node that is restarted next, if they wait for that.
+fn renamed(
+    desired: &Desired,
+    observed: &Observed,
+    all: &[(&NodeKey, Vec<Finding>)],
+    key: &NodeKey,
+) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for (other, found) in all {
+        if *other == key && keeps_names(desired, observed, key, found) {
+            certified(key, found, &mut steps);
+        }
+    }
+    steps
+}
+
+/// What enters a member in the list where it is from now on, if that has it elsewhere, or why nobody may.
+fn updated(desired: &Desired, observed: &Observed, key: &NodeKey) -> Result<Option<Step>, String> {
+    match (update(desired, observed, key), denied(desired, observed)) {
+        (Some(_), Some([why, way])) => {
+            let called = desired.called(key);
+            Err(format!(
+                "{called} cannot be at another address: {why}; {way}"
+            ))
+        }
+        (step, _) => Ok(step),
     }
 }
 
 /// Whether files are written only right before the restart that shows what they are worth: an option that
 /// etcd does not take must be met by one member, and not wait for the crash of the next.
 fn waits(desired: &Desired, observed: &Observed, key: &NodeKey, found: &[Finding]) -> bool {
+    if revives(desired, observed) {
+        return false;
+    }
     let mut owed = found
         .iter()
         .filter(|finding| finding.remedy == Remedy::WriteAndRestart);
@@ -338,8 +410,35 @@ fn starts(
     }
 }
 
+/// Whether no member can serve before a quorum of them has other certificates, and trusts these.
+fn revives(desired: &Desired, observed: &Observed) -> bool {
+    let passage = desired.passage.as_ref();
+    passage.is_some_and(|passage| passage.is_together) && nobody_serves(desired, observed)
+}
+
+/// All members that such a restart is owed to. One alone would wait for others in vain.
+fn restart_together(
+    desired: &Desired,
+    observed: &Observed,
+    all: &[(&NodeKey, Vec<Finding>)],
+) -> Vec<Step> {
+    let keys = all.iter().map(|(key, _)| *key);
+    let owing = keys.filter(|key| owes_restart(all, key));
+    let nodes: Vec<NodeKey> = owing.cloned().collect();
+    if nodes.is_empty() || !revives(desired, observed) {
+        return Vec::new();
+    }
+    let restart = Step::RestartTogether {
+        nodes: nodes.clone(),
+    };
+    vec![restart, Step::AwaitHealthy { nodes }]
+}
+
+fn owes(remedy: Remedy) -> bool {
+    matches!(remedy, Remedy::Restart | Remedy::WriteAndRestart)
+}
+
 fn owes_restart(all: &[(&NodeKey, Vec<Finding>)], key: &NodeKey) -> bool {
-    let owes = |remedy: Remedy| matches!(remedy, Remedy::Restart | Remedy::WriteAndRestart);
     all.iter()
         .any(|(other, found)| *other == key && has(found, owes))
 }
@@ -382,6 +481,18 @@ fn restarts(
                 let called = desired.called(key);
                 plan.blocked
                     .push(format!("{called} needs {needs}, but {reason}"));
+                continue;
+            }
+        }
+        let update =
+            updated(desired, observed, key).map(|step| step.filter(|_| owes_restart(all, key)));
+        match update {
+            Ok(step) => {
+                plan.steps.extend(renamed(desired, observed, all, key));
+                plan.steps.extend(step);
+            }
+            Err(reason) => {
+                plan.blocked.push(reason);
                 continue;
             }
         }

@@ -6,6 +6,7 @@
 use super::{
     desired::Desired,
     leader::move_leader_first,
+    leave::may_leave,
     membership::{Standing, called, standing, unknown_members},
     names,
     observed::Observed,
@@ -15,7 +16,7 @@ use super::{
     step::{Plan, Step, mended},
 };
 use crate::{
-    facts::{HostFacts, UnitFact},
+    facts::{HostFacts, MemberFact, UnitFact},
     name::NodeKey,
 };
 
@@ -45,11 +46,19 @@ fn need(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts)
         Standing::Voter(member) => Need::Replace(member.id),
         // etcd names a member when it has started once. Started again without its data it would
         // break the promise of what it has confirmed.
-        Standing::Learner(member) if !has_wal && !member.name.is_empty() => {
+        Standing::Learner(member)
+            if (!has_wal && !member.name.is_empty()) || is_elsewhere(desired, key, member) =>
+        {
             Need::Relearn(member.id)
         }
         Standing::Learner(member) => Need::Promote(member.id),
     }
+}
+
+/// Whether a learner began to join at another peer URL than the node has now.
+fn is_elsewhere(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
+    let url = desired.peer_url(&desired.nodes[key]);
+    member.is_learner && !member.peer_urls.contains(&url)
 }
 
 /// Nodes whose data seems lost. Hosts are not looked at in one moment: who was starting when its host was
@@ -74,7 +83,12 @@ pub(super) fn is_idle(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
 
 /// Whether the member of a node would run if it was started now.
 pub(super) fn can_run(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
-    observed.has_data(&desired.name, key) && standing(desired, observed, key) != Standing::Absent
+    let is_welcome = match standing(desired, observed, key) {
+        Standing::Absent => false,
+        Standing::Learner(member) => !is_elsewhere(desired, key, member),
+        Standing::Voter(_) | Standing::Unknown => true,
+    };
+    observed.has_data(&desired.name, key) && is_welcome
 }
 
 /// Brings nodes back that must join again.
@@ -99,14 +113,15 @@ pub(super) fn rejoin(desired: &Desired, observed: &Observed, nodes: &[&NodeKey],
         }
         match (need, &obstacle) {
             (Need::Unknown, _) => {
-                let (case, section) = if host.owner.is_none() {
-                    ("a removal was cut off", "A removal was cut off")
+                let (case, section, guide) = if host.owner.is_none() {
+                    ("a removal was cut off", "A removal was cut off", "On call")
                 } else {
-                    ("most of the others are lost for good", "A majority is lost")
+                    let case = "most of the others are lost for good";
+                    (case, "A majority is lost", "When hosts die")
                 };
                 plan.blocked.push(format!(
                     "{} has no data, and no member that sees a quorum can say whether it may join anew; if \
-                     {case}, see \"{section}\" in the guide \"On call\"",
+                     {case}, see \"{section}\" in the guide \"{guide}\"",
                     desired.called(key)
                 ));
             }
@@ -134,6 +149,20 @@ pub(super) fn rejoin(desired: &Desired, observed: &Observed, nodes: &[&NodeKey],
             }
         }
     }
+}
+
+/// Takes a member whose data is lost out of the list while a former one cannot leave for want of a quorum:
+/// what is dead is then no longer counted against those who serve.
+pub(super) fn make_way(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Option<Step> {
+    let is_allowed = denied(desired, observed).is_none();
+    nodes.iter().filter(|_| is_allowed).find_map(|key| {
+        let Need::Replace(member_id) = need(desired, observed, key, observed.host(key)?) else {
+            return None;
+        };
+        may_leave(desired, observed, key, member_id).ok()?;
+        let node = (*key).clone();
+        Some(Step::RemoveMember { node, member_id })
+    })
 }
 
 fn is_up(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {

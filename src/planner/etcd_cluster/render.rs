@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, fmt::Write as _};
 
 use super::{
     certificate::admitted,
+    defragmentation,
     desired::Desired,
+    kept::{self, Trust},
     membership::{Standing, standing},
     names,
     observed::Observed,
@@ -30,13 +32,24 @@ pub enum Phase {
 
 /// All files of a node, in the order in which they are written.
 pub fn files(desired: &Desired, key: &NodeKey, node: &Node, phase: Phase) -> Vec<RenderedFile> {
+    files_among(desired, &desired.initial_cluster(), key, node, phase)
+}
+
+/// The same where `initial` are the members that its cluster has.
+fn files_among(
+    desired: &Desired,
+    initial: &str,
+    key: &NodeKey,
+    node: &Node,
+    phase: Phase,
+) -> Vec<RenderedFile> {
     let mut files = vec![
         RenderedFile {
             path: names::configuration(&desired.name, key),
             user: "root",
             group: names::GROUP,
             mode: 0o640,
-            content: configuration(desired, key, node, phase),
+            content: configuration(desired, initial, key, node, phase),
             shared: false,
             follows: false,
             unit: false,
@@ -46,6 +59,7 @@ pub fn files(desired: &Desired, key: &NodeKey, node: &Node, phase: Phase) -> Vec
     for role in Role::ALL {
         files.extend(renewal(desired, key, role));
     }
+    files.extend(defragmentation::files(desired, key));
     files
 }
 
@@ -57,23 +71,33 @@ pub fn files_to_join(
     key: &NodeKey,
     node: &Node,
 ) -> Vec<RenderedFile> {
-    let mut listed = desired.clone();
-    listed
-        .nodes
-        .retain(|key, _| standing(desired, observed, key) != Standing::Absent);
-    files(&listed, key, node, Phase::Existing)
+    let entries = desired.nodes.iter().filter_map(|(key, node)| {
+        let name = names::member(&desired.name, key);
+        // While members get other addresses one after the other, some are still where they were.
+        let urls = match standing(desired, observed, key) {
+            Standing::Absent => return None,
+            Standing::Unknown => vec![desired.peer_url(node)],
+            Standing::Learner(member) | Standing::Voter(member) => member.peer_urls.clone(),
+        };
+        let urls = urls.iter().map(|url| format!("{name}={url}"));
+        Some(urls.collect::<Vec<_>>().join(","))
+    });
+    let initial = entries.collect::<Vec<_>>().join(",");
+    files_among(desired, &initial, key, node, Phase::Existing)
 }
 
 /// The configuration file.
-pub(super) fn configuration(desired: &Desired, key: &NodeKey, node: &Node, phase: Phase) -> String {
+fn configuration(
+    desired: &Desired,
+    initial: &str,
+    key: &NodeKey,
+    node: &Node,
+    phase: Phase,
+) -> String {
     let mut text = String::from(
         "# Written by terraform-provider-etcd. A change made here is drift: the next plan shows it.\n",
     );
-    line(
-        &mut text,
-        "initial-cluster",
-        &quote(&desired.initial_cluster()),
-    );
+    line(&mut text, "initial-cluster", &quote(initial));
     line(&mut text, "initial-cluster-token", &quote(&desired.token()));
     let state = if phase == Phase::New {
         "new"
@@ -114,7 +138,7 @@ pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
 }
 
 /// The options in a file that was written here, or edited by somebody.
-pub(super) fn parse(text: &str) -> BTreeMap<String, String> {
+pub(crate) fn parse(text: &str) -> BTreeMap<String, String> {
     let mut options = BTreeMap::new();
     let mut block = String::new();
     for line in text
@@ -171,17 +195,24 @@ type Block = (&'static str, Vec<(&'static str, String)>);
 
 fn tls(desired: &Desired, key: &NodeKey) -> [Block; 2] {
     let block = |role: Role, allowed: Role| {
-        let stem = names::certificate_stem(&desired.name, key, role.as_str());
-        vec![
+        let stem = match desired.trust {
+            Trust::Kept => kept::stem(&desired.name, key, role),
+            Trust::Issuer | Trust::Both => {
+                names::certificate_stem(&desired.name, key, role.as_str())
+            }
+        };
+        let mut options = vec![
             ("cert-file", quote(&format!("{stem}.crt"))),
             ("key-file", quote(&format!("{stem}.key"))),
             ("client-cert-auth", "true".to_owned()),
-            ("trusted-ca-file", quote(&desired.issuer.root_path())),
-            (
-                "allowed-hostname",
-                format!("[{}]", admitted(desired, allowed)),
-            ),
-        ]
+            ("trusted-ca-file", quote(&desired.trusted_path())),
+        ];
+        // Certificates of an older tool have no name of this cluster.
+        if desired.trust == Trust::Issuer {
+            let allowed = format!("[{}]", admitted(desired, allowed));
+            options.push(("allowed-hostname", allowed));
+        }
+        options
     };
     [
         (

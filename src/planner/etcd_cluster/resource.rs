@@ -8,13 +8,21 @@ use super::{
     checks::{View, check},
     desired::Desired,
     drift::drift,
-    leave::{former, is_saved, joining},
+    from_kept,
+    kept::Trust,
+    leave::{former, is_saved, joining, moves},
     not_applied::not_applied,
     observed::Observed,
+    other_ca::announce,
     plan::{announce_creation, plan},
+    readdress::former_places,
     refusal::Refusal,
+    renewing::{PROOF, renewing},
+    restored::Restore,
+    safety::quorum,
     status::status,
     steady::is_same,
+    takeover,
     trust::reissued,
     upgrade::{announced, at, path},
 };
@@ -35,6 +43,8 @@ pub struct Answers {
     pub access: Observed,
     /// About the size of databases, where the quota gets smaller: no plan may depend on them.
     pub sizes: Observed,
+    /// About ports and addresses that members are to get.
+    pub places: Observed,
     /// Who has the name of a new cluster at its CA.
     pub registered: Option<Registered>,
     /// The backup that it gets its data from, and what is known of it.
@@ -76,7 +86,47 @@ impl OnHosts for Desired {
 
     fn succeeding(mut self, before: &Self) -> Self {
         self.former = former(before, &self);
+        self.former_places = former_places(before, &self);
+        let is_over = before.restore_trigger() == self.restore_trigger();
+        if let Some(restore) = &mut self.restore {
+            restore.is_over = is_over;
+        }
+        self.is_renewed =
+            self.renew_trigger.is_some() && self.renew_trigger != before.renew_trigger;
+        let is_other = before.issuer.name != self.issuer.name;
+        self.former_issuer = is_other.then(|| before.issuer.clone());
+        self.was_kept = before.trust == Trust::Kept && self.trust == Trust::Issuer;
         self
+    }
+
+    fn dies_without(&self, gone: &[String], known: &Observed) -> Option<usize> {
+        let (members, needed) = (self.nodes.len(), quorum(self.nodes.len()));
+        let healthy = self.nodes.keys().filter(|key| known.is_healthy(key));
+        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) =
+            healthy.partition(|key| gone.iter().any(|gone| gone == key.as_str()));
+        (!lost.is_empty() && left.len() < needed).then_some(members - needed)
+    }
+
+    /// One that is reached as before is on its machine, whatever address it gets there.
+    fn stays(was: &Node, now: &Node) -> bool {
+        was.address == now.address || was.host == now.host
+    }
+
+    fn moves(&self, wanted: &Self) -> Vec<NodeKey> {
+        // One that goes on alone takes others in, whatever machines they are on.
+        if is_saved(self, wanted) {
+            return Vec::new();
+        }
+        moves(self, wanted)
+    }
+
+    fn moved(&self, wanted: &Self, keys: &[NodeKey]) -> Self {
+        let mut moved = self.clone();
+        let nodes = keys
+            .iter()
+            .map(|key| (key.clone(), wanted.nodes[key].clone()));
+        moved.nodes.extend(nodes);
+        moved
     }
 
     fn lost(&self, before: &Self) -> Vec<NodeKey> {
@@ -86,8 +136,22 @@ impl OnHosts for Desired {
     }
 
     fn settings(&self) -> Self {
+        let mut nodes = self.nodes.clone();
+        // Nothing on a host knows it.
+        for node in nodes.values_mut() {
+            node.machine = None;
+        }
         Self {
+            nodes,
             former: Vec::new(),
+            former_places: BTreeMap::new(),
+            restore: self.restore.clone().map(|restore| Restore {
+                is_over: false,
+                ..restore
+            }),
+            former_issuer: None,
+            is_renewed: false,
+            was_kept: false,
             id: String::new(),
             record: String::new(),
             ..self.clone()
@@ -95,6 +159,9 @@ impl OnHosts for Desired {
     }
 
     fn announce_creation(&self) -> Vec<String> {
+        if self.trust == Trust::Kept {
+            return takeover::announce(self);
+        }
         announce_creation(self)
     }
 
@@ -110,7 +177,15 @@ impl OnHosts for Desired {
                 ..Outlook::default()
             };
         }
-        let path = match path(&view.wanted, &view.seen) {
+        if view.wanted.former_issuer.is_some() {
+            return announce(&view.wanted, &view.seen.without_leader());
+        }
+        if view.wanted.was_kept {
+            let steps = from_kept::announce(&view.wanted, &view.seen.without_leader());
+            return Outlook::of(&steps, Vec::new());
+        }
+        let wanted = &renewing(&view.wanted, &view.seen);
+        let path = match path(wanted, &view.seen) {
             Ok(path) => path,
             Err(Refusal { why, hint }) => {
                 let detail = format!("{why}. Nothing is changed before that.\nHint: {hint}");
@@ -132,12 +207,18 @@ impl OnHosts for Desired {
                 }
             }
         }
-        let plan = plan(&at(&view.wanted, &path[0]), &seen);
+        let plan = plan(&at(wanted, &path[0]), &seen);
         let later = path[1..].iter();
-        let later = later.flat_map(|version| announced(&at(&view.wanted, version)));
+        let later = later.flat_map(|version| announced(&at(wanted, version)));
+        let proof = (!wanted.replaced.is_empty()).then(|| PROOF.to_owned());
         let not_applied = before.map(|before| before.not_applied(&view.wanted, &view.seen));
         Outlook {
-            steps: plan.sentences().into_iter().chain(later).collect(),
+            steps: plan
+                .sentences()
+                .into_iter()
+                .chain(later)
+                .chain(proof)
+                .collect(),
             blocked: plan
                 .blocked
                 .into_iter()

@@ -2,6 +2,7 @@
 
 use super::{
     desired::Desired,
+    leave::leave,
     names,
     observed::Observed,
     refusal::Refusal,
@@ -118,6 +119,22 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
     if unfinished.is_none() && desired.nodes.keys().any(|key| done(&key)) {
         return None;
     }
+    if restore.is_over && unfinished.is_none() {
+        return None;
+    }
+    if unfinished.is_none() && restore.survivor().is_none() {
+        // One that leaves would go on with the data of before, alone: it leaves while the others are a quorum.
+        match leave(desired, observed) {
+            Ok(steps) if steps.is_empty() => {}
+            Ok(_) => return None,
+            Err(reason) => {
+                return blocked(vec![format!(
+                    "{reason}. The backup waits for that, or that member would go on with the data of before. Give nodes as \
+                     they were, restore, and change them by another apply"
+                )]);
+            }
+        }
+    }
     if restore.survivor().is_some() {
         let is_own =
             |mark: &Restored| mark.backup == restore.from && mark.trigger.as_ref() == Some(trigger);
@@ -221,12 +238,13 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::{
-            fixture::{desired, etcd_mut, host_mut, key, lose, observed},
+            fixture::{desired, etcd_mut, host_mut, key, lose, observed, unlist},
             manifest::Manifest,
             plan::plan,
             restored::{Restore, Restored},
         },
         facts::OwnerFact,
+        on_hosts::OnHosts as _,
     };
 
     fn wanted(trigger: Option<&str>) -> Desired {
@@ -317,6 +335,17 @@ mod tests {
     }
 
     #[test]
+    fn a_restore_that_stands_in_the_state_is_over_whoever_came_since() {
+        let mut wanted = wanted(Some("now"));
+        let restore = wanted.restore.as_mut().expect("it");
+        restore.from = "member:3".to_owned();
+        let seen = observed(&wanted);
+        assert!(!plan(&wanted, &seen).blocked.is_empty());
+        let wanted = wanted.clone().succeeding(&wanted);
+        assert_eq!(plan(&wanted, &seen), Plan::default());
+    }
+
+    #[test]
     fn a_restore_that_was_begun_cannot_be_forgotten() {
         let mut seen = observed(&desired(3));
         mark(&mut seen, "1", "now", false);
@@ -355,6 +384,35 @@ mod tests {
             plan.blocked[0].contains("all members must be stopped"),
             "{:?}",
             plan.blocked
+        );
+    }
+
+    #[test]
+    fn who_leaves_is_out_before_a_backup_is_put_back() {
+        let before = desired(3);
+        let mut wanted = wanted(Some("now"));
+        wanted.nodes.remove(&key("3"));
+        wanted.former = super::super::leave::former(&before, &wanted);
+        let mut seen = observed(&before);
+        seen.hosts.remove(&key("3"));
+        let leaving = steps(&wanted, &seen);
+        assert!(leaving[0].starts_with("remove 3 (10.0.1.13) from the cluster"));
+        assert!(
+            !leaving.iter().any(|step| step.contains("data of")),
+            "{leaving:?}"
+        );
+        lose(&mut seen, "2");
+        let plan = plan(&wanted, &seen);
+        assert_eq!(plan.steps, []);
+        assert!(plan.blocked[0].contains("3 (10.0.1.13) cannot leave"));
+        assert!(plan.blocked[0].contains("Give nodes as they were"));
+        seen = observed(&before);
+        seen.hosts.remove(&key("3"));
+        unlist(&mut seen, "3");
+        let steps = steps(&wanted, &seen);
+        assert!(
+            steps.iter().any(|step| step.contains("give 1, 2 the data")),
+            "{steps:?}"
         );
     }
 

@@ -18,6 +18,8 @@ pub struct Restore {
     pub gone: Vec<String>,
     /// What the cluster of the backup had in the names that let certificates in. A creation finds it out.
     pub scope: Option<String>,
+    /// It stands in the state: it was done, whatever hosts that came since know of it.
+    pub is_over: bool,
 }
 
 impl Restore {

@@ -76,7 +76,7 @@ pub(super) fn is_scope(text: &str) -> bool {
 }
 
 /// The name in the server certificates of a cluster whose members look for `client_name` in those of clients.
-pub fn server_name(client_name: &str) -> String {
+pub(super) fn server_name(client_name: &str) -> String {
     let [client, server] = [Role::Client, Role::Server].map(|role| format!(".{role}{ROLES}"));
     client_name.replace(&client, &server)
 }

@@ -8,6 +8,7 @@ use super::{
     lint::lint,
     manifest::{Manifest, Noted},
     observed::Observed,
+    origin::Origin,
     place::wrong_machine,
     plan::{plan, plan_without_ca},
     refusal::Refusal,
@@ -45,7 +46,11 @@ impl Run {
         self.check_hosts(desired, observed)?;
         let rest = is_ca_silent.then(|| plan_without_ca(desired, observed));
         let rest = rest.filter(|plan| !plan.steps.is_empty());
-        let mut plan = rest.unwrap_or_else(|| plan(desired, observed));
+        let mut plan = match rest {
+            Some(rest) => rest,
+            None if desired.is_leaving_its_ca() => plan_without_ca(desired, observed),
+            None => plan(desired, observed),
+        };
         if self.announced.is_none() {
             // Its object stands in no state yet.
             plan.steps
@@ -123,6 +128,8 @@ pub enum Note {
     Bootstrapped,
     /// It gets the data of a backup.
     Restored(Restored),
+    /// Another tool runs it until it is taken over.
+    Found(Origin),
 }
 
 /// What hosts have written down last, as far as steps change it.
@@ -150,11 +157,20 @@ impl Notes {
         match note {
             Note::Nothing => {}
             Note::OwesRestart => noted.started_with.clear(),
-            Note::Started => noted.started_with = fingerprint(desired, key, &desired.nodes[key]),
+            Note::Started => {
+                noted.started_with = fingerprint(desired, key, &desired.nodes[key]);
+                noted.origin = None;
+            }
             Note::Bootstrapped => noted.bootstrapped = true,
             Note::Restored(restored) => noted.restored = Some(restored),
+            Note::Found(origin) => noted.origin = Some(origin),
         }
         Manifest::new(desired, key, &noted)
+    }
+
+    /// The member that another tool runs on the host of a node.
+    pub fn origin(&self, key: &NodeKey) -> Option<&Origin> {
+        self.0.get(key)?.origin.as_ref()
     }
 
     /// Remembers what a host has written down.
@@ -190,6 +206,19 @@ pub fn spokesman<'a>(
     other.ok_or_else(|| Refusal {
         why: "no healthy member can be asked for a change of the member list".to_owned(),
         hint: "bring a majority of the members back first.".to_owned(),
+    })
+}
+
+/// The same for a change that its own member can be asked for, if there is no other.
+pub fn speaker<'a>(
+    desired: &'a Desired,
+    observed: &Observed,
+    key: &'a NodeKey,
+) -> Result<&'a NodeKey, Refusal> {
+    let other = spokesman(desired, observed, key);
+    other.or_else(|refusal| {
+        let is_healthy = observed.is_healthy(key);
+        is_healthy.then_some(key).ok_or(refusal)
     })
 }
 

@@ -10,14 +10,21 @@ use super::{
 use crate::{facts::EtcdFact, name::NodeKey};
 
 /// Votes needed to commit an entry: more than half of `voters`. Learners do not count.
-pub(super) fn quorum(voters: usize) -> usize {
+pub(crate) fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// Failures that the others tolerate while one member is away; `None` if there are no others.
+/// Failures that the others tolerate while one member is away; `None` if they are no quorum.
 pub(super) fn tolerance(desired: &Desired) -> Option<usize> {
     let members = desired.nodes.len();
-    (members > 1).then(|| (members - 1).saturating_sub(quorum(members)))
+    let passage = desired.passage.as_ref();
+    let away = 1 + passage.map_or(0, |passage| passage.without.len());
+    members.saturating_sub(away).checked_sub(quorum(members))
+}
+
+/// Whether no member is known to serve.
+pub(super) fn nobody_serves(desired: &Desired, observed: &Observed) -> bool {
+    !desired.nodes.keys().any(|key| observed.is_healthy(key))
 }
 
 /// Why a member must be left alone now.
@@ -121,6 +128,15 @@ fn enough(
     // A single member has nobody to stand in for it: it is disrupted or never changed.
     if voters == 1 || told.len() + untold.len() >= quorum(voters) {
         return Ok(());
+    }
+    if let Some(passage) = &desired.passage {
+        // Nobody is served until it is back, and nobody could join before: its own return must make the quorum.
+        let is_expected = |key: &&NodeKey| passage.without.contains(*key);
+        let mut unknown = unknown_members(desired, observed).into_iter();
+        let is_enough = told.len() + untold.len() + 1 >= quorum(voters);
+        if is_enough && rest.iter().all(is_expected) && unknown.all(|member| member.is_learner) {
+            return Ok(());
+        }
     }
     if voters == 2 && rest.is_empty() {
         return Err(Unsafe::Pair {

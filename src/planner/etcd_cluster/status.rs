@@ -19,6 +19,10 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
             _ => why_not_healthy(desired, observed, key),
         })
         .chain(alarms(desired, observed))
+        .chain(desired.nodes.keys().filter_map(|key| {
+            let unit = observed.origin(key)?.unit;
+            Some(format!("{unit} still runs {}", desired.called(key)))
+        }))
         .chain(
             membership::unknown_members(desired, observed)
                 .into_iter()
@@ -48,13 +52,13 @@ fn alarms(desired: &Desired, observed: &Observed) -> Vec<String> {
 }
 
 /// Member ids with their alarms, each once: all members know all of them.
-pub(super) fn raised(desired: &Desired, observed: &Observed) -> BTreeSet<(u64, String)> {
+pub(crate) fn raised(desired: &Desired, observed: &Observed) -> BTreeSet<(u64, String)> {
     let known = desired.nodes.keys().filter_map(|key| observed.member(key));
     known.flat_map(|etcd| etcd.alarms.clone()).collect()
 }
 
 /// Who raises an alarm, as sentences call it.
-pub(super) fn raiser(desired: &Desired, observed: &Observed, id: u64) -> String {
+pub(crate) fn raiser(desired: &Desired, observed: &Observed, id: u64) -> String {
     let is_it = |key: &&NodeKey| {
         observed
             .member(key)
@@ -64,7 +68,7 @@ pub(super) fn raiser(desired: &Desired, observed: &Observed, id: u64) -> String 
     node.map_or_else(|| format!("member {id:x}"), |key| desired.called(key))
 }
 
-pub(super) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
+pub(crate) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
     let called = desired.called(key);
     match observed.hosts.get(key) {
         None => format!("{called} was not looked at"),

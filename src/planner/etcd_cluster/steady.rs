@@ -1,6 +1,6 @@
 //! Whether a look at a cluster says something new.
 
-use super::{desired::Desired, drift::drift, observed::Observed, plan::plan};
+use super::{desired::Desired, drift::drift, observed::Observed, plan::plan, safety::agreed};
 use crate::steady;
 
 /// Whether nothing is different from before that a plan or a person would see.
@@ -9,6 +9,8 @@ pub(super) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> b
         && steady::is_same(&now.hosts, &before.hosts)
         && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
         && drift(desired, now) == drift(desired, before)
+        // Members that were asked during an election told two leaders: no later plan may build on that.
+        && (agreed(desired, before).is_ok() || agreed(desired, now).is_err())
 }
 
 #[cfg(test)]
@@ -49,6 +51,13 @@ mod tests {
             .as_mut()
             .expect("a member")
             .leader_id = 0));
+        let mut torn = before.clone();
+        host_mut(&mut torn, "2")
+            .etcd
+            .as_mut()
+            .expect("a member")
+            .leader_id += 1;
+        assert!(is_same(&desired, &torn, &before) && !is_same(&desired, &before, &torn));
         let mut away = before.clone();
         lose(&mut away, "2");
         assert!(!is_same(&desired, &away, &before));

@@ -64,7 +64,7 @@ pub enum Step {
     Defragment {
         /// Which.
         node: NodeKey,
-        /// Failures that the others tolerate meanwhile; `None` if there are no others.
+        /// Failures that the others tolerate meanwhile; `None` if they are no quorum.
         tolerance: Option<usize>,
     },
     /// Takes back the alarm that a database is full.
@@ -85,6 +85,22 @@ pub enum Step {
     GoOnAlone {
         /// Which.
         node: NodeKey,
+    },
+    /// Copies the certificates of a member that another tool runs.
+    KeepCertificates {
+        /// Of which node.
+        node: NodeKey,
+        /// What runs it.
+        unit: String,
+    },
+    /// Stops a member that another tool runs, for good, and starts it with its data.
+    TakeOver {
+        /// Of which node.
+        node: NodeKey,
+        /// What ran it.
+        unit: String,
+        /// Failures that the others tolerate meanwhile; `None` if there are no others.
+        tolerance: Option<usize>,
     },
     /// Starts all members side by side: none becomes ready before a majority runs.
     StartMembers {
@@ -108,16 +124,30 @@ pub enum Step {
         /// To the member of this one.
         to: NodeKey,
     },
+    /// Tells the member list where a member is from now on.
+    UpdateMember {
+        /// Of which node.
+        node: NodeKey,
+        /// Its id in the list.
+        member_id: u64,
+        /// Its new peer URL.
+        peer_url: String,
+    },
     /// Restarts one member.
     RestartMember {
         /// Which.
         node: NodeKey,
-        /// Failures that the others tolerate meanwhile; `None` if there are no others.
+        /// Failures that the others tolerate meanwhile; `None` if they are no quorum.
         tolerance: Option<usize>,
         /// The user that it runs as from then on, if that is another one than before: it gets the data and the keys.
         user: Option<String>,
         /// The version that it runs from then on, if that is another one than before.
         version: Option<String>,
+    },
+    /// Stops members that nobody lets in, and starts them side by side with what their files say now.
+    RestartTogether {
+        /// All that answer.
+        nodes: Vec<NodeKey>,
     },
     /// Stops a member that is not in the member list any more.
     StopMember {
@@ -234,6 +264,17 @@ impl Step {
                     format!("let {node} go on alone with its data: {price}"),
                 )
             }
+            Self::KeepCertificates { node, unit } => {
+                quiet(node, format!("copy the certificates of {unit} on {node}"))
+            }
+            Self::TakeOver {
+                node,
+                unit,
+                tolerance,
+            } => {
+                let sentence = format!("take {node} over from {unit} with one restart");
+                disrupts(node, format!("{sentence}; {}", meanwhile(*tolerance)))
+            }
             Self::StartMembers { nodes } => {
                 about(None, Class::Waits, format!("start {}", list(nodes)))
             }
@@ -248,6 +289,9 @@ impl Step {
             Self::MoveLeader { node, to } => {
                 follows(node, format!("move leadership from {node} to {to}"))
             }
+            Self::UpdateMember { node, peer_url, .. } => {
+                follows(node, format!("enter {peer_url} as the peer URL of {node}"))
+            }
             Self::RestartMember {
                 node,
                 tolerance,
@@ -256,6 +300,11 @@ impl Step {
             } => {
                 let sentence = restart(node, *tolerance, user.as_deref(), version.as_deref());
                 disrupts(node, sentence)
+            }
+            Self::RestartTogether { .. } => {
+                let why = "no quorum lets each other in with the former ones";
+                let sentence = format!("restart all members together with new certificates: {why}");
+                about(None, Class::Disrupts, sentence)
             }
             Self::StopMember { node } => disrupts(
                 node,
@@ -308,7 +357,9 @@ impl Step {
     /// A node whose member it touches, if it touches one: its log says why the step does not come to its end.
     pub fn member(&self) -> Option<&NodeKey> {
         match self {
-            Self::StartMembers { nodes } | Self::AwaitHealthy { nodes } => nodes.first(),
+            Self::StartMembers { nodes }
+            | Self::AwaitHealthy { nodes }
+            | Self::RestartTogether { nodes } => nodes.first(),
             _ => self.node().filter(|_| self.disrupts()),
         }
     }

@@ -87,6 +87,7 @@ mod tests {
             trigger: Some("fire".to_owned()),
             gone: gone.iter().map(ToString::to_string).collect(),
             scope: None,
+            is_over: false,
         };
         Desired {
             restore: Some(restore),

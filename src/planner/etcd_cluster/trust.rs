@@ -88,8 +88,8 @@ pub(super) fn reissued(before: &Desired, wanted: &Desired) -> Option<(String, St
     let detail = format!(
         "The members of {} trust the root {}, and {now}. They would refuse every certificate under it, so no \
          apply changes this cluster.\nHint: Put {directory} and /etc/etcd-node on the host of the CA back from a \
-         backup. If there is none, destroy all clusters under this CA, then apply: they are made anew. Their data is \
-         set aside, unless delete_data says otherwise.",
+         backup. If there is none, make a CA of another name and give it to the clusters as their issuer: they learn to \
+         trust it while they serve.",
         before.name,
         short(trusted)
     );

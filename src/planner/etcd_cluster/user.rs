@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::{desired::Desired, names, observed::Observed};
+use super::{desired::Desired, names, observed::Observed, readdress::has_arrived};
 use crate::{
     drop_in,
     facts::{Fact, HostFacts},
@@ -81,7 +81,8 @@ pub(super) fn is_torn(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
 }
 
 /// The cluster as the host of a node should have it now: a member that runs as another user than it should keeps
-/// that one until it is restarted. Without its data and keys it would end at once, and so would all others.
+/// that one until it is restarted. Without its data and keys it would end at once, and so would all others. In the same
+/// way it keeps the names that it is called by.
 pub fn as_it_runs<'a>(
     desired: &'a Desired,
     observed: &Observed,
@@ -90,13 +91,19 @@ pub fn as_it_runs<'a>(
     let former = observed
         .host(key)
         .and_then(|host| former_user(desired, key, host));
-    match former {
-        None => Cow::Borrowed(desired),
-        Some(user) => Cow::Owned(Desired {
-            user: user.to_owned(),
-            ..desired.clone()
-        }),
+    let has_arrived =
+        desired.former_places.contains_key(key) && has_arrived(desired, observed, key);
+    if former.is_none() && !has_arrived {
+        return Cow::Borrowed(desired);
     }
+    let mut now = desired.clone();
+    if let Some(user) = former {
+        user.clone_into(&mut now.user);
+    }
+    if has_arrived {
+        now.former_places.remove(key);
+    }
+    Cow::Owned(now)
 }
 
 #[cfg(test)]

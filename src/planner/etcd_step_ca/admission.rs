@@ -52,10 +52,14 @@ pub(super) fn admit(
             continue;
         }
         let directory = names::directory(desired.instance.as_ref());
-        if host
-            .files
-            .get(&directory)
-            .is_some_and(|file| file.populated)
+        let root = host.ca.as_ref().map(|ca| &ca.root_fingerprint);
+        let is_put_back =
+            desired.root_fingerprint.is_some() && desired.root_fingerprint.as_ref() == root;
+        if !is_put_back
+            && host
+                .files
+                .get(&directory)
+                .is_some_and(|file| file.populated)
         {
             problems.error(
                 &["instance"],

@@ -1,7 +1,7 @@
 //! Which changes of an existing CA are refused at plan.
 
 use super::desired::Desired;
-use crate::problem::Problems;
+use crate::{on_hosts::OnHosts as _, problem::Problems};
 
 /// Changes of an existing CA that this release does not do.
 pub(super) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
@@ -38,23 +38,12 @@ pub(super) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
             );
         }
     }
-    let places = |desired: &Desired| -> Vec<String> {
-        desired
-            .nodes
-            .iter()
-            .map(|(key, node)| format!("{key} at {}", node.address))
-            .collect()
-    };
-    if places(prior) != places(wanted) {
+    if prior.leaving(wanted).len() == prior.nodes.len() {
         problems.error(
             &["nodes"],
-            "The CA cannot move yet",
-            format!(
-                "Its nodes are {} and would be {}. Its keys live there and nowhere else. Nothing was \
-                 changed.",
-                places(prior).join(", "),
-                places(wanted).join(", ")
-            ),
+            "The CA cannot move in one step",
+            "No node would stay on its host, and the keys are there alone. Add the new host to nodes and apply: the \
+             keys are copied. Then name it in active_node, and leave the former ones out. Nothing was changed.",
         );
     }
 }
@@ -67,6 +56,7 @@ mod tests {
             Config,
             fixture::{config, read},
         },
+        node::NodeConfig,
         problem::Problem,
     };
 
@@ -98,7 +88,20 @@ mod tests {
         let moved = check(|config| {
             config.nodes.get_mut("1").expect("a node").host = "10.0.1.20".to_owned();
         });
-        assert_eq!(moved, ["nodes: The CA cannot move yet"]);
+        assert_eq!(moved, ["nodes: The CA cannot move in one step"]);
+    }
+
+    #[test]
+    fn nodes_come_and_go_while_one_has_the_keys() {
+        let two = check(|config| {
+            let node = NodeConfig {
+                host: "10.0.1.20".to_owned(),
+                ..NodeConfig::default()
+            };
+            config.nodes.insert("2".to_owned(), node);
+            config.active_node = "2".to_owned();
+        });
+        assert_eq!(two, Vec::<String>::new());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::{
     admission::admit, change::refuse, desired::Desired, observed::Observed, place::misplaced,
-    root::other_root, warnings::warnings,
+    render::file as unit_file, root::other_root, warnings::warnings,
 };
 use crate::{
     check::{self, Check, Stage, row},
@@ -20,7 +20,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 
 const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 
-const CHECKS: [Check<View>; 11] = [
+const CHECKS: [Check<View>; 12] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.wanted, problems);
@@ -35,6 +35,12 @@ const CHECKS: [Check<View>; 11] = [
     }),
     row(CREATIONS, |view, problems| {
         earlier(&view.wanted, &view.seen, problems);
+    }),
+    // New nodes of a CA that exists.
+    row(&[Stage::Change], |view, problems| {
+        let mut new = view.wanted.clone();
+        new.nodes.retain(|key, _| view.joining.contains(key));
+        admit(&new, &view.seen, Some(&view.wanted.id), problems);
     }),
     // Taken for gone, it would be made anew, and nobody would trust the new one.
     row(&[Stage::Read, Stage::Removal], forgotten),
@@ -109,7 +115,9 @@ fn forgotten(view: &View, problems: &mut Problems) {
     let is_it = |host: &crate::facts::HostFacts| {
         let ca = host.ca.as_ref();
         let is_there = ca.is_some_and(|ca| ca.root_fingerprint == *root);
-        host.owner.is_none() && host.journal.is_none() && is_there
+        // Keys alone were put back from a backup.
+        let has_unit = host.files.contains_key(&unit_file(&view.wanted).path);
+        host.owner.is_none() && host.journal.is_none() && is_there && has_unit
     };
     let mut hosts = view.seen.hosts.iter();
     if let Some((key, _)) = hosts.find(|(_, fact)| fact.known().is_some_and(is_it)) {

@@ -26,6 +26,8 @@ pub struct Config {
     pub nodes: BTreeMap<String, NodeConfig>,
     /// Key of the node that signs.
     pub active_node: String,
+    /// step-ca runs on the others too.
+    pub standbys_renew: bool,
     /// Port; 9000.
     pub port: Option<i64>,
     /// Provisioner; `etcd-provisioner`.
@@ -51,10 +53,12 @@ pub struct Desired {
     pub instance: Option<Name>,
     /// SHA-256 of its root, hex; none while it is made.
     pub root_fingerprint: Option<String>,
-    /// Its nodes; the first is the active one in this release.
+    /// Its nodes.
     pub nodes: BTreeMap<NodeKey, Node>,
     /// The node that signs.
     pub active: NodeKey,
+    /// step-ca runs on the others too, and renews what it is asked to.
+    pub standbys_renew: bool,
     /// Port of the API.
     pub port: u16,
     /// Name of the provisioner.
@@ -87,14 +91,7 @@ impl Desired {
             .map(|text| name("instance", text));
         let nodes = node::resolve(&config.nodes, problems);
         if config.nodes.is_empty() {
-            problems.error(&["nodes"], "No nodes", "A CA has one node.");
-        }
-        if config.nodes.len() > 1 {
-            problems.error(
-                &["nodes"],
-                "Standby nodes are not supported yet",
-                "This release runs a CA on one host. Keep the node that active_node names.",
-            );
+            problems.error(&["nodes"], "No nodes", "A CA has at least one node.");
         }
         if !config.nodes.contains_key(&config.active_node) {
             problems.error(
@@ -172,6 +169,7 @@ impl Desired {
                 Some(instance) => Some(instance?),
             },
             active: NodeKey::parse(&config.active_node).ok()?,
+            standbys_renew: config.standbys_renew,
             nodes,
             port: port?,
             provisioner,
@@ -246,6 +244,11 @@ impl Desired {
         self.nodes
             .get(key)
             .map_or_else(|| key.to_string(), |node| format!("{key} ({})", node.host))
+    }
+
+    /// Whether step-ca runs on a node.
+    pub(super) fn runs_on(&self, key: &NodeKey) -> bool {
+        *key == self.active || self.standbys_renew
     }
 
     /// SHA-256 of what ca.json says: a change of it needs a restart.

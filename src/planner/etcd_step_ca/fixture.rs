@@ -16,7 +16,7 @@ pub(super) fn key() -> NodeKey {
     NodeKey::parse("1").expect("a key")
 }
 
-pub(super) fn config() -> Config {
+pub(crate) fn config() -> Config {
     let node = NodeConfig {
         host: "10.0.1.10".to_owned(),
         ..NodeConfig::default()
@@ -37,7 +37,7 @@ pub(super) fn problems(config: &Config) -> Vec<Problem> {
     problems.0
 }
 
-pub(super) fn read(config: &Config) -> Desired {
+pub(crate) fn read(config: &Config) -> Desired {
     let mut problems = Problems::default();
     let desired = Desired::read(config, &mut problems);
     let mut desired = desired.unwrap_or_else(|| panic!("{problems:?}"));
@@ -66,6 +66,7 @@ pub(super) fn manifest(desired: &Desired, started_with: &str) -> OwnerFact {
         instance: desired.instance.as_ref().map(ToString::to_string),
         port: desired.port,
         started_with: started_with.to_owned(),
+        signs: true,
         record: String::new(),
     };
     OwnerFact {
@@ -87,7 +88,7 @@ pub(super) fn bare() -> HostFacts {
 }
 
 /// The host after an apply.
-pub(super) fn host(desired: &Desired) -> HostFacts {
+pub(crate) fn host(desired: &Desired) -> HostFacts {
     let rendered = unit_file(desired);
     let directory = directory(desired.instance.as_ref());
     let program = |name| FileFact {
@@ -126,17 +127,17 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
     }
 }
 
-pub(super) fn seen(host: HostFacts) -> Observed {
+pub(crate) fn seen(host: HostFacts) -> Observed {
     Observed::of([(key(), Fact::Known(host))].into())
 }
 
-pub(super) fn lost() -> Observed {
+pub(crate) fn lost() -> Observed {
     let fact = Fact::Unknown("connection timed out".to_owned());
     Observed::of([(key(), fact)].into())
 }
 
 /// The service is down.
-pub(super) fn stop(host: &mut HostFacts) {
+pub(crate) fn stop(host: &mut HostFacts) {
     let unit = host.units.values_mut().next().expect("a unit");
     "inactive".clone_into(&mut unit.active_state);
     unit.executable_sha256.clear();
@@ -160,4 +161,43 @@ pub(super) fn told(desired: &Desired, observed: &Observed) -> String {
     lines.extend(steps.iter().map(ToString::to_string));
     lines.extend(blocked.into_iter().map(|why| format!("blocked: {why}")));
     lines.join("\n")
+}
+
+/// Two nodes, of which the first signs.
+pub(super) fn two() -> Config {
+    let mut two = config();
+    let node = NodeConfig {
+        host: "10.0.1.20".to_owned(),
+        ..NodeConfig::default()
+    };
+    two.nodes.insert("2".to_owned(), node);
+    two
+}
+
+/// Their hosts after an apply.
+pub(super) fn pair_hosts() -> [HostFacts; 2] {
+    let desired = read(&two());
+    let mut first = host(&desired);
+    let parts = ["root", "intermediate", "provisioner key"]
+        .map(|part| (part.to_owned(), sha256(part.as_bytes())));
+    first.ca.as_mut().expect("a CA").parts = parts.into();
+    let mut second = first.clone();
+    stop(&mut second);
+    "machine-2".clone_into(&mut second.machine_id);
+    let unit = second.units.values_mut().next().expect("a unit");
+    "disabled".clone_into(&mut unit.unit_file_state);
+    let manifest = &mut second.owner.as_mut().expect("an owner").manifest;
+    *manifest = manifest.replace("\"signs\":true", "\"signs\":false");
+    [first, second]
+}
+
+pub(super) fn pair(first: HostFacts, second: HostFacts) -> Observed {
+    let second_key = NodeKey::parse("2").expect("a key");
+    Observed::of(
+        [
+            (key(), Fact::Known(first)),
+            (second_key, Fact::Known(second)),
+        ]
+        .into(),
+    )
 }

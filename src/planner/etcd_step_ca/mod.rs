@@ -1,13 +1,14 @@
-//! CAs: from a configuration and facts to the next steps. One active host; standbys come later.
+//! CAs: from a configuration and facts to the next steps. One node signs, the others stand by with the same keys.
 
 mod admission;
 mod change;
 mod checks;
+mod copies;
 mod desired;
 mod drift;
 mod findings;
 #[cfg(test)]
-mod fixture;
+pub(crate) mod fixture;
 mod names;
 mod observed;
 mod place;
@@ -24,7 +25,7 @@ pub use checks::View;
 pub use desired::{Config, Desired};
 pub use names::{LINK, directory, owner, program_directories, unit, user};
 pub use observed::{Manifest, Observed};
-pub use plan::plan;
+pub use plan::{plan, wave};
 pub use render::file as unit_file;
 pub use step::Step;
 

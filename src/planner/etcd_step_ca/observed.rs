@@ -19,11 +19,20 @@ pub struct Manifest {
     pub instance: Option<String>,
     /// Port of the API.
     pub port: u16,
-    /// Hash of the configuration that the running step-ca was started with.
+    /// Hash of the configuration that the running step-ca was started with; of a node that stands by, the one that it
+    /// would be started with.
     pub started_with: String,
+    /// It signs, and does not stand by.
+    #[serde(default = "yes")]
+    pub signs: bool,
     /// What an import wants to find again; opaque here.
     #[serde(default)]
     pub record: String,
+}
+
+/// Older builds had no other nodes.
+fn yes() -> bool {
+    true
 }
 
 impl Manifest {

@@ -1,6 +1,6 @@
-//! Is the host the machine that the CA's keys are on? On another one a CA with another root would be made.
+//! Is the host the machine that the CA's keys are on? With no copy elsewhere, another one can do nothing.
 
-use super::{desired::Desired, observed::Observed};
+use super::{copies, desired::Desired, observed::Observed};
 use crate::problem::Problems;
 
 /// Collects, at each node, that its host is another machine than before.
@@ -11,6 +11,10 @@ pub(super) fn misplaced(
     problems: &mut Problems,
 ) {
     for (key, node) in &desired.nodes {
+        // The keys are there: they were copied, or somebody put them back.
+        if copies::source(desired, observed).is_some() {
+            continue;
+        }
         let (Some(now), Some(known)) = (observed.host(key), before.host(key)) else {
             continue;
         };
@@ -32,13 +36,13 @@ pub(super) fn misplaced(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, host, lost, read, seen};
+    use crate::etcd_step_ca::fixture::{bare, config, host, lost, read, seen};
 
     #[test]
     fn the_keys_stay_on_their_machine() {
         let desired = read(&config());
         let before = seen(host(&desired));
-        let mut other = host(&desired);
+        let mut other = bare();
         other.machine_id = "machine-9".to_owned();
         for (now, errors) in [(before.clone(), 0), (lost(), 0), (seen(other), 1)] {
             let mut problems = Problems::default();

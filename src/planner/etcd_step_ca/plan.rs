@@ -3,7 +3,7 @@
 use super::{
     desired::Desired, findings::findings, names, observed::Observed, root::other_root, step::Step,
 };
-use crate::{facts::Fact, version};
+use crate::{facts::Fact, name::NodeKey, version};
 
 /// Steps from `observed` to `desired`, in order, and what is waited on.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
@@ -21,26 +21,42 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
                         Some(_) => {}
                         None => blocked.push(format!(
                             "on {called} {}: put it back from a backup of {} and /etc/etcd-node, and \
-                             apply. A new CA would have another root, and no member trusts that. If there is \
-                             no backup, `tofu destroy -target=ADDRESS` takes this CA and every cluster under \
-                             it away, and the next apply makes them anew",
+                             apply. A new CA would have another root, and no member trusts that yet. If there is \
+                             no backup, make a CA of another name and give it to the clusters as their issuer: they \
+                             learn to trust it while they serve",
                             finding.sentence,
                             names::directory(desired.instance.as_ref())
                         )),
                     }
                 }
             }
+            // The CA does its work without the others.
+            _ if *key != desired.active => {}
             Some(Fact::Unknown(why)) => blocked.push(format!("{called} is unreachable: {why}")),
-            None => blocked.push(format!("{called} was not looked at")),
+            None if observed.hosts.is_empty() => {
+                blocked.push(format!("{called} was not looked at"));
+            }
+            None => {}
         }
     }
+    // What signs now is needed until the others are done.
+    steps.sort_by_key(|step| matches!(step, Step::StandBy { .. }));
     (steps, blocked)
+}
+
+/// Those of the steps that may be taken now. A node stops signing only when the active one does it.
+pub fn wave(desired: &Desired, steps: &[Step]) -> Vec<Step> {
+    let is_left =
+        |step: &Step| *step.node() == desired.active && !matches!(step, Step::ClaimCreation { .. });
+    let is_ready = !steps.iter().any(is_left);
+    let may = |step: &&Step| is_ready || !matches!(step, Step::StandBy { .. });
+    steps.iter().filter(may).cloned().collect()
 }
 
 /// What a creation is announced as, before any fact is known.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let active = desired.called(&desired.active);
-    vec![
+    let mut steps = vec![
         format!(
             "install step-ca {} and step {} on {active}",
             version::STEP_CA,
@@ -51,7 +67,18 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
             desired.provisioner
         ),
         format!("start it on port {}", desired.port),
-    ]
+    ];
+    let standbys = desired.nodes.keys().filter(|key| **key != desired.active);
+    steps.extend(standbys.map(|key| announce_standby(desired, key)));
+    steps
+}
+
+/// What is done on a host that was not looked at.
+pub(super) fn announce_standby(desired: &Desired, key: &NodeKey) -> String {
+    format!(
+        "install the same on {} and copy the keys there, readable by nobody between",
+        desired.called(key)
+    )
 }
 
 #[cfg(test)]

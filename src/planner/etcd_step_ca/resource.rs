@@ -6,7 +6,7 @@ use super::{
     checks::{View, check},
     desired::Desired,
     drift::drift,
-    plan::{announce_creation, plan},
+    plan::{announce_creation, announce_standby, plan},
     status::status,
     steady::is_same,
 };
@@ -22,6 +22,8 @@ use crate::{
 impl OnHosts for Desired {
     const KIND: &'static str = "etcd_step_ca";
     const WHAT: &'static str = "CA";
+    const MAY_LEAVE: bool = true;
+    const LEAVES_LAST: bool = true;
     type Answers = ();
 
     fn name(&self) -> &Name {
@@ -38,6 +40,17 @@ impl OnHosts for Desired {
 
     fn identified(&self, _seen: &Observed, id: String) -> Self {
         Self { id, ..self.clone() }
+    }
+
+    /// The active node alone is needed for a change: it may be made because another one is lost.
+    fn lost(&self, _before: &Self) -> Vec<NodeKey> {
+        let others = self.nodes.keys().filter(|key| **key != self.active);
+        others.cloned().collect()
+    }
+
+    /// Any of them, one by one: the next may be made active because this one is lost.
+    fn can_spare(&self, _key: &NodeKey) -> bool {
+        self.nodes.len() > 1
     }
 
     fn creation_fingerprint(&self) -> String {
@@ -67,7 +80,20 @@ impl OnHosts for Desired {
 
     fn outlook(view: &View) -> Outlook {
         let (steps, blocked) = plan(&view.wanted, &view.seen);
-        Outlook::of(&steps, blocked)
+        let mut outlook = Outlook::of(&steps, blocked);
+        // The hosts of new nodes were not looked at.
+        let new = view.wanted.nodes.keys();
+        let new = new.filter(|key| !view.seen.hosts.contains_key(*key));
+        let new = new.map(|key| announce_standby(&view.wanted, key));
+        outlook.steps.splice(0..0, new);
+        outlook
+    }
+
+    fn not_applied(&self, wanted: &Self, seen: &Observed) -> Vec<String> {
+        let new = wanted.joining(self).into_iter();
+        let unseen = new.filter(|key| seen.host(key).is_none());
+        let reason = |key| format!("{} has no keys yet: it was not seen", wanted.called(&key));
+        unseen.map(reason).collect()
     }
 
     fn drift(&self, seen: &Observed) -> Vec<String> {

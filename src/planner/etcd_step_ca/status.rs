@@ -1,6 +1,6 @@
 //! The CA's state in one line.
 
-use super::{desired::Desired, names, observed::Observed, root::other_root};
+use super::{copies, desired::Desired, names, observed::Observed, root::other_root};
 use crate::{drop_in, facts::Fact};
 
 /// `ready`, or what is missing.
@@ -12,7 +12,9 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     match observed.hosts.get(&desired.active) {
         None => format!("{called} was not looked at"),
         // Why reads otherwise at each look, and a refresh warns of it.
-        Some(Fact::Unknown(_)) => format!("{called} is unreachable"),
+        Some(Fact::Unknown(_)) => {
+            format!("{called} is unreachable{}", successor(desired, observed))
+        }
         Some(Fact::Known(host)) => match &host.ca {
             Some(ca) if host.owner.is_some() && !ca.lost.is_empty() => format!(
                 "step-ca on {called} will not start again: {} is missing",
@@ -29,6 +31,15 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
             _ => format!("there is no CA on {called}"),
         },
     }
+}
+
+/// Which node can take the place of the active one.
+fn successor(desired: &Desired, observed: &Observed) -> String {
+    let source = copies::source(desired, observed);
+    source.map_or_else(String::new, |key| {
+        let called = desired.called(key);
+        format!("; {called} has its keys: set active_node = \"{key}\" and apply")
+    })
 }
 
 #[cfg(test)]

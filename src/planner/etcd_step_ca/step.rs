@@ -24,6 +24,23 @@ pub enum Step {
         /// On which node.
         node: NodeKey,
     },
+    /// All keys of the CA, from another node.
+    CopyKeys {
+        /// On which node.
+        node: NodeKey,
+        /// Whose keys.
+        from: NodeKey,
+    },
+    /// A successor of the intermediate.
+    RenewIntermediate {
+        /// On which node.
+        node: NodeKey,
+    },
+    /// ca.json for keys that came from another node.
+    Configure {
+        /// On which node.
+        node: NodeKey,
+    },
     /// The unit.
     WriteFiles {
         /// On which node.
@@ -49,6 +66,16 @@ pub enum Step {
         /// On which node.
         node: NodeKey,
     },
+    /// It signs from now on.
+    Activate {
+        /// On which node.
+        node: NodeKey,
+    },
+    /// It refuses to sign from now on, and step-ca stops unless standbys renew.
+    StandBy {
+        /// On which node.
+        node: NodeKey,
+    },
     /// The creation is complete: its journal entry goes.
     ClaimCreation {
         /// On which node.
@@ -66,6 +93,19 @@ impl Step {
                 node,
                 format!("make keys and configuration of the CA on {node} where they differ"),
             ),
+            Self::CopyKeys { node, from } => (
+                node,
+                format!(
+                    "copy the keys of the CA from {from} to {node}, readable by nobody between"
+                ),
+            ),
+            Self::RenewIntermediate { node } => (
+                node,
+                format!("make another intermediate on {node}, which the same root signs"),
+            ),
+            Self::Configure { node } => {
+                (node, format!("write the configuration of the CA on {node}"))
+            }
             Self::WriteFiles { node } => (node, format!("write the unit on {node}")),
             Self::EnableUnit { node } => (node, format!("enable the unit on {node}")),
             Self::StartUnit { node } => (node, format!("start step-ca on {node}")),
@@ -74,6 +114,8 @@ impl Step {
                 format!("restart step-ca on {node}; signing pauses for a moment"),
             ),
             Self::AwaitHealthy { node } => (node, format!("wait until step-ca on {node} answers")),
+            Self::Activate { node } => (node, format!("let the CA on {node} sign")),
+            Self::StandBy { node } => (node, format!("let the CA on {node} stand by")),
             Self::ClaimCreation { node } => {
                 (node, format!("close the journal of the creation on {node}"))
             }

@@ -15,9 +15,9 @@ fn ends(desired: &Desired, host: &str, what: &str, left_ms: i64) -> (String, Str
     };
     (
         format!("CA {}: its {what} on {host} {when}", desired.name),
-        "Every certificate that it signed ends with it, and all members refuse each other from then on. No \
-         apply renews it yet.\nHint: Sign the intermediate anew with the key of the root (`step certificate \
-         sign`), or make a CA of another name and new clusters under it, before that day."
+        "Every certificate that it signed ends with it, and all members refuse each other from then on.\nHint: Make a CA \
+         of another name, and give it to the clusters as their issuer before that day: they learn to trust it while \
+         they serve."
             .to_owned(),
     )
 }

@@ -13,8 +13,8 @@ fn check(change: impl Fn(&mut Desired)) -> Vec<String> {
     let mut problems = Problems::default();
     refuse(&prior, &wanted, &mut problems);
     let line = |problem: Problem| {
-        assert!(problem.is_error);
-        format!("{}: {}", problem.place.join("."), problem.summary)
+        let kind = if problem.is_error { "" } else { "warning " };
+        format!("{kind}{}: {}", problem.place.join("."), problem.summary)
     };
     problems.0.into_iter().map(line).collect()
 }
@@ -45,25 +45,48 @@ fn refuses_another_name() {
 }
 
 #[test]
-fn refuses_another_advertised_name() {
-    let told = check(|wanted| node(wanted).advertise = "db2.example".to_owned());
+fn other_ports_and_names_are_changed_by_an_apply_of_their_own() {
+    const CLIENTS: &str = "warning client_port: Clients of cluster k8s need other endpoints";
+    assert_eq!(check(|wanted| wanted.client_port = 1), [CLIENTS]);
+    assert_eq!(check(|wanted| wanted.peer_port = 1), [""; 0]);
+    let named = check(|wanted| node(wanted).advertise = "db2.example".to_owned());
+    assert_eq!(named, [CLIENTS]);
+    let and_more = check(|wanted| {
+        wanted.peer_port = 1;
+        wanted.version.patch += 1;
+        wanted.nodes.remove(&key("3"));
+    });
     assert_eq!(
-        told,
-        ["nodes.2: What a member advertises cannot change yet"]
+        and_more,
+        [
+            "version: version cannot change together with ports or addresses",
+            "nodes: nodes cannot change together with ports or addresses",
+        ]
     );
 }
 
 #[test]
-fn refuses_other_ports() {
-    let client = check(|wanted| wanted.client_port = 1);
-    assert_eq!(client, ["client_port: Ports cannot change yet"]);
-    let peer = check(|wanted| wanted.peer_port = 1);
-    assert_eq!(peer, ["peer_port: Ports cannot change yet"]);
+fn members_do_not_exchange_their_names() {
+    let exchanged = check(|wanted| {
+        node(wanted).advertise = "10.0.1.13".to_owned();
+        let third = wanted.nodes.get_mut(&key("3")).expect("a node");
+        third.advertise = "10.0.1.12".to_owned();
+    });
+    assert_eq!(
+        exchanged[..2],
+        [
+            "nodes.2: https://10.0.1.13:2380 is the member of node \"3\"",
+            "nodes.3: https://10.0.1.12:2380 is the member of node \"2\"",
+        ]
+    );
 }
 
 #[test]
 fn refuses_another_ca() {
     let name = crate::name::Name::parse("other").expect("a name");
     let other = check(|wanted| wanted.issuer.name = name.clone());
-    assert_eq!(other, ["issuer: The CA cannot change yet"]);
+    assert_eq!(
+        other,
+        ["warning issuer: Cluster k8s goes from the CA main to other"]
+    );
 }

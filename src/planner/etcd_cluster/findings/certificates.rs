@@ -3,7 +3,7 @@
 use super::{Finding, Remedy, drift, wanted};
 use crate::{
     etcd_cluster::{
-        certificate::{CERTIFICATE_MODE, KEY_MODE, subject},
+        certificate::{CERTIFICATE_MODE, KEY_MODE, split_sans, subject},
         desired::Desired,
         names,
         role::Role,
@@ -68,6 +68,7 @@ pub(super) fn certificates(
         } else if sorted(&certificate.dns_names) != wanted_names.dns_names
             || !has_addresses(role, &ip_addresses, &wanted_names.ip_addresses)
             || lives_otherwise(certificate, desired.certificate_lifetime_s)
+            || desired.replaced.contains(&certificate.fingerprint)
         {
             found.push(wanted(remedy));
         }
@@ -83,7 +84,7 @@ pub(super) fn certificates(
                 remedy,
             ));
         }
-        if certificate.not_after_ms <= host.now_ms {
+        if certificate.ends_ms() <= host.now_ms {
             found.push(drift(
                 format!("the {role} certificate has expired, and nobody trusts it"),
                 remedy,
@@ -103,13 +104,20 @@ pub(super) fn are_valid(desired: &Desired, key: &NodeKey, host: &HostFacts) -> b
         let stem = names::certificate_stem(&desired.name, key, role.as_str());
         let certificate = host.certificates.get(&format!("{stem}.crt"));
         certificate.is_some_and(|fact| {
-            fact.present
+            // The others look for it under this name from its next start on.
+            let (names, addresses) = split_sans([desired.nodes[key].advertise.clone()]);
+            let is_named = names.iter().all(|name| fact.dns_names.contains(name))
+                && addresses
+                    .iter()
+                    .all(|name| fact.ip_addresses.contains(name));
+            (is_named || *role == Role::Client)
+                && fact.present
                 && fact.error.is_empty()
                 && fact.chain_error.is_empty()
                 && fact.key_matches
                 && fact.key_mode & KEY_MODE != 0
                 && fact.key_user == desired.user
-                && fact.not_after_ms > host.now_ms
+                && fact.ends_ms() > host.now_ms
         })
     })
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Finding, Remedy, drift, exposed, wanted};
 use crate::{
     etcd_cluster::{
+        defragmentation,
         desired::Desired,
         names,
         render::{self, Phase, effective, essence, parse},
@@ -53,6 +54,14 @@ pub(super) fn written(
             exposed(&file.path, fact, file.mode, file.user, file.group)
                 .map(|sentence| drift(sentence, Remedy::Write)),
         );
+    }
+    let mut left = defragmentation::left(desired).into_iter();
+    let is_ours = |path: String| {
+        let fact = host.files.get(&path);
+        fact.is_some_and(|fact| fact.owner == names::owner(&desired.name))
+    };
+    if left.any(is_ours) {
+        found.push(wanted(Remedy::Write));
     }
 }
 

@@ -3,7 +3,13 @@
 use super::{Finding, Remedy, drift, exposed, wanted};
 use crate::{
     access::{PUBLIC, shut},
-    etcd_cluster::{desired::Desired, names, role::Role, trust::other_root},
+    etcd_cluster::{
+        desired::Desired,
+        install::{idle_timers, units},
+        manifest::Manifest,
+        names,
+        trust::other_root,
+    },
     facts::HostFacts,
     name::NodeKey,
     program::{lost_link, other_archive, program},
@@ -76,7 +82,13 @@ pub(super) fn prepared(
         );
         found.push(drift(sentence, Remedy::Prepare));
     }
-    if host.owner.is_none() {
+    // The ports that it has there are claimed with everything else.
+    let manifest = host
+        .owner
+        .as_ref()
+        .and_then(|owner| Manifest::parse(&owner.manifest));
+    let has_other_ports = manifest.is_some_and(|manifest| manifest.ports() != desired.ports());
+    if host.owner.is_none() || has_other_ports || desired.issuer.has_moved(host) {
         found.push(wanted(Remedy::Prepare));
     }
 }
@@ -120,9 +132,15 @@ pub(super) fn enabled(
     found: &mut Vec<Finding>,
 ) {
     let unit = names::unit(&desired.name, key);
-    let timers =
-        Role::ALL.map(|role| format!("{}.timer", names::renewal(&desired.name, role.as_str())));
-    for name in std::iter::once(&unit).chain(&timers) {
+    for name in &idle_timers(desired) {
+        let fact = host.units.get(name);
+        if fact.is_some_and(|fact| fact.is_up() || fact.is_enabled()) {
+            let sentence = format!("timer {name} ticks or starts at boot, although it should not");
+            found.push(drift(sentence, Remedy::Enable));
+        }
+    }
+    let wanted_units = units(desired, key);
+    for (name, _) in &wanted_units {
         let Some(fact) = host.units.get(name) else {
             found.push(wanted(Remedy::Enable));
             continue;

@@ -10,6 +10,7 @@ use crate::{
         names,
         observed::Observed,
         place::no_address,
+        readdress::outdated,
         render::fingerprint,
         safety::quorum,
         upgrade::runs_another,
@@ -49,6 +50,14 @@ pub(super) fn running(
         found.push(drift(sentence, Remedy::Rejoin));
         found.extend(restart);
         return;
+    }
+    if let Some(member) = outdated(desired, observed, key) {
+        let sentence = format!(
+            "its peer URL in the member list is {}, wanted {}",
+            member.peer_urls.join(","),
+            desired.peer_url(node)
+        );
+        found.push(drift(sentence, Remedy::Update));
     }
     if unit.is_none() {
         found.push(drift(format!("unit {name} is stopped"), Remedy::Start));

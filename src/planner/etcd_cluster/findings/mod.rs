@@ -30,12 +30,14 @@ pub(super) struct Finding {
 /// What mends a finding, in the order in which it is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Remedy {
+    TakeOver,
     Prepare,
     Install,
     Issue(Role),
     Write,
     WriteAndRestart,
     Enable,
+    Update,
     Start,
     Restart,
     Rejoin,
@@ -90,6 +92,13 @@ pub(super) fn without_ca<'a>(
     all
 }
 
+/// Whether the programs of a cluster are not on a host as they should be.
+pub(super) fn lacks_programs(desired: &Desired, host: &HostFacts) -> bool {
+    let mut found = Vec::new();
+    host::programs(desired, host, &mut found);
+    !found.is_empty()
+}
+
 /// Findings on the host of one node.
 fn findings(
     desired: &Desired,
@@ -100,6 +109,11 @@ fn findings(
     host: &HostFacts,
 ) -> Vec<Finding> {
     let mut found = Vec::new();
+    if let Some(origin) = observed.origin(key) {
+        // Nothing else is there before.
+        let sentence = format!("{} still runs its member", origin.unit);
+        return vec![drift(sentence, Remedy::TakeOver)];
+    }
     match former_user(desired, key, host) {
         None => host::user(desired, host, &mut found),
         Some(user) => {

@@ -76,6 +76,56 @@ fn time_alone_changes_no_sentence() {
 }
 
 #[test]
+fn a_certificate_that_could_not_be_renewed_is_told_on_the_day_its_port_closes() {
+    let desired = desired(3);
+    let told = |hours: i64| {
+        let mut seen = observed(&desired);
+        let host = host_mut(&mut seen, "2");
+        let certificate = host.certificates.get_mut(PEER).expect("a certificate");
+        "https://10.0.1.10:9000: connection refused".clone_into(&mut certificate.renewal_error);
+        certificate.renewal_fails_since_ms = NOW_MS;
+        host.now_ms = NOW_MS + hours * 3_600_000;
+        // No apply opens a port.
+        let plan = crate::etcd_cluster::plan(&desired, &seen);
+        assert_eq!(plan, crate::etcd_cluster::Plan::default());
+        sentences(&desired, &seen)
+    };
+    assert_eq!(told(1), Vec::<String>::new());
+    expect!["2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21 15:13 UTC: https://10.0.1.10:9000: connection refused"].assert_eq(&told(2).join("\n"));
+}
+
+#[test]
+fn all_certificates_that_have_expired_are_issued_anew_in_one_apply() {
+    let desired = desired(3);
+    let mut seen = observed(&desired);
+    for node in ["1", "2", "3"] {
+        let host = host_mut(&mut seen, node);
+        host.now_ms = host
+            .certificates
+            .values()
+            .map(|fact| fact.not_after_ms)
+            .max()
+            .expect("some")
+            + 1;
+        // Nobody lets anybody in.
+        silence(&mut seen, node);
+    }
+    expect![[r#"
+        issue the peer certificate of 1
+        issue the server certificate of 1
+        issue the client certificate of 1
+        issue the peer certificate of 2
+        issue the server certificate of 2
+        issue the client certificate of 2
+        issue the peer certificate of 3
+        issue the server certificate of 3
+        issue the client certificate of 3
+        wait until 1, 2, 3 are healthy
+    "#]]
+    .assert_eq(&planned(&desired, &seen));
+}
+
+#[test]
 fn an_unreachable_host_is_no_drift() {
     check(|seen| lose(seen, "2"), &expect![[""]]);
     let most = |seen: &mut Observed| {

@@ -71,14 +71,14 @@ fn a_member_is_not_replaced_without_the_others() {
         two,
         &expect![[r#"
             blocked: 1 (10.0.1.11) cannot answer yet: 1 of 3 members were seen with their data, and a quorum is 2
-            blocked: 2 (10.0.1.12) has no data, and no member that sees a quorum can say whether it may join anew; if most of the others are lost for good, see "A majority is lost" in the guide "On call"
+            blocked: 2 (10.0.1.12) has no data, and no member that sees a quorum can say whether it may join anew; if most of the others are lost for good, see "A majority is lost" in the guide "When hosts die"
         "#]],
     );
     check(
         1,
         |desired, seen| lose_data(desired, seen, "1"),
         &expect![[r#"
-            blocked: 1 (10.0.1.11) has no data, and no member that sees a quorum can say whether it may join anew; if most of the others are lost for good, see "A majority is lost" in the guide "On call"
+            blocked: 1 (10.0.1.11) has no data, and no member that sees a quorum can say whether it may join anew; if most of the others are lost for good, see "A majority is lost" in the guide "When hosts die"
         "#]],
     );
     let running = |desired: &Desired, seen: &mut Observed| {
@@ -333,13 +333,19 @@ fn a_stranger_in_the_list_is_named_and_nobody_joins() {
 }
 
 #[test]
-fn a_member_under_another_url_is_left_alone() {
+fn a_member_under_another_url_keeps_its_data_and_gets_its_own_again() {
     let moved = |_: &Desired, seen: &mut Observed| {
         relist(seen, |members| {
             members[1].peer_urls = vec!["https://10.0.1.99:2380".to_owned()];
         });
     };
-    check(3, moved, &expect![[""]]);
+    check(
+        3,
+        moved,
+        &expect![[r#"
+        enter https://10.0.1.12:2380 as the peer URL of 2
+    "#]],
+    );
 }
 
 #[test]

@@ -104,7 +104,13 @@ fn reads_its_own_configuration_back() {
     let desired = desired(3);
     let key = key("2");
     let node = &desired.nodes[&key];
-    let mut read = parse(&configuration(&desired, &key, node, Phase::New));
+    let mut read = parse(&configuration(
+        &desired,
+        &desired.initial_cluster(),
+        &key,
+        node,
+        Phase::New,
+    ));
     for name in [
         "initial-cluster",
         "initial-cluster-token",

@@ -38,17 +38,9 @@ fn refuses_bad_names() {
 }
 
 #[test]
-fn refuses_nodes_that_are_not_one() {
+fn refuses_nodes_without_an_active_one() {
     let empty = check(|config| config.nodes.clear());
     assert_eq!(empty, ["nodes: No nodes", "active_node: No such node"]);
-    let two = check(|config| {
-        let node = NodeConfig {
-            host: "10.0.1.11".to_owned(),
-            ..NodeConfig::default()
-        };
-        config.nodes.insert("2".to_owned(), node);
-    });
-    assert_eq!(two, ["nodes: Standby nodes are not supported yet"]);
     let active = check(|config| config.active_node = "2".to_owned());
     assert_eq!(active, ["active_node: No such node"]);
     let key = check(|config| {

@@ -33,6 +33,38 @@ fn plans_nothing_after_an_apply() {
 }
 
 #[test]
+fn an_intermediate_gets_a_successor_before_certificates_outlive_it() {
+    const DAY_MS: i64 = 24 * 3_600_000;
+    let ends = |intermediate_days: i64, root_days: i64, has_root_key: bool| {
+        move |host: &mut HostFacts| {
+            host.now_ms = 1_790_000_000_000;
+            let ca = host.ca.as_mut().expect("a CA");
+            ca.intermediate_not_after_ms = host.now_ms + intermediate_days * DAY_MS;
+            ca.root_not_after_ms = host.now_ms + root_days * DAY_MS;
+            if has_root_key {
+                ca.parts
+                    .insert("key of the root".to_owned(), "1".to_owned());
+            }
+        }
+    };
+    check(
+        ends(30, 3000, true),
+        &expect![[r#"
+        drift: 1 (10.0.1.10): its intermediate ends before the longest certificates that it signs
+        prepare the host of 1
+        make another intermediate on 1, which the same root signs
+        make keys and configuration of the CA on 1 where they differ
+        restart step-ca on 1; signing pauses for a moment
+        wait until step-ca on 1 answers"#]],
+    );
+    // Certificates live for up to three years.
+    check(ends(1200, 3000, true), &expect![[""]]);
+    // There is nobody to sign it, or nothing is won.
+    check(ends(30, 3000, false), &expect![[""]]);
+    check(ends(1000, 1000, true), &expect![[""]]);
+}
+
+#[test]
 fn makes_a_ca_from_nothing_and_goes_on_from_any_point() {
     let desired = read(&config());
     let mut begun = bare();
@@ -271,21 +303,21 @@ fn lost_keys_are_never_made_anew() {
         lose_keys,
         &expect![[r#"
             drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that. If there is no backup, `tofu destroy -target=ADDRESS` takes this CA and every cluster under it away, and the next apply makes them anew"#]],
+            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
     );
     check(
         |host| host.ca = None,
         &expect![[r#"
             drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that. If there is no backup, `tofu destroy -target=ADDRESS` takes this CA and every cluster under it away, and the next apply makes them anew"#]],
+            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
     );
     // Installed anew: no ledger is there to say that there was a CA.
     let anew = |host: &mut HostFacts| *host = bare();
     check(
         anew,
         &expect![[r#"
-        drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-        blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that. If there is no backup, `tofu destroy -target=ADDRESS` takes this CA and every cluster under it away, and the next apply makes them anew"#]],
+            drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
+            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
     );
     // Another creation's journal does not make it a new CA.
     let foreign = |host: &mut HostFacts| {
@@ -296,7 +328,7 @@ fn lost_keys_are_never_made_anew() {
         foreign,
         &expect![[r#"
             drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that. If there is no backup, `tofu destroy -target=ADDRESS` takes this CA and every cluster under it away, and the next apply makes them anew"#]],
+            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
     );
     let torn = |host: &mut HostFacts| {
         let ca = host.ca.as_mut().expect("a CA");
@@ -306,7 +338,7 @@ fn lost_keys_are_never_made_anew() {
         torn,
         &expect![[r#"
             drift: 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing
-            blocked: on 1 (10.0.1.10) /etc/step-ca/secrets/intermediate_ca_key is missing: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that. If there is no backup, `tofu destroy -target=ADDRESS` takes this CA and every cluster under it away, and the next apply makes them anew"#]],
+            blocked: on 1 (10.0.1.10) /etc/step-ca/secrets/intermediate_ca_key is missing: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
     );
     let begun = |host: &mut HostFacts| {
         torn(host);

@@ -1,0 +1,375 @@
+//! What stands against taking a cluster over, and what a person should know before it.
+
+use std::collections::BTreeSet;
+
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        desired::Desired,
+        kept::{self, Trust},
+        membership::{Standing, called, standing, unknown_members},
+        names,
+        observed::Observed,
+        origin::Origin,
+        quota::mebibytes,
+        refusal::Refusal,
+        render::effective,
+        role::Role,
+    },
+    facts::{EtcdFact, HostFacts, Process},
+    name::NodeKey,
+    problem::Problems,
+    version,
+};
+
+use super::find::{BY_SNAPSHOT, options_of};
+
+const DAY_MS: i64 = 24 * 3_600_000;
+
+/// What a creation is announced as that takes members over.
+pub(in crate::etcd_cluster) fn announce(desired: &Desired) -> Vec<String> {
+    let hosts = desired.nodes.keys().map(|key| desired.called(key));
+    let hosts: Vec<String> = hosts.collect();
+    vec![
+        format!("install etcd {} on {}", desired.version, hosts.join(", ")),
+        "copy the certificates that its members have".to_owned(),
+        "restart each member once with its data, one at a time, the leader last".to_owned(),
+        format!(
+            "issue further certificates from {} for each",
+            desired.issuer.name
+        ),
+    ]
+}
+
+/// Refuses to take over what cannot be, or only a part of a cluster, and says what changes for each member.
+pub(in crate::etcd_cluster) fn check(
+    desired: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
+    if desired.trust != Trust::Kept {
+        return;
+    }
+    let (mut changes, mut options, mut jobs) = (Vec::new(), BTreeSet::new(), Vec::new());
+    for (key, node) in &desired.nodes {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        jobs.extend(host.jobs.iter().map(|job| format!("{}: {job}", node.host)));
+        // One that was prepared before was checked then.
+        if observed.manifest(key).is_some() {
+            continue;
+        }
+        let origin = match Origin::find(desired, key, host) {
+            Ok(origin) => origin,
+            Err(Refusal { why, hint }) => {
+                refused(desired, key, &why, &hint, problems);
+                continue;
+            }
+        };
+        if let Some((why, hint)) = unfit(desired, key, host, &origin) {
+            refused(desired, key, &why, &hint, problems);
+            continue;
+        }
+        let names = [
+            (&origin.unit, names::unit(&desired.name, key)),
+            (&origin.data, names::data(&desired.name, key)),
+        ];
+        let names = names.map(|(is, becomes)| {
+            if *is == becomes {
+                format!("{is} stays")
+            } else {
+                format!("{is} becomes {becomes}")
+            }
+        });
+        changes.push(format!("{}: {}.", desired.called(key), names.join(", ")));
+        let process = host
+            .processes
+            .iter()
+            .find(|process| process.unit == origin.unit);
+        options.extend(
+            process
+                .into_iter()
+                .flat_map(|process| differences(desired, key, process)),
+        );
+    }
+    if problems.has_errors() {
+        return;
+    }
+    whole(desired, observed, problems);
+    if problems.has_errors() || changes.is_empty() {
+        return;
+    }
+    changes.push(format!(
+        "Each is restarted once, one at a time, the leader last, and runs etcd {} as {} then. Data, URLs, \
+         certificates and clients stay as they are.",
+        desired.version, desired.user
+    ));
+    if !options.is_empty() {
+        let options: Vec<String> = options.into_iter().collect();
+        changes.push(format!("Options that change: {}.", options.join("; ")));
+    }
+    if !jobs.is_empty() {
+        changes.push(format!(
+            "Other tools do something for etcd by cron, and go on: {}.\nHint: Remove what backs up or renews the \
+             former member.",
+            jobs.join(", ")
+        ));
+    }
+    problems.warning(
+        &["take_over"],
+        format!(
+            "Cluster {} takes over members of another tool",
+            desired.name
+        ),
+        changes.join("\n"),
+    );
+}
+
+fn refused(desired: &Desired, key: &NodeKey, why: &str, hint: &str, problems: &mut Problems) {
+    let host = &desired.nodes[key].host;
+    problems.error(
+        &["nodes", key.as_str()],
+        format!("The etcd on {host} cannot be taken over"),
+        format!("For node \"{key}\", {why}. Nothing was changed.\nHint: {hint}"),
+    );
+}
+
+/// Why a member that was found cannot be taken over as it is.
+fn unfit(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    origin: &Origin,
+) -> Option<(String, String)> {
+    let unit = host.units.get(&names::unit(&desired.name, key));
+    if let Some(drop_in) = unit.and_then(|unit| unit.drop_ins.first()) {
+        let hint = format!("Move {drop_in} away, and plan again.");
+        return Some((
+            format!("{drop_in} would change its new unit, which has the name of the former one"),
+            hint,
+        ));
+    }
+    let Some(etcd) = host.etcd.as_ref().filter(|etcd| etcd.reachable) else {
+        let why = host
+            .etcd
+            .as_ref()
+            .map_or("nobody asked it", |etcd| &etcd.error);
+        let hint = format!(
+            "See that it is well, and that it lets in its own server certificate {} as a client's.",
+            origin.server.certificate
+        );
+        return Some((format!("{} does not answer: {why}", origin.unit), hint));
+    };
+    if !etcd.linearizable {
+        let hint = "Bring a majority of its members back first.".to_owned();
+        return Some((format!("{} sees no quorum", origin.unit), hint));
+    }
+    other_version(desired, etcd).or_else(|| {
+        let (size, quota) = (etcd.database_size_bytes, desired.quota_bytes());
+        (size >= quota).then(|| {
+            let why = format!(
+                "its database has {}, and the quota would be {}",
+                mebibytes(size),
+                mebibytes(quota)
+            );
+            (
+                why,
+                "Set quota_backend_bytes to what it has now.".to_owned(),
+            )
+        })
+    })
+}
+
+/// A takeover changes no more than the patch of a version: everything else is an upgrade, which has its own order.
+fn other_version(desired: &Desired, etcd: &EtcdFact) -> Option<(String, String)> {
+    let runs = Version::parse(&etcd.version).ok();
+    let Some((runs, line)) = runs.and_then(|runs| Some((runs.clone(), version::line(&runs)?)))
+    else {
+        let why = format!(
+            "it runs etcd {}, and this provider knows {}",
+            etcd.version,
+            version::lines_in_words()
+        );
+        let hint = "Bring all its members to 3.5 with the tool that made them, one minor version after the \
+                    other. Or move its data: a snapshot of etcd 3.4 can be restored by 3.5.";
+        return Some((why, hint.to_owned()));
+    };
+    let (now, wanted) = (
+        (runs.minor, runs.patch),
+        (desired.version.minor, desired.version.patch),
+    );
+    if now.0 == wanted.0 && now.1 <= wanted.1 {
+        return None;
+    }
+    let same = line.newest_version().max(runs.clone());
+    let hint = format!(
+        "Set version = \"{same}\". Another minor version is the next change, when it is taken over."
+    );
+    Some((
+        format!("it runs etcd {runs}, and would run {}", desired.version),
+        hint,
+    ))
+}
+
+/// Refuses a part of a cluster: the rest would go on under the older tool.
+fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let others: Vec<String> = unknown_members(desired, observed)
+        .into_iter()
+        .map(called)
+        .collect();
+    if !others.is_empty() {
+        problems.error(
+            &["nodes"],
+            "The cluster has more members",
+            format!(
+                "It is taken over whole, and no node has {}. Nothing was changed.\nHint: Add a node for each, or \
+                 remove those that nobody needs with `etcdctl member remove`.",
+                others.join(", ")
+            ),
+        );
+    }
+    for (key, node) in &desired.nodes {
+        let (why, hint) = match standing(desired, observed, key) {
+            Standing::Voter(_) | Standing::Unknown => continue,
+            Standing::Learner(_) => (
+                "is a learner",
+                "Promote it with `etcdctl member promote`, or remove it.",
+            ),
+            Standing::Absent => ("is a member of another cluster", BY_SNAPSHOT),
+        };
+        problems.error(
+            &["nodes", key.as_str()],
+            format!(
+                "The etcd on {} cannot be taken over with the others",
+                node.host
+            ),
+            format!("It {why}. Nothing was changed.\nHint: {hint}"),
+        );
+    }
+}
+
+/// Options that the older tool chose, and that the configuration does not: in words.
+fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<String> {
+    let bare = |name: &str| name.trim_start_matches("experimental-").to_owned();
+    let wanted = effective(desired, key, &desired.nodes[key]).into_iter();
+    let wanted: Vec<(String, String)> = wanted.map(|(name, value)| (bare(&name), value)).collect();
+    let is_own = |name: &str| {
+        name.contains("url")
+            || name.contains("transport-security")
+            || name.contains("ca-file")
+            || name.contains("cert")
+            || name.contains("key-file")
+            || name.starts_with("initial-")
+            || name.starts_with("log")
+            || ["name", "data-dir", "config-file", "force-new-cluster"].contains(&name)
+    };
+    let options = options_of(process)
+        .into_iter()
+        .filter(|(name, _)| !is_own(name));
+    let differs = |(name, is): (String, String)| {
+        let wanted = wanted.iter().find(|(other, _)| *other == bare(&name));
+        match wanted.map(|(_, value)| value.trim_matches('"')) {
+            Some(should) if should == is || is.is_empty() => None,
+            Some(should) => Some(format!("{name} is {is}, then {should}")),
+            None => Some(format!("{name} is {is}, then its default")),
+        }
+    };
+    options.filter_map(differs).collect()
+}
+
+/// Days before its end from which on a person is told of a certificate that nobody renews.
+const SOON_DAYS: i64 = 30;
+
+/// Warns of kept certificates that end soon. The older tool renews those that they are copies of, if any.
+pub(in crate::etcd_cluster) fn warn(
+    desired: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
+    if desired.trust != Trust::Kept {
+        return;
+    }
+    let of_node = |key| {
+        let host = observed.host(key)?;
+        let ends = [Role::Peer, Role::Server].into_iter().filter_map(|role| {
+            let path = format!("{}.crt", kept::stem(&desired.name, key, role));
+            let fact = host.certificates.get(&path).filter(|fact| fact.present)?;
+            Some((fact.not_after_ms - host.now_ms) / DAY_MS)
+        });
+        Some((ends.min()?, key))
+    };
+    let first = desired.nodes.keys().filter_map(of_node).min();
+    if let Some((days, key)) = first.filter(|(days, _)| *days <= SOON_DAYS) {
+        problems.warning(
+            &["take_over"],
+            format!("Cluster {}: certificates of the older tool end in {days} days", desired.name),
+            format!(
+                "The first is one of {}, and nobody renews it.\nHint: Let all clients trust the CA {} too, take \
+                 take_over out, and apply before that day.",
+                desired.called(key),
+                desired.issuer.name
+            ),
+        );
+    }
+}
+
+/// Refuses changes that a cluster with certificates of an older tool cannot go through.
+pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
+    let place = ["take_over"];
+    if prior.trust != Trust::Kept {
+        if wanted.trust == Trust::Kept {
+            problems.error(
+                &place,
+                "This provider has the cluster already",
+                "take_over is for members that another tool runs. Leave it out. Nothing was changed.",
+            );
+        }
+        return;
+    }
+    let name = &prior.name;
+    if wanted.trust == Trust::Kept {
+        if prior.issuer.name != wanted.issuer.name {
+            problems.error(
+                &["issuer"],
+                "The CA cannot change yet",
+                format!(
+                    "The members of {name} still show certificates of an older tool. Take take_over out, apply, and change \
+                     the CA after it. Nothing was changed."
+                ),
+            );
+        }
+        let joins = wanted.nodes.iter().find(|(key, node)| {
+            let before = prior.nodes.get(key);
+            before.is_none_or(|before| before.host != node.host && before.address != node.address)
+        });
+        if let Some((key, _)) = joins {
+            problems.error(
+                &["nodes", key.as_str()],
+                "A new member has no certificate of the older tool",
+                format!(
+                    "The members of {name} still show those that clients trust. Let clients trust the CA {} too, \
+                     take take_over out, and apply; then add this node. Nothing was changed.",
+                    wanted.issuer.name
+                ),
+            );
+        }
+        return;
+    }
+    let others = [
+        ("issuer", prior.issuer.name != wanted.issuer.name),
+        ("version", prior.version != wanted.version),
+        ("nodes", prior.nodes != wanted.nodes),
+        ("user", prior.user != wanted.user),
+    ];
+    let way =
+        "Take take_over out alone, apply, and make this change after it. Nothing was changed.";
+    problems.refuse_together("take_over", way, others);
+    problems.warning(
+        &place,
+        format!("Members of {name} go to certificates of {}", wanted.issuer.name),
+        "Clients need the root of that CA before, beside the one that they trust, and certificates from it: \
+         afterwards no other is accepted. An etcd_client_certificate has both.",
+    );
+}

@@ -1,0 +1,215 @@
+//! Finds the member of a node as another tool runs it, and says what of it cannot be taken over.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use crate::{
+    etcd_cluster::{
+        desired::Desired,
+        origin::{Origin, Pair},
+        refusal::Refusal,
+        render::parse,
+    },
+    facts::{HostFacts, Process},
+    name::NodeKey,
+    node::Node,
+};
+
+/// The way to take data over that cannot stay where it is.
+pub(super) const BY_SNAPSHOT: &str = "Move its data into a new cluster instead: make one without take_over, \
+    on other ports or hosts, and give it a snapshot of this one (guide \"Take over an existing cluster\").";
+
+/// Options of an etcd by the names of its flags, and for TLS as in a configuration file. If it has a file, etcd reads
+/// nothing else.
+pub fn options_of(process: &Process) -> BTreeMap<String, String> {
+    let bare = |value: &str| {
+        let value = value.trim_matches(['"', '\'']);
+        value.replace(char::is_control, " ")
+    };
+    if !process.configuration.is_empty() {
+        let options = parse(&process.configuration).into_iter();
+        return options.map(|(name, value)| (name, bare(&value))).collect();
+    }
+    let variables = process.environment.iter().filter_map(|(name, value)| {
+        let name = name.strip_prefix("ETCD_")?;
+        Some((name.to_lowercase().replace('_', "-"), bare(value)))
+    });
+    let mut options: BTreeMap<String, String> = variables.collect();
+    let mut arguments = process.arguments.iter().skip(1).peekable();
+    while let Some(argument) = arguments.next() {
+        let Some(flag) = argument.strip_prefix('-') else {
+            continue;
+        };
+        let flag = flag.trim_start_matches('-');
+        let (name, value) = if let Some((name, value)) = flag.split_once('=') {
+            (name, bare(value))
+        } else {
+            let value = arguments.next_if(|next| !next.starts_with('-'));
+            (flag, value.map(|value| bare(value)).unwrap_or_default())
+        };
+        options.insert(name.to_owned(), value);
+    }
+    options
+}
+
+fn urls<'a>(options: &'a BTreeMap<String, String>, name: &str) -> impl Iterator<Item = &'a str> {
+    let urls = options
+        .get(name)
+        .into_iter()
+        .flat_map(|urls| urls.split(','));
+    urls.map(|url| url.trim().trim_end_matches('/'))
+}
+
+fn refuse<T>(why: impl Into<String>, hint: impl Into<String>) -> Result<T, Refusal> {
+    Err(Refusal {
+        why: why.into(),
+        hint: hint.into(),
+    })
+}
+
+impl Origin {
+    /// Finds the member of a node on its host, by its peer URL.
+    ///
+    /// # Errors
+    /// It does not run there, or not in a way that can be taken over.
+    pub fn find(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Result<Self, Refusal> {
+        let node = &desired.nodes[key];
+        let url = desired.peer_url(node);
+        let all = host.processes.iter();
+        let all: Vec<_> = all.map(|process| (process, options_of(process))).collect();
+        let has = |options: &BTreeMap<String, String>, url: &str| {
+            urls(options, "initial-advertise-peer-urls").any(|other| other == url)
+        };
+        let mut found = all.iter().filter(|(_, options)| has(options, &url));
+        match (found.next(), found.next()) {
+            (Some((process, options)), None) => Self::read(desired, node, process, options),
+            (Some(_), Some(_)) => refuse(
+                format!("two etcd there have the peer URL {url}"),
+                "Stop the one that is no member of the cluster.",
+            ),
+            (None, _)
+                if all
+                    .iter()
+                    .any(|(_, other)| has(other, &url.replace("https:", "http:"))) =>
+            {
+                refuse(
+                    "its members speak to each other without TLS, and the members of this provider never do",
+                    BY_SNAPSHOT,
+                )
+            }
+            (None, _) => {
+                let others: Vec<&str> = all
+                    .iter()
+                    .flat_map(|(_, options)| urls(options, "initial-advertise-peer-urls"))
+                    .collect();
+                let others = match &others[..] {
+                    [] => "none runs there".to_owned(),
+                    others => format!("those there have {}", others.join(", ")),
+                };
+                refuse(
+                    format!("no etcd there has the peer URL {url}: {others}"),
+                    "A member keeps its URLs: set peer_port, and address or advertise of the node, to what it \
+                     has. Start it if it is down.",
+                )
+            }
+        }
+    }
+
+    fn read(
+        desired: &Desired,
+        node: &Node,
+        process: &Process,
+        options: &BTreeMap<String, String>,
+    ) -> Result<Self, Refusal> {
+        if process.is_contained {
+            let by = if options
+                .values()
+                .any(|value| value.starts_with("/etc/kubernetes/"))
+            {
+                "the kubelet runs it as a static pod, and would start it again"
+            } else {
+                "it runs in a container, and what runs that would start it again"
+            };
+            return refuse(by, BY_SNAPSHOT);
+        }
+        if !process.unit.ends_with(".service") {
+            return refuse(
+                "no service of systemd runs it, so nothing says how to stop it for good",
+                "Run it by a service, and plan again.",
+            );
+        }
+        if options.get("wal-dir").is_some_and(|path| !path.is_empty()) {
+            return refuse(
+                "it keeps its log apart from its data (wal-dir)",
+                BY_SNAPSHOT,
+            );
+        }
+        let url = desired.client_url(node);
+        if !urls(options, "advertise-client-urls").any(|other| other == url) {
+            let others: Vec<&str> = urls(options, "advertise-client-urls").collect();
+            return refuse(
+                format!(
+                    "clients know it as {}, and would have to find it as {url}",
+                    others.join(", ")
+                ),
+                "Set client_port, and address or advertise of the node, to what it has.",
+            );
+        }
+        let pair = |side: &str, prefix: &str| {
+            let path = |name: &str| {
+                let nested = format!("{side}-transport-security.{name}");
+                let value = options
+                    .get(&nested)
+                    .or_else(|| options.get(&format!("{prefix}{name}")));
+                value
+                    .filter(|path| path.starts_with('/'))
+                    .map(|path| plain(path))
+            };
+            let pair = Pair {
+                certificate: path("cert-file")?,
+                key: path("key-file")?,
+            };
+            Some((pair, path("trusted-ca-file")?))
+        };
+        let (Some((peer, peer_root)), Some((server, server_root))) =
+            (pair("peer", "peer-"), pair("client", ""))
+        else {
+            return refuse(
+                "it does not name a certificate, a key and a CA by absolute paths, for members and for clients",
+                "Set cert-file, key-file and trusted-ca-file, and the three of peers, restart it, and plan again.",
+            );
+        };
+        let verifies = options
+            .get("client-transport-security.client-cert-auth")
+            .or_else(|| options.get("client-cert-auth"));
+        if !verifies.is_some_and(|value| value.is_empty() || value.eq_ignore_ascii_case("true")) {
+            return refuse(
+                "it lets clients in without a certificate, and the members of this provider never do",
+                "Give all clients certificates of its CA, set client-cert-auth to true, restart it, and plan again.",
+            );
+        }
+        let Some(data) = options.get("data-dir").filter(|path| path.starts_with('/')) else {
+            return refuse(
+                "its data directory is no absolute path",
+                "Set data-dir to the absolute path, restart it, and plan again.",
+            );
+        };
+        let mut roots = vec![peer_root, server_root];
+        roots.dedup();
+        Ok(Self {
+            unit: process.unit.clone(),
+            data: plain(data),
+            peer,
+            server,
+            roots,
+        })
+    }
+}
+
+/// A path in its shortest form.
+fn plain(path: &str) -> String {
+    let parts = Path::new(path).components();
+    parts.collect::<PathBuf>().display().to_string()
+}

@@ -1,0 +1,484 @@
+use expect_test::{Expect, expect};
+
+use super::{check, options_of, refuse, warn};
+use crate::{
+    etcd_cluster::{
+        Desired, Note, Notes, Observed, Origin, Trust,
+        fixture::{bare, desired, host, host_mut, key, planned, relist, silence, stop},
+        kept_copies, names, stages_to_issuer,
+    },
+    facts::{CertificateFact, Fact, HostFacts, OwnerFact, Process, UnitFact},
+    name::NodeKey,
+    problem::Problems,
+};
+
+/// `k8s` as it is to be taken over.
+fn wanted(members: usize) -> Desired {
+    Desired {
+        trust: Trust::Kept,
+        ..desired(members)
+    }
+}
+
+/// The member of a node as etcd-ansible leaves it.
+fn process(desired: &Desired, key: &NodeKey) -> Process {
+    let (node, name) = (&desired.nodes[key], names::member(&desired.name, key));
+    let (client, peer) = (desired.client_url(node), desired.peer_url(node));
+    let tls = |side: &str, stem: &str| {
+        format!(
+            "{side}-transport-security:\n  cert-file: /etc/etcd/ssl/etcd-k8s-{stem}.crt\n  \
+             key-file: /etc/etcd/ssl/etcd-k8s-{stem}.key\n  client-cert-auth: true\n  \
+             trusted-ca-file: /etc/etcd/ssl/{side}-ca.crt\n"
+        )
+    };
+    Process {
+        unit: format!("{name}.service"),
+        executable: "/opt/bin/etcd".to_owned(),
+        arguments: ["/opt/bin/etcd", "--config-file", "/etc/etcd/x.yaml"]
+            .map(str::to_owned)
+            .to_vec(),
+        configuration: format!(
+            "name: '{name}'\ndata-dir: /var/lib/etcd/{name}/\nheartbeat-interval: 250\nquota-backend-bytes: 8589934592\n\
+             advertise-client-urls: {client}\ninitial-advertise-peer-urls: {peer}\n{}{}",
+            tls("client", "server"),
+            tls("peer", "peer")
+        ),
+        ..Process::default()
+    }
+}
+
+/// Hosts on which etcd-ansible runs all members.
+fn older(desired: &Desired) -> Observed {
+    let of = |key: &NodeKey| {
+        let (host, member) = (bare(desired, key), host(desired, key).etcd);
+        let host = HostFacts {
+            processes: vec![process(desired, key)],
+            etcd: member,
+            ..host
+        };
+        (key.clone(), Fact::Known(host))
+    };
+    Observed::of(desired.nodes.keys().map(of).collect())
+}
+
+fn write_down(desired: &Desired, seen: &mut Observed, place: &str, note: Note) {
+    let mut notes = Notes::default();
+    notes.take(seen);
+    let manifest = notes.manifest(desired, &key(place), note);
+    host_mut(seen, place).owner = Some(OwnerFact {
+        id: desired.id.clone(),
+        manifest: manifest.to_json(),
+    });
+}
+
+/// The host has copies of its certificates, and programs.
+fn prepare(desired: &Desired, seen: &mut Observed, node: &str) {
+    let origin = Origin::find(desired, &key(node), host_mut(seen, node)).expect("a member");
+    write_down(desired, seen, node, Note::Found(origin));
+    let mut files = host(desired, &key(node)).files;
+    files.retain(|path, _| path.starts_with("/opt"));
+    host_mut(seen, node).files = files;
+}
+
+/// The member was taken over.
+fn take(desired: &Desired, seen: &mut Observed, node: &str) {
+    let owner = host_mut(seen, node).owner.clone();
+    *host_mut(seen, node) = host(desired, &key(node));
+    host_mut(seen, node).owner = owner;
+    write_down(desired, seen, node, Note::Bootstrapped);
+    write_down(desired, seen, node, Note::Started);
+}
+
+fn told(desired: &Desired, seen: &Observed) -> String {
+    let mut problems = Problems::default();
+    check(desired, seen, &mut problems);
+    let told = problems.0.iter();
+    let told = told.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail));
+    told.collect()
+}
+
+#[test]
+fn members_are_prepared_and_then_taken_over_one_at_a_time() {
+    let desired = wanted(3);
+    let mut seen = older(&desired);
+    expect![[r#"
+        copy the certificates of etcd-k8s-1.service on 1
+        install etcd 3.5.35 on 1
+        copy the certificates of etcd-k8s-2.service on 2
+        install etcd 3.5.35 on 2
+        copy the certificates of etcd-k8s-3.service on 3
+        install etcd 3.5.35 on 3
+    "#]]
+    .assert_eq(&planned(&desired, &seen));
+    for node in ["1", "2", "3"] {
+        prepare(&desired, &mut seen, node);
+    }
+    expect![[r#"
+        take 2 over from etcd-k8s-2.service with one restart; 0 further failures tolerated meanwhile
+        wait until 2 is healthy
+        take 3 over from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
+        wait until 3 is healthy
+        move leadership from 1 to 2
+        take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        wait until 1 is healthy
+    "#]]
+    .assert_eq(&planned(&desired, &seen));
+    take(&desired, &mut seen, "2");
+    // It was stopped, and the apply was cut off.
+    host_mut(&mut seen, "3").processes.clear();
+    silence(&mut seen, "3");
+    expect![[r#"
+        take 3 over from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
+        wait until 3 is healthy
+        move leadership from 1 to 2
+        take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        wait until 1 is healthy
+    "#]]
+    .assert_eq(&planned(&desired, &seen));
+    take(&desired, &mut seen, "3");
+    stop(&mut seen, "3");
+    expect![[r#"
+        start 3
+        wait until 3 is healthy
+        move leadership from 1 to 2
+        take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
+        wait until 1 is healthy
+    "#]]
+    .assert_eq(&planned(&desired, &seen));
+    take(&desired, &mut seen, "3");
+    take(&desired, &mut seen, "1");
+    assert_eq!(planned(&desired, &seen), "");
+    assert_eq!(super::super::drift(&desired, &seen), [""; 0]);
+}
+
+#[test]
+fn a_member_that_is_left_to_the_older_tool_is_drift_and_nothing_else() {
+    let desired = wanted(3);
+    let mut seen = older(&desired);
+    for node in ["1", "2", "3"] {
+        prepare(&desired, &mut seen, node);
+    }
+    take(&desired, &mut seen, "2");
+    take(&desired, &mut seen, "3");
+    assert_eq!(
+        super::super::drift(&desired, &seen),
+        ["1 (10.0.1.11): etcd-k8s-1.service still runs its member"]
+    );
+    assert_eq!(
+        super::super::status(&desired, &seen),
+        "3 of 3 members healthy; etcd-k8s-1.service still runs 1 (10.0.1.11)"
+    );
+}
+
+#[test]
+fn a_plan_says_what_changes() {
+    let desired = wanted(3);
+    let mut seen = older(&desired);
+    host_mut(&mut seen, "2").jobs = vec!["/etc/cron.d/etcd-backup".to_owned()];
+    expect![[r#"
+        Cluster k8s takes over members of another tool
+        1 (10.0.1.11): etcd-k8s-1.service stays, /var/lib/etcd/etcd-k8s-1 stays.
+        2 (10.0.1.12): etcd-k8s-2.service stays, /var/lib/etcd/etcd-k8s-2 stays.
+        3 (10.0.1.13): etcd-k8s-3.service stays, /var/lib/etcd/etcd-k8s-3 stays.
+        Each is restarted once, one at a time, the leader last, and runs etcd 3.5.35 as etcd then. Data, URLs, certificates and clients stay as they are.
+        Options that change: quota-backend-bytes is 8589934592, then 2147483648.
+        Other tools do something for etcd by cron, and go on: 10.0.1.12: /etc/cron.d/etcd-backup.
+        Hint: Remove what backs up or renews the former member.
+    "#]].assert_eq(&told(&desired, &seen));
+}
+
+#[test]
+fn half_a_cluster_is_refused_with_the_rest_of_it() {
+    let whole = wanted(3);
+    let mut half = whole.clone();
+    half.nodes.remove(&key("3"));
+    let mut seen = older(&whole);
+    seen.hosts.remove(&key("3"));
+    expect![[r#"
+        The cluster has more members
+        It is taken over whole, and no node has member 8e9e0033 (https://10.0.1.13:2380). Nothing was changed.
+        Hint: Add a node for each, or remove those that nobody needs with `etcdctl member remove`.
+    "#]].assert_eq(&told(&half, &seen));
+    let mut seen = older(&whole);
+    relist(&mut seen, |members| members[2].is_learner = true);
+    let said = told(&whole, &seen);
+    assert!(said.contains("It is a learner"), "{said}");
+}
+
+fn refused(change: impl Fn(&mut Process, &mut HostFacts), expected: &Expect) {
+    let desired = wanted(1);
+    let mut seen = older(&desired);
+    let host = host_mut(&mut seen, "1");
+    let mut process = host.processes.remove(0);
+    change(&mut process, host);
+    host.processes.push(process);
+    expected.assert_eq(&told(&desired, &seen));
+}
+
+fn replaced(from: &str, to: &str, expected: &Expect) {
+    refused(
+        |process, _| process.configuration = process.configuration.replace(from, to),
+        expected,
+    );
+}
+
+#[test]
+fn what_cannot_be_taken_over_is_refused_with_the_way() {
+    refused(
+        |process, _| process.is_contained = true,
+        &expect![[r#"
+        The etcd on 10.0.1.11 cannot be taken over
+        For node "1", it runs in a container, and what runs that would start it again. Nothing was changed.
+        Hint: Move its data into a new cluster instead: make one without take_over, on other ports or hosts, and give it a snapshot of this one (guide "Take over an existing cluster").
+    "#]],
+    );
+    refused(
+        |process, _| process.unit = "session-3.scope".to_owned(),
+        &expect![[r#"
+            The etcd on 10.0.1.11 cannot be taken over
+            For node "1", no service of systemd runs it, so nothing says how to stop it for good. Nothing was changed.
+            Hint: Run it by a service, and plan again.
+        "#]],
+    );
+    replaced(
+        "https:",
+        "http:",
+        &expect![[r#"
+        The etcd on 10.0.1.11 cannot be taken over
+        For node "1", its members speak to each other without TLS, and the members of this provider never do. Nothing was changed.
+        Hint: Move its data into a new cluster instead: make one without take_over, on other ports or hosts, and give it a snapshot of this one (guide "Take over an existing cluster").
+    "#]],
+    );
+    replaced(
+        ":2380",
+        ":12380",
+        &expect![[r#"
+        The etcd on 10.0.1.11 cannot be taken over
+        For node "1", no etcd there has the peer URL https://10.0.1.11:2380: those there have https://10.0.1.11:12380. Nothing was changed.
+        Hint: A member keeps its URLs: set peer_port, and address or advertise of the node, to what it has. Start it if it is down.
+    "#]],
+    );
+    replaced(
+        ":2379",
+        ":12379",
+        &expect![[r#"
+        The etcd on 10.0.1.11 cannot be taken over
+        For node "1", clients know it as https://10.0.1.11:12379, and would have to find it as https://10.0.1.11:2379. Nothing was changed.
+        Hint: Set client_port, and address or advertise of the node, to what it has.
+    "#]],
+    );
+    replaced(
+        "client-cert-auth: true",
+        "client-cert-auth: false",
+        &expect![[r#"
+            The etcd on 10.0.1.11 cannot be taken over
+            For node "1", it lets clients in without a certificate, and the members of this provider never do. Nothing was changed.
+            Hint: Give all clients certificates of its CA, set client-cert-auth to true, restart it, and plan again.
+        "#]],
+    );
+    replaced(
+        "name: ",
+        "wal-dir: /wal\nname: ",
+        &expect![[r#"
+        The etcd on 10.0.1.11 cannot be taken over
+        For node "1", it keeps its log apart from its data (wal-dir). Nothing was changed.
+        Hint: Move its data into a new cluster instead: make one without take_over, on other ports or hosts, and give it a snapshot of this one (guide "Take over an existing cluster").
+    "#]],
+    );
+    let runs = |version: &'static str| {
+        move |_: &mut Process, host: &mut HostFacts| {
+            host.etcd.as_mut().expect("a member").version = version.to_owned();
+        }
+    };
+    refused(
+        runs("3.4.30"),
+        &expect![[r#"
+        The etcd on 10.0.1.11 cannot be taken over
+        For node "1", it runs etcd 3.4.30, and this provider knows 3.5, 3.6 and 3.7. Nothing was changed.
+        Hint: Bring all its members to 3.5 with the tool that made them, one minor version after the other. Or move its data: a snapshot of etcd 3.4 can be restored by 3.5.
+    "#]],
+    );
+    refused(
+        runs("3.6.9"),
+        &expect![[r#"
+        The etcd on 10.0.1.11 cannot be taken over
+        For node "1", it runs etcd 3.6.9, and would run 3.5.35. Nothing was changed.
+        Hint: Set version = "3.6.16". Another minor version is the next change, when it is taken over.
+    "#]],
+    );
+    refused(
+        |_, host| host.etcd.as_mut().expect("a member").database_size_bytes = 1 << 40,
+        &expect![[r#"
+            The etcd on 10.0.1.11 cannot be taken over
+            For node "1", its database has 1048576 MiB, and the quota would be 2048 MiB. Nothing was changed.
+            Hint: Set quota_backend_bytes to what it has now.
+        "#]],
+    );
+    refused(
+        |_, host| {
+            let unit = UnitFact {
+                drop_ins: vec!["/etc/systemd/system/etcd-k8s-1.service.d/a.conf".to_owned()],
+                ..UnitFact::default()
+            };
+            host.units.insert("etcd-k8s-1.service".to_owned(), unit);
+        },
+        &expect![[r#"
+            The etcd on 10.0.1.11 cannot be taken over
+            For node "1", /etc/systemd/system/etcd-k8s-1.service.d/a.conf would change its new unit, which has the name of the former one. Nothing was changed.
+            Hint: Move /etc/systemd/system/etcd-k8s-1.service.d/a.conf away, and plan again.
+        "#]],
+    );
+}
+
+#[test]
+fn kubespray_configures_by_variables() {
+    let desired = wanted(1);
+    let mut seen = older(&desired);
+    let variables = [
+        ("ETCD_DATA_DIR", "/var/lib/etcd"),
+        ("ETCD_ADVERTISE_CLIENT_URLS", "https://10.0.1.11:2379"),
+        ("ETCD_INITIAL_ADVERTISE_PEER_URLS", "https://10.0.1.11:2380"),
+        ("ETCD_TRUSTED_CA_FILE", "/etc/ssl/etcd/ssl/ca.pem"),
+        ("ETCD_CERT_FILE", "/etc/ssl/etcd/ssl/member-node1.pem"),
+        ("ETCD_KEY_FILE", "/etc/ssl/etcd/ssl/member-node1-key.pem"),
+        ("ETCD_CLIENT_CERT_AUTH", "true"),
+        ("ETCD_PEER_TRUSTED_CA_FILE", "/etc/ssl/etcd/ssl/ca.pem"),
+        ("ETCD_PEER_CERT_FILE", "/etc/ssl/etcd/ssl/member-node1.pem"),
+        (
+            "ETCD_PEER_KEY_FILE",
+            "/etc/ssl/etcd/ssl/member-node1-key.pem",
+        ),
+        ("ETCD_PEER_CLIENT_CERT_AUTH", "True"),
+    ];
+    let process = Process {
+        unit: "etcd.service".to_owned(),
+        arguments: vec!["/usr/local/bin/etcd".to_owned()],
+        environment: variables
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into(),
+        ..Process::default()
+    };
+    assert_eq!(options_of(&process).len(), variables.len());
+    host_mut(&mut seen, "1").processes = vec![process];
+    let origin = Origin::find(&desired, &key("1"), host_mut(&mut seen, "1")).expect("a member");
+    assert_eq!(
+        (&*origin.unit, &*origin.data),
+        ("etcd.service", "/var/lib/etcd")
+    );
+    assert_eq!(origin.roots, ["/etc/ssl/etcd/ssl/ca.pem"]);
+    let copies = kept_copies(&desired, &key("1"), &origin);
+    let copies: Vec<String> = copies
+        .into_iter()
+        .map(|(from, to, mode)| format!("{from} {to} {mode:o}"))
+        .collect();
+    expect![[r#"
+        /etc/ssl/etcd/ssl/member-node1.pem /etc/etcd/ssl/etcd-k8s-1-kept-peer.crt 644
+        /etc/ssl/etcd/ssl/member-node1-key.pem /etc/etcd/ssl/etcd-k8s-1-kept-peer.key 400
+        /etc/ssl/etcd/ssl/member-node1.pem /etc/etcd/ssl/etcd-k8s-1-kept-server.crt 644
+        /etc/ssl/etcd/ssl/member-node1-key.pem /etc/etcd/ssl/etcd-k8s-1-kept-server.key 400"#]]
+    .assert_eq(&copies.join("\n"));
+}
+
+#[test]
+fn nothing_else_changes_while_certificates_are_kept() {
+    let said = |prior: &Desired, wanted: &Desired| {
+        let mut problems = Problems::default();
+        refuse(prior, wanted, &mut problems);
+        let told = problems.0.into_iter().map(|problem| problem.summary);
+        told.collect::<Vec<_>>().join("; ")
+    };
+    let kept = wanted(3);
+    assert_eq!(said(&kept, &kept), "");
+    assert_eq!(
+        said(&desired(3), &kept),
+        "This provider has the cluster already"
+    );
+    assert_eq!(
+        said(&kept, &wanted(4)),
+        "A new member has no certificate of the older tool"
+    );
+    assert_eq!(said(&kept, &wanted(2)), "");
+    let mut own = desired(3);
+    assert_eq!(
+        said(&kept, &own),
+        "Members of k8s go to certificates of main"
+    );
+    own.version.patch -= 1;
+    assert!(said(&kept, &own).starts_with("version cannot change together with take_over"));
+}
+
+#[test]
+fn members_show_new_certificates_before_the_former_are_refused() {
+    let kept = wanted(3);
+    let mut seen = Observed::of(
+        kept.nodes
+            .keys()
+            .map(|key| (key.clone(), Fact::Known(host(&kept, key))))
+            .collect(),
+    );
+    assert_eq!(planned(&kept, &seen), "");
+    let own = Desired {
+        was_kept: true,
+        ..desired(3)
+    };
+    expect![[r#"
+        let all members show certificates of main
+        restart 2, 3, 1 one at a time, the leader last
+        write configuration and units on 2
+        restart 2; 0 further failures tolerated meanwhile
+        wait until 2 is healthy
+        write configuration and units on 3
+        restart 3; 0 further failures tolerated meanwhile
+        wait until 3 is healthy
+        write configuration and units on 1
+        move leadership from 1 to 2
+        restart 1; 0 further failures tolerated meanwhile
+        wait until 1 is healthy
+        let all members accept certificates of main alone
+        restart 1; 0 further failures tolerated meanwhile
+        restart 2; 0 further failures tolerated meanwhile
+        restart 3; 0 further failures tolerated meanwhile"#]]
+    .assert_eq(&super::super::from_kept::announce(&own, &seen).join("\n"));
+    let trusts = |seen: &Observed| {
+        let stages = stages_to_issuer(&own, seen);
+        stages.iter().map(|stage| stage.trust).collect::<Vec<_>>()
+    };
+    assert_eq!(trusts(&seen), [Trust::Both, Trust::Issuer]);
+    let both = Desired {
+        trust: Trust::Both,
+        ..desired(3)
+    };
+    for node in ["1", "2", "3"] {
+        *host_mut(&mut seen, node) = host(&both, &key(node));
+    }
+    assert_eq!(trusts(&seen), [Trust::Issuer]);
+    // Only certificates of the CA have the name.
+    let file = &host_mut(&mut seen, "1").files["/etc/etcd/etcd-k8s-1-conf.yaml"];
+    let text = file.content.as_deref().expect("a text");
+    assert!(!text.contains("allowed-hostname"), "{text}");
+}
+
+#[test]
+fn a_kept_certificate_that_ends_soon_is_told() {
+    let kept = wanted(1);
+    let mut seen = Observed::of([(key("1"), Fact::Known(host(&kept, &key("1"))))].into());
+    let mut told = |days: i64| {
+        let host = host_mut(&mut seen, "1");
+        let fact = CertificateFact {
+            present: true,
+            not_after_ms: host.now_ms + days * 24 * 3_600_000,
+            ..CertificateFact::default()
+        };
+        let path = "/etc/etcd/ssl/etcd-k8s-1-kept-server.crt".to_owned();
+        host.certificates.insert(path, fact);
+        let mut problems = Problems::default();
+        warn(&kept, &seen, &mut problems);
+        let told = problems.0.into_iter().map(|problem| problem.summary);
+        told.collect::<Vec<_>>().join("; ")
+    };
+    assert_eq!(told(31), "");
+    assert_eq!(
+        told(12),
+        "Cluster k8s: certificates of the older tool end in 12 days"
+    );
+}
