@@ -1,7 +1,8 @@
 //! What carries the calls to a helper: an SSH session, or a stream that a test has laid.
 
-use std::time::Duration;
+use std::{future::ready, time::Duration};
 
+use futures::future::BoxFuture;
 use tokio::{io::DuplexStream, sync::watch, time::timeout};
 
 use crate::{
@@ -25,53 +26,71 @@ pub struct Wire {
     pub is_up: watch::Receiver<bool>,
 }
 
-pub(crate) enum Carrier {
-    Ssh {
-        session: Box<Session>,
-        program: Watch,
-    },
-    Wire(watch::Receiver<bool>),
-}
-
-impl Carrier {
+/// What a connection is carried by. Behind a trait object, because the compiler looks through everything that a future
+/// holds on to, in each function anew, and SSH is large.
+pub(crate) trait Carrier: Send + Sync {
     /// Whether nothing is known of its end.
-    pub(crate) fn is_open(&self) -> bool {
-        match self {
-            Self::Ssh { session, program } => {
-                program.ending().is_none() && !session.handle.is_closed()
-            }
-            Self::Wire(is_up) => *is_up.borrow(),
-        }
-    }
+    fn is_open(&self) -> bool;
 
     /// Whether the other side answers within `limit`.
-    pub(crate) async fn answers(&self, limit: Duration) -> bool {
-        match self {
-            Self::Ssh { session, .. } => session.is_alive(limit).await,
-            Self::Wire(_) => self.is_open(),
-        }
-    }
+    fn answers(&self, limit: Duration) -> BoxFuture<'_, bool>;
 
     /// How the helper ended. That arrives right behind the end of its output.
-    pub(crate) async fn ending(&self) -> Option<Ending> {
-        match self {
-            Self::Ssh { program, .. } => {
-                let mut program = program.clone();
-                let ending = timeout(Duration::from_millis(200), program.ended()).await;
-                ending.ok().flatten()
-            }
-            Self::Wire(_) => None,
-        }
-    }
+    fn ending(&self) -> BoxFuture<'_, Option<Ending>>;
 
     /// Tells the other side that this is the end.
-    pub(crate) async fn close(&self) {
-        if let Self::Ssh { session, .. } = self {
-            let goodbye = session
-                .handle
-                .disconnect(russh::Disconnect::ByApplication, "", "");
+    fn close(&self) -> BoxFuture<'_, ()>;
+}
+
+/// An SSH session, and the helper that runs in it.
+pub(crate) struct Ssh {
+    pub(crate) session: Session,
+    pub(crate) program: Watch,
+}
+
+impl Carrier for Ssh {
+    fn is_open(&self) -> bool {
+        self.program.ending().is_none() && !self.session.handle.is_closed()
+    }
+
+    fn answers(&self, limit: Duration) -> BoxFuture<'_, bool> {
+        Box::pin(self.session.is_alive(limit))
+    }
+
+    fn ending(&self) -> BoxFuture<'_, Option<Ending>> {
+        let mut program = self.program.clone();
+        Box::pin(async move {
+            let ending = timeout(Duration::from_millis(200), program.ended()).await;
+            ending.ok().flatten()
+        })
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let session = &self.session.handle;
             // It is told as a courtesy; a dead connection cannot be.
-            let _ = goodbye.await;
-        }
+            let _ = session
+                .disconnect(russh::Disconnect::ByApplication, "", "")
+                .await;
+        })
+    }
+}
+
+/// A stream that was laid says whether anything comes from there.
+impl Carrier for watch::Receiver<bool> {
+    fn is_open(&self) -> bool {
+        *self.borrow()
+    }
+
+    fn answers(&self, _: Duration) -> BoxFuture<'_, bool> {
+        Box::pin(ready(self.is_open()))
+    }
+
+    fn ending(&self) -> BoxFuture<'_, Option<Ending>> {
+        Box::pin(ready(None))
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(ready(()))
     }
 }

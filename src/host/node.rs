@@ -30,7 +30,7 @@ use tonic::{
 
 use crate::{
     Error, Timing, Wire,
-    carrier::Carrier,
+    carrier::{Carrier, Ssh},
     codec::Sent,
     launch::Launched,
     pipe::Ending,
@@ -103,7 +103,7 @@ pub struct Node {
 struct Connection {
     host: String,
     version: String,
-    carrier: Carrier,
+    carrier: Box<dyn Carrier>,
     /// When it was last handed out, milliseconds since 1970: the clock that runs while the machine
     /// sleeps.
     used_ms: AtomicU64,
@@ -134,10 +134,8 @@ impl Node {
             watch,
             version,
         } = launched;
-        let carrier = Carrier::Ssh {
-            session: Box::new(session),
-            program: watch,
-        };
+        let program = watch;
+        let carrier = Box::new(Ssh { session, program });
         Self::open(host, pipe, carrier, version, timing, operator).await
     }
 
@@ -148,14 +146,14 @@ impl Node {
         timing: &Timing,
         operator: Operator,
     ) -> Result<Self, Error> {
-        let carrier = Carrier::Wire(wire.is_up);
+        let carrier = Box::new(wire.is_up);
         Self::open(host, wire.stream, carrier, String::new(), timing, operator).await
     }
 
     async fn open(
         host: &str,
         stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-        carrier: Carrier,
+        carrier: Box<dyn Carrier>,
         version: String,
         timing: &Timing,
         operator: Operator,

@@ -10,7 +10,7 @@ use std::{
 };
 
 use aws_lc_rs::rand;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use tokio::{
     sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch},
     time::{Instant, sleep},
@@ -40,11 +40,17 @@ const REMEMBERED: Duration = Duration::from_mins(1);
 
 /// All connections of the process. Cheap to clone; clones are the same pool.
 #[derive(Clone)]
-pub struct Pool {
-    inner: Arc<Inner>,
+pub struct Pool(Arc<dyn Connect>);
+
+/// What a pool does. Behind a trait object for the same reason as [`Carrier`](crate::carrier::Carrier).
+trait Connect: Send + Sync {
+    fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>>;
+    fn lease(&self, target: &Target) -> BoxFuture<'_, Lease>;
+    fn stop(&self);
+    fn close(&self) -> BoxFuture<'_, ()>;
 }
 
-struct Inner {
+struct Connections {
     helpers: HelperSource,
     operator: Operator,
     resolver: Resolver,
@@ -107,7 +113,7 @@ impl Pool {
         cache: &str,
         dial: Option<Arc<dyn Dial>>,
     ) -> Self {
-        let inner = Inner {
+        Self(Arc::new(Connections {
             helpers,
             operator: Operator::new(operator),
             resolver: Resolver::default(),
@@ -115,86 +121,101 @@ impl Pool {
             dial,
             slots: Mutex::default(),
             stop: watch::Sender::new(false),
-        };
-        Self {
-            inner: Arc::new(inner),
-        }
+        }))
     }
 
     /// The helper on a host: over the connection that is there, or over a new one.
     pub async fn node(&self, target: &Target) -> Result<Node, Error> {
-        let asked = Instant::now();
-        let slot = self.slot(target);
-        let mut state = slot.state.lock().await;
-        if let Some((when, error)) = &state.failed
-            && *when >= asked
-        {
-            return Err(error.clone());
-        }
-        if let Some(node) = &state.node {
-            if node.is_alive().await {
-                return Ok(node.clone());
-            }
-            info!(host = target.host, "the connection is dead; making another");
-        }
-        state.node = None;
-        let brief = state.was_silent().then(|| brief(target));
-        match self.connect(brief.as_ref().unwrap_or(target)).await {
-            Ok(node) => {
-                state.failed = None;
-                state.node = Some(node.clone());
-                Ok(node)
-            }
-            Err(error) => {
-                state.failed = Some((Instant::now(), error.clone()));
-                Err(error)
-            }
-        }
+        self.0.node(target).await
     }
 
     /// Waits for the right to change the host, to be held for one step. Guards against others in
     /// this process only; the locks of the helper guard against the rest.
     pub async fn lease(&self, target: &Target) -> Lease {
-        let slot = self.slot(target);
-        Lease {
-            _guard: Arc::clone(&slot.lease).lock_owned().await,
-        }
+        self.0.lease(target).await
     }
 
     /// Ends what is connecting and refuses new connections. Calls under way are not disturbed.
     pub fn stop(&self) {
-        self.inner.stop.send_replace(true);
+        self.0.stop();
     }
 
     /// Ends all connections; their helpers finish the step they are in, and end.
     pub async fn close(&self) {
-        let slots: Vec<_> = {
-            let mut slots = self
-                .inner
-                .slots
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            slots.drain().map(|(_, slot)| slot).collect()
-        };
-        let closing = slots.iter().map(|slot| async {
-            if let Some(node) = slot.state.lock().await.node.take() {
-                node.close().await;
+        self.0.close().await;
+    }
+}
+
+impl Connect for Connections {
+    fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>> {
+        Box::pin(async move {
+            let asked = Instant::now();
+            let slot = self.slot(target);
+            let mut state = slot.state.lock().await;
+            if let Some((when, error)) = &state.failed
+                && *when >= asked
+            {
+                return Err(error.clone());
             }
-        });
-        join_all(closing).await;
+            if let Some(node) = &state.node {
+                if node.is_alive().await {
+                    return Ok(node.clone());
+                }
+                info!(host = target.host, "the connection is dead; making another");
+            }
+            state.node = None;
+            let brief = state.was_silent().then(|| target.answering_within(BRIEF));
+            match self.connect(brief.as_ref().unwrap_or(target)).await {
+                Ok(node) => {
+                    state.failed = None;
+                    state.node = Some(node.clone());
+                    Ok(node)
+                }
+                Err(error) => {
+                    state.failed = Some((Instant::now(), error.clone()));
+                    Err(error)
+                }
+            }
+        })
     }
 
+    fn lease(&self, target: &Target) -> BoxFuture<'_, Lease> {
+        let lease = Arc::clone(&self.slot(target).lease);
+        Box::pin(async {
+            Lease {
+                _guard: lease.lock_owned().await,
+            }
+        })
+    }
+
+    fn stop(&self) {
+        self.stop.send_replace(true);
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let slots: Vec<_> = {
+                let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+                slots.drain().map(|(_, slot)| slot).collect()
+            };
+            let closing = slots.iter().map(|slot| async {
+                if let Some(node) = slot.state.lock().await.node.take() {
+                    node.close().await;
+                }
+            });
+            join_all(closing).await;
+        })
+    }
+}
+
+impl Connections {
     fn slot(&self, target: &Target) -> Arc<Known> {
-        let mut slots = self
-            .inner
-            .slots
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(slots.entry(target.clone()).or_default())
     }
 
     async fn connect(&self, target: &Target) -> Result<Node, Error> {
-        let mut stop = self.inner.stop.subscribe();
+        let mut stop = self.stop.subscribe();
         let stopped = || Error::Stopped {
             host: target.host.clone(),
         };
@@ -208,11 +229,15 @@ impl Pool {
     async fn persist(&self, target: &Target) -> Result<Node, Error> {
         let mut attempt = 1;
         loop {
+            let began = Instant::now();
             match self.attempt(target).await {
                 Ok(node) => return Ok(node),
                 // Whoever did not answer for the whole deadline will not in the next second.
                 Err(error @ Error::Timeout { .. }) => return Err(error),
-                Err(error) if attempt < ATTEMPTS && error.is_transient() => {
+                // Nor will one that the network looked for in vain for seconds.
+                Err(error)
+                    if attempt < ATTEMPTS && error.is_transient() && began.elapsed() < BRIEF =>
+                {
                     debug!(host = target.host, attempt, error = %error, "trying again");
                     sleep(pause(attempt)).await;
                     attempt += 1;
@@ -225,11 +250,11 @@ impl Pool {
     async fn attempt(&self, target: &Target) -> Result<Node, Error> {
         let began = Instant::now();
         let timing = &target.profile.timing;
-        if let Some(dial) = &self.inner.dial {
-            let operator = self.inner.operator.clone();
+        if let Some(dial) = &self.dial {
+            let operator = self.operator.clone();
             return Node::over_wire(&target.host, dial.dial(target)?, timing, operator).await;
         }
-        let session = Session::open(target, &self.inner.resolver).await?;
+        let session = Session::open(target, &self.resolver).await?;
         let logged_in = began.elapsed();
         let mut launch = Launch {
             host: &target.host,
@@ -240,8 +265,8 @@ impl Pool {
                 .sudo_password
                 .as_ref()
                 .filter(|_| target.user() != "root"),
-            helpers: &self.inner.helpers,
-            cache: &self.inner.cache,
+            helpers: &self.helpers,
+            cache: &self.cache,
             trust: Trust::Name,
             limit: timing.start,
         };
@@ -253,7 +278,7 @@ impl Pool {
             }
             started => started?,
         };
-        let operator = self.inner.operator.clone();
+        let operator = self.operator.clone();
         let node = Node::over_ssh(&target.host, session, launched, timing, operator).await?;
         debug!(
             host = target.host,
@@ -263,15 +288,6 @@ impl Pool {
         );
         Ok(node)
     }
-}
-
-/// The same host, with less patience.
-fn brief(target: &Target) -> Target {
-    let mut target = target.clone();
-    let mut profile = (*target.profile).clone();
-    profile.timing.connect = profile.timing.connect.min(BRIEF);
-    target.profile = Arc::new(profile);
-    target
 }
 
 fn pause(attempt: u32) -> Duration {

@@ -24,6 +24,17 @@ impl Target {
     pub fn user(&self) -> &str {
         self.user.as_deref().unwrap_or(&self.profile.user)
     }
+
+    /// The same host, given up when it has not answered within `limit`.
+    #[must_use]
+    pub fn answering_within(&self, limit: Duration) -> Self {
+        let mut profile = (*self.profile).clone();
+        profile.timing.connect = profile.timing.connect.min(limit);
+        Self {
+            profile: Arc::new(profile),
+            ..self.clone()
+        }
+    }
 }
 
 /// How to log in to hosts.

@@ -145,7 +145,7 @@ pub(crate) fn create(root: &Root, desired: &User) -> Result<Outcome, Failed> {
     let group_name = group_of(desired);
     let lacks_group = group(root, group_name).is_none();
     if lacks_group {
-        program::run("groupadd", &["--system", "--", group_name])?;
+        change(root, "groupadd", &["--system", "--", group_name])?;
     }
     if user(root, &desired.name).is_some() {
         return Ok(if lacks_group {
@@ -166,7 +166,7 @@ pub(crate) fn create(root: &Root, desired: &User) -> Result<Outcome, Failed> {
         "--",
         desired.name.as_str(),
     ];
-    program::run("useradd", &arguments)?;
+    change(root, "useradd", &arguments)?;
     Ok(Outcome::Added)
 }
 
@@ -179,13 +179,13 @@ pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Fail
             return Ok(());
         }
         let gid = group(root, name);
-        program::run("userdel", &["--", name])?;
+        change(root, "userdel", &["--", name])?;
         if ledger.shared.contains_key(&format!("group:{name}")) {
             return keep_group(root, name, gid);
         }
     }
     if own_row(root, "group", 0, name).is_some() {
-        program::run("groupdel", &["--", name])?;
+        change(root, "groupdel", &["--", name])?;
     }
     Ok(())
 }
@@ -194,12 +194,22 @@ pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Fail
 /// one. Services of others may run in it all the same.
 fn keep_group(root: &Root, name: &str, gid: Option<u32>) -> Result<(), Failed> {
     if let (Some(gid), None) = (gid, group(root, name)) {
-        program::run(
+        change(
+            root,
             "groupadd",
             &["--system", "--gid", &gid.to_string(), "--", name],
         )?;
     }
     Ok(())
+}
+
+/// Changes the users of the host. Nothing but the host itself has any: a test would change the machine that it runs on.
+fn change(root: &Root, program: &str, arguments: &[&str]) -> Result<(), Failed> {
+    if *root != Root::host() {
+        let why = format!("{program} is for the host itself");
+        return Err(Failed::invalid(program, why));
+    }
+    program::run(program, arguments).map(|_| ())
 }
 
 #[cfg(test)]

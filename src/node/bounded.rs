@@ -29,13 +29,17 @@ pub(crate) fn read(path: &Path) -> io::Result<Content> {
     // A pipe that nobody writes to would hold up its opening.
     let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
     let opened = OpenOptions::new().read(true).custom_flags(flags).open(path);
-    let file: File = opened.map_err(|error| {
+    content(opened.map_err(|error| {
         if error.raw_os_error() == Some(rustix::io::Errno::LOOP.raw_os_error()) {
             io::Error::other("it is a link, and a link is not followed")
         } else {
             error
         }
-    })?;
+    })?)
+}
+
+/// The same of what is open already.
+pub(crate) fn content(file: File) -> io::Result<Content> {
     let found = file.metadata()?;
     if !found.is_file() {
         return Err(io::Error::other("it is no regular file"));

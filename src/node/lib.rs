@@ -15,6 +15,7 @@ mod busy;
 mod ca;
 mod certificate;
 mod clock;
+mod defragment;
 mod departure;
 mod digest;
 mod ensure;
@@ -44,6 +45,7 @@ mod service;
 mod space;
 mod status;
 mod stdio;
+mod takeover;
 #[cfg(test)]
 mod test_host;
 mod tree;
@@ -62,7 +64,8 @@ pub mod proto {
     include!("gen/node.rs");
 }
 
-pub use backup::run as backup;
+pub use backup::{rehearse, run as backup};
+pub use defragment::run as defragment;
 pub use record::VERSION_LINE;
 pub use remove::leave;
 pub use renew::run as renew;

@@ -1,7 +1,11 @@
 //! An append-only account of what was done on this host, when and by whom. For people; it holds no
 //! content and no secrets.
 
-use std::{fs, io::Write, os::unix::fs::OpenOptionsExt};
+use std::{
+    fs,
+    io::{self, Read, Seek, SeekFrom, Write},
+    os::unix::fs::OpenOptionsExt,
+};
 
 use serde::Serialize;
 
@@ -52,6 +56,38 @@ pub(crate) fn add(root: &Root, line: &Line<'_>) {
         .and_then(|mut file| file.write_all(text.as_bytes()));
 }
 
+/// Most lines that are told at once.
+const MOST: u32 = 100;
+
+/// Part of the file that these are looked for in, in bytes.
+const END: u64 = 64 * 1024;
+
+/// The last lines, the newest last.
+pub(crate) fn last(root: &Root, lines: u32) -> Vec<String> {
+    let lines = usize::try_from(lines.min(MOST)).unwrap_or_default();
+    if lines == 0 {
+        return Vec::new();
+    }
+    let read = || {
+        let mut file = fs::File::open(root.at(FILE))?;
+        let start = file.metadata()?.len().saturating_sub(END);
+        file.seek(SeekFrom::Start(start))?;
+        let mut bytes = Vec::new();
+        file.take(END).read_to_end(&mut bytes)?;
+        io::Result::Ok((start, bytes))
+    };
+    let (start, bytes) = read().unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    // The first may have lost its beginning.
+    let whole = text.lines().skip(usize::from(start > 0));
+    let whole: Vec<&str> = whole.collect();
+    let first = whole.len().saturating_sub(lines);
+    whole[first..]
+        .iter()
+        .map(|line| (*line).to_owned())
+        .collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -78,5 +114,8 @@ mod tests {
             serde_json::from_str(text.lines().next().expect("a line")).expect("JSON");
         assert_eq!(first["format"], 1);
         assert_eq!(first["outcome"], "updated \"it\"");
+        assert_eq!(last(&root, 0), Vec::<String>::new());
+        assert_eq!(last(&root, 1).len(), 1);
+        assert_eq!(last(&root, 9), text.lines().collect::<Vec<_>>());
     }
 }

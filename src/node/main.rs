@@ -14,6 +14,9 @@ etcd-node, the helper of terraform-provider-etcd on this host
                            renew a certificate if two thirds of its life are over
   etcd-node backup NAME [--now]
                            take a backup of this schedule, if it is this host's turn or with --now
+  etcd-node defragment CONFIGURATION
+                           give free space in the database of a member back to the disk, if all members are healthy
+  etcd-node rehearse NAME  restore the newest backup of this schedule into a member of its own, to see that it can be
   etcd-node leave OWNER ID take a resource of status off this host, and keep its data aside
   etcd-node serve NONCE    speak with the provider on standard input and output
   etcd-node --version      print the version
@@ -28,6 +31,8 @@ enum Command<'a> {
         name: &'a str,
         is_forced: bool,
     },
+    Rehearse(&'a str),
+    Defragment(&'a str),
     Leave {
         owner: &'a str,
         id: &'a str,
@@ -55,6 +60,8 @@ fn parse<'a>(words: &[&'a str]) -> Result<Command<'a>, String> {
             name,
             is_forced: true,
         }),
+        ["rehearse", name] => Ok(Command::Rehearse(name)),
+        ["defragment", configuration] => Ok(Command::Defragment(configuration)),
         ["serve", nonce] => Ok(Command::Serve(nonce)),
         ["renew", options @ ..] => parse_renewal(options),
         ["--version" | "-V"] => Ok(Command::Version),
@@ -129,6 +136,8 @@ async fn run(command: Command<'_>) -> Result<String, String> {
             .map(|()| String::new())
             .map_err(|error| error.to_string()),
         Command::Backup { name, is_forced } => Box::pin(node::backup(name, is_forced)).await,
+        Command::Rehearse(name) => Box::pin(node::rehearse(name)).await,
+        Command::Defragment(configuration) => Box::pin(node::defragment(configuration)).await,
         Command::Renew {
             certificate,
             key,

@@ -132,6 +132,27 @@ pub(crate) async fn move_leader(root: &Root, request: &MemberRequest) -> Result<
     Ok(Outcome::Updated)
 }
 
+/// Gives a voter other peer URLs. Not a learner: etcd before 3.5.31 and 3.6.12 forgets that it is one.
+pub(crate) async fn update_member(root: &Root, request: &MemberRequest) -> Result<Outcome, Failed> {
+    let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
+    let list = client.member_list().await.map_err(&failed)?;
+    let mut members = list.members().iter();
+    let member = members.find(|member| member.id() == request.member_id && !member.is_learner());
+    let Some(member) = member else {
+        let id = format!("{:x}", request.member_id);
+        let message = format!("no voting member has the id {id}");
+        return Err(Failed::new(Kind::NotFound, id, message));
+    };
+    if is_same(member.peer_urls(), &request.peer_urls) {
+        return Ok(Outcome::NotNeeded);
+    }
+    client
+        .member_update(request.member_id, request.peer_urls.clone())
+        .await
+        .map_err(&failed)?;
+    Ok(Outcome::Updated)
+}
+
 /// Moves a data directory of the owner aside; its unit must be down. Answers where to; nothing if
 /// there is nothing to move.
 pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Result<String, Failed> {

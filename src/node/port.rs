@@ -70,7 +70,7 @@ fn holder(socket: &str) -> (String, String) {
 }
 
 /// The unit in /proc/PID/cgroup, of either hierarchy. Below that of a user, its own can have any name.
-fn unit_of(cgroup: &str) -> String {
+pub(crate) fn unit_of(cgroup: &str) -> String {
     cgroup
         .lines()
         .find_map(|line| line.split('/').find(|part| has_extension(part, "service")))

@@ -4,11 +4,12 @@ use crate::{
     backup,
     imager::Built,
     proto::{
-        AddLearnerResponse, ClearJournalResponse, ControlUnitResponse,
+        AddLearnerResponse, BackUpResponse, ClearJournalResponse, ControlUnitResponse,
         CreateCertificateRequestResponse, EnsureResponse, ForgetConsumerResponse,
         InitialiseCaResponse, InstallCertificateResponse, InstallResponse, MemberResponse, Outcome,
-        RemoveResponse, RenewCertificateResponse, RestoreDataResponse, SetDataAsideResponse,
-        SignResponse, StageSnapshotResponse, WriteJournalResponse,
+        PlaceCaResponse, RemoveResponse, RenewCertificateResponse, RestoreDataResponse,
+        SealCaResponse, SetDataAsideResponse, SignResponse, StageSnapshotResponse,
+        TakeOverResponse, WriteJournalResponse,
     },
 };
 
@@ -46,11 +47,25 @@ by_outcome!(
     MemberResponse,
     StageSnapshotResponse,
     RestoreDataResponse,
+    PlaceCaResponse,
+    TakeOverResponse,
 );
+
+impl Recorded for SealCaResponse {
+    fn recorded(&self) -> Option<String> {
+        Some("sealed".to_owned())
+    }
+}
 
 impl Recorded for backup::Stream {
     fn recorded(&self) -> Option<String> {
         Some("sent a snapshot".to_owned())
+    }
+}
+
+impl Recorded for BackUpResponse {
+    fn recorded(&self) -> Option<String> {
+        Some(format!("wrote {}", self.path))
     }
 }
 

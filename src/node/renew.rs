@@ -3,6 +3,8 @@
 //! Cheap and local until two thirds of the life are over. Then the present certificate vouches for
 //! its successor at each URL of the issuer file, the last good one first; the key stays.
 //!
+//! That a renewal would succeed is tried long before ([`proof`]): a port that somebody closes must not wait for that day.
+//!
 //! The certificate of a CA has a name that no cluster gets. One that an older build made has it only after its next
 //! apply, so each run looks for it until it is there, and from then on nobody passes for the CA without it.
 
@@ -14,8 +16,13 @@ use std::{
     time::Duration,
 };
 
+use futures::{StreamExt as _, stream::FuturesUnordered};
 use planner::issuer::{IssuerFile, name_of_ca};
 use serde::{Deserialize, Serialize};
+
+mod proof;
+
+pub(crate) use proof::{confirm, recall};
 
 use crate::{
     atomic, bounded, ca, certificate, clock,
@@ -73,7 +80,8 @@ pub(crate) async fn renew(
         }
         Prepared::Due(due) => due,
     };
-    let (text, url) = ask_all(&request.path, &due).await?;
+    let asked = ask_all(&due).await;
+    let (text, url) = asked.map_err(|why| unrenewed(&request.path, &due, &why))?;
     let root = root.clone();
     let installed = on_a_thread(move || {
         put(&request.path, &due, &text)?;
@@ -111,9 +119,12 @@ pub async fn run(
         issuer_path: issuer.to_owned(),
         force,
     };
-    let result = renew(&root, request, "timer").await;
+    let result = renew(&root, request.clone(), "timer").await;
     let (outcome, answer) = match result {
-        Ok(response) if response.outcome() == Outcome::NotNeeded => return Ok(String::new()),
+        Ok(response) if response.outcome() == Outcome::NotNeeded => {
+            return proof::by_timer(&root, &request, &response.certificate.unwrap_or_default())
+                .await;
+        }
         Ok(response) => {
             let until = clock::text(response.certificate.map_or(0, |fact| fact.not_after_ms));
             (
@@ -268,25 +279,32 @@ pub(crate) async fn reach(root: &Root, path: &str) -> Result<(), String> {
 /// Whether a URL of a CA answers, with `name` in its certificate if one is given.
 async fn answers(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result<(), String> {
     let client = ca::client(&issuer.root_pem, None, name).map_err(|failed| failed.to_string())?;
-    let trials = urls(root, issuer).into_iter().map(|url| {
-        let health = client.get(format!("{}/health", url.trim_end_matches('/')));
-        async move {
-            let answer = health.timeout(TRIAL).send().await;
-            let answer = answer.and_then(reqwest::Response::error_for_status);
-            match answer {
-                Ok(_) => Ok(()),
-                Err(error) if error.is_timeout() => {
-                    Err(format!("{url} did not answer within {} s", TRIAL.as_secs()))
+    let mut trials: FuturesUnordered<_> = urls(root, issuer)
+        .into_iter()
+        .map(|url| {
+            let health = client.get(format!("{}/health", url.trim_end_matches('/')));
+            async move {
+                let answer = health.timeout(TRIAL).send().await;
+                let answer = answer.and_then(reqwest::Response::error_for_status);
+                match answer {
+                    Ok(_) => Ok(()),
+                    Err(error) if error.is_timeout() => {
+                        Err(format!("{url} did not answer within {} s", TRIAL.as_secs()))
+                    }
+                    Err(error) => Err(format!("{url}: {}", chain(&error.without_url()))),
                 }
-                Err(error) => Err(format!("{url}: {}", chain(&error.without_url()))),
             }
+        })
+        .collect();
+    let mut whys = Vec::new();
+    while let Some(answer) = trials.next().await {
+        match answer {
+            Ok(()) => return Ok(()),
+            Err(why) => whys.push(why),
         }
-    });
-    let answers = futures::future::join_all(trials).await;
-    if answers.iter().any(Result::is_ok) {
-        return Ok(());
     }
-    let whys: Vec<String> = answers.into_iter().filter_map(Result::err).collect();
+    // The same at each look.
+    whys.sort();
     Err(whys.join("; "))
 }
 
@@ -321,11 +339,12 @@ async fn learn_name(root: &Root, path: &str) {
 
 /// Whether two thirds of the life are over.
 fn is_due(present: &CertificateFact, now_ms: i64) -> bool {
-    let life_ms = present.not_after_ms - present.not_before_ms;
+    let life_ms = x509::ends_ms(present) - present.not_before_ms;
     now_ms >= present.not_before_ms + life_ms / 3 * 2
 }
 
-async fn ask_all(path: &str, due: &Due) -> Result<(String, String), Failed> {
+/// A successor and the URL that gave it, or why none did.
+async fn ask_all(due: &Due) -> Result<(String, String), String> {
     let mut troubles = Vec::new();
     for url in &due.urls {
         match ask(due, url).await {
@@ -333,7 +352,14 @@ async fn ask_all(path: &str, due: &Due) -> Result<(String, String), Failed> {
             Err(why) => troubles.push(format!("{url}: {why}")),
         }
     }
-    let left_ms = due.before.not_after_ms - clock::now_ms();
+    if troubles.is_empty() {
+        return Err("the issuer file names no URL".to_owned());
+    }
+    Err(troubles.join("; "))
+}
+
+fn unrenewed(path: &str, due: &Due, why: &str) -> Failed {
+    let left_ms = x509::ends_ms(&due.before) - clock::now_ms();
     let hint = if left_ms > 0 {
         format!(
             "The certificate is good for {} more hours; look at step-ca on its hosts.",
@@ -342,12 +368,7 @@ async fn ask_all(path: &str, due: &Due) -> Result<(String, String), Failed> {
     } else {
         "The certificate has expired; the next apply issues a new one.".to_owned()
     };
-    let why = if troubles.is_empty() {
-        "it names none".to_owned()
-    } else {
-        troubles.join("; ")
-    };
-    Err(Failed::new(
+    Failed::new(
         Kind::CaUnavailable,
         path,
         format!(
@@ -355,7 +376,7 @@ async fn ask_all(path: &str, due: &Due) -> Result<(String, String), Failed> {
             due.issuer.name
         ),
     )
-    .hint(hint))
+    .hint(hint)
 }
 
 async fn ask(due: &Due, url: &str) -> Result<String, String> {
@@ -375,21 +396,35 @@ async fn ask(due: &Due, url: &str) -> Result<String, String> {
     let chain_pem = signed.chain_pem();
     // What does not fit its key is worse than what is old.
     certificate::check_chain(&chain_pem, &due.key_place)?;
-    check_successor(&due.before, &due.issuer.root_pem, &chain_pem)?;
+    check_successor(
+        &due.before,
+        &due.issuer.root_pem,
+        &chain_pem,
+        clock::now_ms(),
+    )?;
     Ok(chain_pem)
 }
 
 /// Whoever poses as the CA could answer with a certificate of its own: a successor has the same root and
-/// the same names.
+/// the same names. It is also good now: with clocks that differ, the present one is better.
 fn check_successor(
     before: &CertificateFact,
     root_pem: &str,
     chain_pem: &str,
+    now_ms: i64,
 ) -> Result<(), String> {
     let root = x509::first_in_pem(root_pem).ok_or("the root of the CA cannot be read")?;
     x509::leads_to(chain_pem.as_bytes(), &root)?;
     let mut after = CertificateFact::default();
     x509::describe(&mut after, chain_pem.as_bytes(), None);
+    if !(after.not_before_ms..after.not_after_ms).contains(&now_ms) {
+        return Err(format!(
+            "its new certificate is good from {} to {}, and here it is {}: one of the clocks is wrong",
+            clock::text(after.not_before_ms),
+            clock::text(after.not_after_ms),
+            clock::text(now_ms)
+        ));
+    }
     let names = |fact: &CertificateFact| {
         let all = fact.dns_names.iter().chain(&fact.ip_addresses);
         all.chain([&fact.common_name])
@@ -480,7 +515,8 @@ mod tests {
         let (other_root, other) = issued("k8s.peer.etcd.internal");
         let mut before = CertificateFact::default();
         x509::describe(&mut before, chain.as_bytes(), None);
-        let check = |root: &str, chain: &str| check_successor(&before, root, chain);
+        let now_ms = clock::now_ms();
+        let check = |root: &str, chain: &str| check_successor(&before, root, chain, now_ms);
         assert_eq!(check(&root, &chain), Ok(()));
         let foreign = check(&root, &other).expect_err("another CA's");
         assert!(foreign.contains("is not signed by"), "{foreign}");
@@ -488,6 +524,11 @@ mod tests {
         let (root, chain) = issued("k8s.client.etcd.internal");
         let names = check(&root, &chain).expect_err("another role's");
         assert!(names.contains("k8s.client.etcd.internal"), "{names}");
+        // A clock that is behind that of the CA, or far ahead.
+        for now_ms in [0, i64::MAX / 2] {
+            let clock = check_successor(&before, &root, &chain, now_ms).expect_err("a wrong clock");
+            assert!(clock.contains("one of the clocks is wrong"), "{clock}");
+        }
     }
 
     #[test]
@@ -500,5 +541,11 @@ mod tests {
         assert!(!is_due(&present, 2_999));
         assert!(is_due(&present, 3_000));
         assert!(is_due(&present, 9_000));
+        // The intermediate that signed it ends before.
+        let signed_late = CertificateFact {
+            chain_not_after_ms: 2_500,
+            ..present
+        };
+        assert!(is_due(&signed_late, 2_000));
     }
 }

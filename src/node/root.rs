@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf};
 use crate::{failure::Failed, proto::failure::Kind};
 
 /// `/` on a host, a temporary directory in a test.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Root(PathBuf);
 
 impl Root {

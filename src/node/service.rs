@@ -17,7 +17,7 @@ use crate::{
     recorded::Recorded,
     remove, renew, restore,
     root::Root,
-    unit,
+    takeover, unit,
 };
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -341,6 +341,30 @@ impl Node for Service {
         .await
     }
 
+    async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
+        let recipient = ca::offer();
+        Ok(Response::new(wire::OfferKeyResponse { recipient }))
+    }
+
+    async fn seal_ca(&self, request: Request<wire::SealCaRequest>) -> Answer<wire::SealCaResponse> {
+        let about = About::new("SealCa", &request);
+        let request = request.into_inner();
+        let about = about.of(&request.ca_directory, &request.recipient);
+        self.change(about, move |root, _| ca::seal(root, &request))
+            .await
+    }
+
+    async fn place_ca(
+        &self,
+        request: Request<wire::PlaceCaRequest>,
+    ) -> Answer<wire::PlaceCaResponse> {
+        let about = About::new("PlaceCa", &request);
+        let request = request.into_inner();
+        let about = about.of(&request.owner, &request.ca_directory);
+        self.change(about, move |root, by| ca::place(root, &request, by))
+            .await
+    }
+
     async fn forget_consumer(
         &self,
         request: Request<wire::ForgetConsumerRequest>,
@@ -439,6 +463,20 @@ impl Node for Service {
         .await
     }
 
+    async fn update_member(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        let about = About::new("UpdateMember", &request);
+        let request = request.into_inner();
+        let about = about.of("", &format!("{:x}", request.member_id));
+        self.change_async(about, |root, _| async move {
+            let outcome = membership::update_member(&root, &request).await?.into();
+            Ok(wire::MemberResponse { outcome })
+        })
+        .await
+    }
+
     async fn maintain(
         &self,
         request: Request<wire::MaintainRequest>,
@@ -467,6 +505,19 @@ impl Node for Service {
         .await
     }
 
+    async fn take_over(
+        &self,
+        request: Request<wire::TakeOverRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        let about = About::new("TakeOver", &request);
+        let request = request.into_inner();
+        let about = about.of(&request.owner, &request.unit);
+        self.change(about, move |root, by| {
+            takeover::take_over(root, &request, by)
+        })
+        .await
+    }
+
     type ReadSnapshotStream = backup::Stream;
 
     async fn read_snapshot(
@@ -480,6 +531,15 @@ impl Node for Service {
         // It holds all that the cluster knows, so the host remembers who took it.
         about.log(&self.root, &result);
         Ok(Response::new(result?))
+    }
+
+    async fn back_up(&self, request: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
+        let about = About::new("BackUp", &request);
+        let request = request.into_inner();
+        self.change_async(about, |root, _| async move {
+            Box::pin(backup::once(&root, &request)).await
+        })
+        .await
     }
 
     async fn keep_snapshot(

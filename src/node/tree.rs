@@ -21,7 +21,10 @@ use rustix::{
     io::Errno,
 };
 
-use crate::{atomic, failure::Failed, ids::Ids, proto::failure::Kind, record, secret::Secret};
+use crate::{
+    atomic, bounded, failure::Failed, ids::Ids, proto::failure::Kind, record, root::Root,
+    secret::Secret,
+};
 
 /// Names nothing in a call about what is held open itself.
 const ITSELF: &str = "";
@@ -66,7 +69,67 @@ impl Tree {
         })
     }
 
-    /// The same; `None` where there is nothing.
+    /// Opens a directory that another user may have put where it is: no part of its path is a link.
+    pub(crate) fn reach(root: &Root, path: &str) -> Result<Self, Failed> {
+        root.wanted(path)?;
+        let mut held = Self::open(&root.at(""))?;
+        for part in Path::new(path.trim_start_matches('/')) {
+            let below = held.path.join(part);
+            held = Self::at(&held.directory, part, &below).map_err(|error| {
+                if std::fs::read_link(&below).is_ok() {
+                    unfollowed(&below)
+                } else {
+                    Failed::io("opening the directory", &below, &error)
+                }
+            })?;
+        }
+        Ok(held)
+    }
+
+    /// Reads a file in it that has no other name.
+    pub(crate) fn read(&self, name: &OsStr) -> Result<Secret, Failed> {
+        let path = self.path.join(name);
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let file = openat(&self.directory, name, flags, Mode::empty()).map_err(|error| {
+            if error == Errno::LOOP {
+                unfollowed(&path)
+            } else {
+                Failed::io("reading", &path, &error.into())
+            }
+        })?;
+        let content = bounded::content(file.into());
+        let content = content.map_err(|error| Failed::io("reading", &path, &error))?;
+        if content.found.nlink() == 1 {
+            return Ok(Secret::new(content.bytes));
+        }
+        let shown = path.display().to_string();
+        let message = format!("{shown} has a second name, and may be a file of somebody else");
+        Err(Failed::new(Kind::Conflict, shown, message).hint("Put a copy of it in its place."))
+    }
+
+    /// Whether a name is in it.
+    pub(crate) fn has(&self, name: &OsStr) -> bool {
+        self.entry(name).is_some()
+    }
+
+    /// Tries whether what is in it can be moved to another directory, with a directory that holds nothing: two mounts of
+    /// one disk are two file systems for that.
+    pub(crate) fn try_hand(&self, to: &Self) -> io::Result<()> {
+        let name = format!(".trial-{}", std::process::id());
+        rustix::fs::mkdirat(&self.directory, &name, Mode::RWXU)?;
+        let moved = rustix::fs::renameat(&self.directory, &name, &to.directory, &name);
+        let place = if moved.is_ok() { to } else { self };
+        unlinkat(&place.directory, &name, AtFlags::REMOVEDIR)?;
+        Ok(moved?)
+    }
+
+    /// Waits until the disk has its names.
+    pub(crate) fn sync(&self) -> Result<(), Failed> {
+        let synced = self.directory.sync_all();
+        synced.map_err(|error| self.failed("writing", error))
+    }
+
+    /// The same as [`Self::open`]; `None` where there is nothing.
     pub(crate) fn find(path: &Path) -> Result<Option<Self>, Failed> {
         match Self::at(CWD, path.as_os_str(), path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -350,6 +413,14 @@ fn mounted(path: &Path) -> Failed {
     let message = format!("{shown} is a mount, which neither moves nor goes with its directory");
     Failed::new(Kind::Conflict, shown.to_string(), message).hint(format!(
         "Run `umount {shown}` on this host and take it out of /etc/fstab, then do this again."
+    ))
+}
+
+fn unfollowed(path: &Path) -> Failed {
+    let shown = path.display();
+    let message = format!("{shown} is a link, and somebody else could let it lead elsewhere");
+    Failed::new(Kind::Conflict, shown.to_string(), message).hint(format!(
+        "Put what it leads to in its place on this host (`readlink -f {shown}` names that), then do this again."
     ))
 }
 

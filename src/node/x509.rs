@@ -119,6 +119,11 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
         .unwrap_or_default();
     fact.not_before_ms = leaf.validity().not_before.timestamp() * 1000;
     fact.not_after_ms = leaf.validity().not_after.timestamp() * 1000;
+    let above = blocks[1..].iter().filter_map(|block| {
+        let (_, certificate) = X509Certificate::from_der(&block.contents).ok()?;
+        Some(certificate.validity().not_after.timestamp() * 1000)
+    });
+    fact.chain_not_after_ms = above.min().unwrap_or_default();
     fact.common_name = common_name(leaf.subject());
     fact.issuer_common_name = common_name(leaf.issuer());
     fact.authority_key_id = authority_key_id(&leaf);
@@ -128,6 +133,14 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
     fact.key_matches = key
         .and_then(|pem| KeyPair::from_pem(pem).ok())
         .is_some_and(|key| key.subject_public_key_info() == leaf.public_key().raw);
+}
+
+/// From when on nobody trusts a certificate: it ends with the first one that it was signed through.
+pub(crate) fn ends_ms(fact: &CertificateFact) -> i64 {
+    match fact.chain_not_after_ms {
+        0 => fact.not_after_ms,
+        chain_ms => chain_ms.min(fact.not_after_ms),
+    }
 }
 
 fn common_name(name: &X509Name<'_>) -> String {

@@ -25,6 +25,19 @@ impl Sent for proto::ObserveResponse {
         self.sources.make_printable();
         self.cut_off.make_printable();
         self.issuers.make_printable();
+        self.processes.make_printable();
+        self.jobs.make_printable();
+        self.log.make_printable();
+        self.shown.make_printable();
+    }
+}
+impl Sent for proto::EtcdProcess {
+    fn make_printable(&mut self) {
+        self.unit.make_printable();
+        self.executable.make_printable();
+        self.user.make_printable();
+        self.arguments.make_printable();
+        self.environment.make_printable();
     }
 }
 impl Sent for proto::IssuerFact {
@@ -91,6 +104,7 @@ impl Sent for proto::CertificateFact {
         self.chain_fingerprint.make_printable();
         self.chain_error.make_printable();
         self.user.make_printable();
+        self.renewal_error.make_printable();
     }
 }
 impl Sent for proto::EtcdFact {
@@ -130,6 +144,8 @@ impl Sent for proto::CaFact {
         self.exposed.make_printable();
         self.lost.make_printable();
         self.closed.make_printable();
+        self.parts.make_printable();
+        self.trial_error.make_printable();
     }
 }
 impl Sent for proto::Consumer {
@@ -262,6 +278,20 @@ impl Sent for proto::SignResponse {
     fn make_printable(&mut self) {
     }
 }
+impl Sent for proto::OfferKeyResponse {
+    fn make_printable(&mut self) {
+        self.recipient.make_printable();
+    }
+}
+impl Sent for proto::SealCaResponse {
+    fn make_printable(&mut self) {
+        self.sealed.make_printable();
+    }
+}
+impl Sent for proto::PlaceCaResponse {
+    fn make_printable(&mut self) {
+    }
+}
 impl Sent for proto::ForgetConsumerResponse {
     fn make_printable(&mut self) {
     }
@@ -288,6 +318,10 @@ impl Sent for proto::SetDataAsideResponse {
         self.moved_to.make_printable();
     }
 }
+impl Sent for proto::TakeOverResponse {
+    fn make_printable(&mut self) {
+    }
+}
 impl Sent for proto::ReadSnapshotResponse {
     fn make_printable(&mut self) {
         self.part.make_printable();
@@ -299,6 +333,12 @@ impl Sent for proto::read_snapshot_response::Part {
             Self::Source(value) => value.make_printable(),
             Self::Chunk(value) => value.make_printable(),
         }
+    }
+}
+impl Sent for proto::BackUpResponse {
+    fn make_printable(&mut self) {
+        self.path.make_printable();
+        self.manifest.make_printable();
     }
 }
 impl Sent for proto::SnapshotSource {

@@ -149,6 +149,8 @@ mod tests {
             },
             cleans_bucket: false,
             secrets_file: None,
+            ca_directory: None,
+            rehearsal_days: None,
         }
     }
 

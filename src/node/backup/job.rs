@@ -3,7 +3,7 @@
 use std::fs;
 
 use planner::{
-    backup::{JOB_FORMAT, Job, Secrets, log_file, record_file},
+    backup::{JOB_FORMAT, Job, Secrets, log_file, metrics_file, record_file},
     name::Name,
 };
 
@@ -45,8 +45,14 @@ pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
         .strip_prefix("etcd_backup_schedule/")
         .and_then(|name| Name::parse(name).ok());
     let Some(name) = name else { return Ok(()) };
+    super::rehearse::forget(root, &name);
     let log = log_file(&name);
-    for path in [record_file(&name), format!("{log}.1"), log] {
+    for path in [
+        record_file(&name),
+        metrics_file(&name),
+        format!("{log}.1"),
+        log,
+    ] {
         let place = root.at(&path);
         match fs::remove_file(&place) {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

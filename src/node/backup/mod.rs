@@ -1,9 +1,12 @@
 //! Backups, as timers run them: one host of a cluster takes each, and the store confirms it.
 
+mod ca;
 mod claim;
 mod clean;
 mod job;
 mod limits;
+mod metrics;
+mod rehearse;
 mod report;
 mod run;
 mod send;
@@ -11,7 +14,8 @@ mod snapshot;
 mod source;
 
 pub(crate) use job::forget;
-pub use run::run;
+pub(crate) use run::once;
+pub use run::{rehearse, run};
 pub(crate) use send::{Stream, send};
 pub(crate) use snapshot::read;
 pub(crate) use source::find;

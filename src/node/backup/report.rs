@@ -8,11 +8,11 @@ use std::{
 };
 
 use planner::{
-    backup::{RECORD_FORMAT, Record, Secrets, log_file},
+    backup::{Job, RECORD_FORMAT, Record, Secrets, log_file},
     name::Name,
 };
 
-use super::job;
+use super::{job, metrics};
 use crate::{clock, root::Root};
 
 /// From this size on, in bytes, a log makes room for the next one. One old log is kept.
@@ -52,33 +52,61 @@ pub(super) fn log(root: &Root, name: &Name, text: &str) {
 }
 
 /// What the provider sees of the last run.
-pub(super) fn record(root: &Root, name: &Name, result: Result<(i64, &str), &str>) {
-    let before = job::load_record(root, name);
+pub(super) fn record(root: &Root, job: &Job, result: Result<(i64, &str, &str), &str>) {
+    let before = job::load_record(root, &job.name);
     let record = match result {
-        Ok((verified_ms, object)) => Record {
+        Ok((verified_ms, object, content)) => Record {
             verified_ms,
             object: object.to_owned(),
-            ..Record::default()
+            content: content.to_owned(),
+            failures: 0,
+            error: String::new(),
+            ..before
         },
         Err(why) => Record {
-            failing_since_ms: if before.failures == 0 {
-                clock::now_ms()
-            } else {
-                before.failing_since_ms
-            },
             failures: before.failures + 1,
             error: why.to_owned(),
             ..before
         },
     };
+    write(root, job, record);
+}
+
+/// The same of the last rehearsal.
+pub(super) fn rehearsed(root: &Root, job: &Job, failed: Option<&str>) {
+    let before = job::load_record(root, &job.name);
+    let rehearsed_ms = match failed {
+        Some(_) => before.rehearsed_ms,
+        None => clock::now_ms(),
+    };
+    let record = Record {
+        rehearsed_ms,
+        rehearsal_error: failed.unwrap_or_default().to_owned(),
+        ..before
+    };
+    write(root, job, record);
+}
+
+/// The first rehearsal waits for the timer: no apply needs to ask for it.
+pub(super) fn postponed(root: &Root, job: &Job) {
+    let days = job.rehearsal_days.unwrap_or_default();
+    let record = Record {
+        rehearsed_ms: clock::now_ms() - i64::from(days) * 86_400_000,
+        ..job::load_record(root, &job.name)
+    };
+    write(root, job, record);
+}
+
+fn write(root: &Root, job: &Job, record: Record) {
     let record = Record {
         format: RECORD_FORMAT,
         ..record
     };
-    if let Err(failed) = job::save_record(root, name, &record) {
+    let saved = job::save_record(root, &job.name, &record);
+    if let Err(failed) = saved.and_then(|()| metrics::write(root, job, &record)) {
         log(
             root,
-            name,
+            &job.name,
             &format!("the record of this run was not written: {failed}"),
         );
     }
@@ -92,7 +120,14 @@ pub(super) async fn ping(secrets: &Secrets, is_success: bool) -> Option<String> 
     } else {
         &secrets.failure_url
     };
-    let url = url.as_ref()?;
+    let why = call(url.as_ref()).await?;
+    let which = if is_success { "success" } else { "failure" };
+    Some(format!("the URL for {which} cannot be called: {why}"))
+}
+
+/// Calls a URL, and again if it does not answer. Gives why it failed, if it did.
+pub(super) async fn call(url: Option<&String>) -> Option<String> {
+    let url = url?;
     let client = match store::web::client(Duration::from_secs(10), None) {
         Ok(client) => client,
         Err(error) => return Some(error.to_string()),
@@ -111,6 +146,5 @@ pub(super) async fn ping(secrets: &Secrets, is_success: bool) -> Option<String> 
             Err(error) => why = crate::failure::chain(&error.without_url()),
         }
     }
-    let which = if is_success { "success" } else { "failure" };
-    Some(format!("the URL for {which} cannot be called: {why}"))
+    Some(why)
 }

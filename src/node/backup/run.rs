@@ -3,22 +3,32 @@
 use std::time::{Duration, Instant};
 
 use planner::{
-    backup::{Credentials, Job, MANIFEST_FORMAT, Manifest, Sealed, Secrets, folder},
+    backup::{BackupName, Credentials, Job, MANIFEST_FORMAT, Manifest, Sealed, Secrets, folder},
     name::Name,
 };
-use store::{Bucket, Directory, Places};
+use store::{Bucket, Directory, Places, Written};
 use tokio::sync::mpsc;
 
 use super::{
+    ca,
     claim::{self, Turn},
-    clean, job, report,
+    clean, job,
+    rehearse::{self, Outcome},
+    report,
     snapshot::{self, PIECES},
     source::{self, Source},
 };
-use crate::{clock, failure::Failed, lock, proto::failure::Kind, record, root::Root};
+use crate::{
+    clock,
+    failure::Failed,
+    lock,
+    proto::{BackUpRequest, BackUpResponse, failure::Kind},
+    record,
+    root::Root,
+};
 
 /// How long a backup may take beside what its size needs.
-const BASE: Duration = Duration::from_mins(2);
+pub(super) const BASE: Duration = Duration::from_mins(2);
 
 /// Bytes in a second that every way to a store has.
 const SLOWEST: u64 = 2 << 20;
@@ -34,15 +44,17 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let _lock = lock_schedule(&root, &name)
         .await
         .map_err(|failed| told(&failed))?;
+    rehearse::forget(&root, &name);
     let result = Box::pin(attempt(&root, &job, &secrets, is_forced)).await;
     let (text, is_ours) = match &result {
         Ok(done) => {
-            report::record(&root, &name, Ok((done.taken_ms, &done.place)));
+            let told = (done.taken_ms, done.place.as_str(), done.content.as_str());
+            report::record(&root, &job, Ok(told));
             (done.text.clone(), done.is_ours)
         }
         Err(failed) => {
             let text = told(failed);
-            report::record(&root, &name, Err(&text));
+            report::record(&root, &job, Err(&text));
             (text, true)
         }
     };
@@ -50,10 +62,68 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     if is_ours && let Some(why) = report::ping(&secrets, result.is_ok()).await {
         report::log(&root, &name, &why);
     }
-    match result {
-        Ok(_) => Ok(format!("{text}\n")),
-        Err(_) => Err(text),
+    if result.is_err() {
+        return Err(text);
     }
+    match rehearsal(&root, &job, &secrets).await {
+        Some(Ok(rehearsed)) => Ok(format!("{text}\n{rehearsed}\n")),
+        Some(Err(why)) => Err(why),
+        None => Ok(format!("{text}\n")),
+    }
+}
+
+/// Restores the newest backup, if that is for this host and due. One that could not be restored is tried again each time.
+async fn rehearsal(root: &Root, job: &Job, secrets: &Secrets) -> Option<Result<String, String>> {
+    let days = job.rehearsal_days?;
+    let before = job::load_record(root, &job.name);
+    let age_ms = clock::now_ms() - before.rehearsed_ms;
+    if before.rehearsal_error.is_empty() && age_ms < i64::from(days) * 86_400_000 {
+        return None;
+    }
+    Some(rehearse_now(root, job, secrets).await)
+}
+
+/// Restores the newest backup of the schedule `name`, to see that it can be.
+///
+/// # Errors
+/// Why it cannot be.
+pub async fn rehearse(name: &str) -> Result<String, String> {
+    let name = Name::parse(name).map_err(|error| error.to_string())?;
+    let root = Root::host();
+    let (job, secrets) = job::load(&root, &name).map_err(|failed| told(&failed))?;
+    let _lock = lock_schedule(&root, &name)
+        .await
+        .map_err(|failed| told(&failed))?;
+    let said = rehearse_now(&root, &job, &secrets).await?;
+    Ok(format!("{said}\n"))
+}
+
+async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<String, String> {
+    let before = job::load_record(root, &job.name);
+    let result = Box::pin(rehearse::rehearse(root, job, secrets)).await;
+    let (said, is_restored) = match result {
+        Ok(Outcome::Restored(text)) => (Ok(text), true),
+        Ok(Outcome::Postponed(text)) => (Ok(text), false),
+        Err(failed) => (Err(told(&failed)), false),
+    };
+    let (Ok(text) | Err(text)) = &said;
+    report::log(root, &job.name, text);
+    let is_first = before.rehearsed_ms == 0;
+    if is_first && !is_restored && said.is_ok() {
+        report::postponed(root, job);
+    }
+    if is_restored || said.is_err() {
+        let why = said.as_ref().err().map(String::as_str);
+        report::rehearsed(root, job, why);
+    }
+    if is_restored && let Some(why) = report::call(secrets.rehearsal_url.as_ref()).await {
+        report::log(
+            root,
+            &job.name,
+            &format!("the URL for rehearsals cannot be called: {why}"),
+        );
+    }
+    said
 }
 
 fn told(failed: &Failed) -> String {
@@ -69,16 +139,35 @@ async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
         .map_err(|error| Failed::internal("backup", error))?
 }
 
-struct Done {
-    text: String,
-    taken_ms: i64,
-    place: String,
+/// Takes one backup into the directory of a job that no schedule has. Nothing there is deleted.
+///
+/// # Errors
+/// What failed. Then there is none.
+pub(crate) async fn once(root: &Root, request: &BackUpRequest) -> Result<BackUpResponse, Failed> {
+    let job: Job = serde_json::from_str(&request.job)
+        .map_err(|error| Failed::invalid("BackUp", format!("the job cannot be read: {error}")))?;
+    let directory = job.directory.as_deref().unwrap_or_default();
+    root.wanted(directory)?;
+    let source = source::find(root, &source::request(&job)).await?;
+    let written = Box::pin(take(root, &job, &Secrets::default(), None, "", &source)).await?;
+    Ok(BackUpResponse {
+        path: format!("{directory}/{}/{}", job.cluster, written.name.snapshot()),
+        manifest: serde_json::to_string(&written.manifest).expect("texts and numbers are JSON"),
+    })
+}
+
+pub(super) struct Done {
+    pub(super) text: String,
+    pub(super) taken_ms: i64,
+    pub(super) place: String,
     /// This host took it.
-    is_ours: bool,
+    pub(super) is_ours: bool,
+    /// SHA-256 of what is saved only when it changes; else empty.
+    pub(super) content: String,
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
-fn of_store(error: store::Error) -> Failed {
+pub(super) fn of_store(error: store::Error) -> Failed {
     let kind = if error.is_transient() {
         Kind::NotYet
     } else {
@@ -93,6 +182,9 @@ async fn attempt(
     secrets: &Secrets,
     is_forced: bool,
 ) -> Result<Done, Failed> {
+    if let Some(directory) = &job.ca_directory {
+        return ca::attempt(root, job, secrets, is_forced, directory).await;
+    }
     let bucket = open(job, secrets.writing.as_ref())
         .await
         .map_err(of_store)?;
@@ -111,8 +203,9 @@ async fn attempt(
             Err(error) if job.directory.is_some() => {
                 let failed = of_store(error);
                 let take = take(root, job, secrets, None, &folder, &source);
-                let done = tokio::time::timeout(limit, Box::pin(take)).await;
-                let place = done.ok().and_then(Result::ok).map(|done| done.place);
+                let written = tokio::time::timeout(limit, Box::pin(take)).await;
+                let written = written.ok().and_then(Result::ok);
+                let place = written.map(|written| local(root, job, &written.name));
                 return Err(beside(failed, place.as_deref()));
             }
             Err(error) => return Err(of_store(error)),
@@ -128,10 +221,12 @@ async fn attempt(
                     taken_ms: name.taken_s * 1000,
                     place,
                     is_ours: false,
+                    content: String::new(),
                 });
             }
         }
     }
+    let began = Instant::now();
     let take = take(root, job, secrets, bucket.as_ref(), &folder, &source);
     let taken = if let Ok(taken) = tokio::time::timeout(limit, Box::pin(take)).await {
         taken
@@ -142,10 +237,40 @@ async fn attempt(
     if let (Err(_), Some(claim), Some(bucket)) = (&taken, &held, &bucket) {
         claim::give_up(bucket, claim).await;
     }
-    taken
+    let written = taken?;
+    let place = match &bucket {
+        Some(bucket) => format!("s3://{}/{folder}{}", bucket.name(), written.name.snapshot()),
+        None => local(root, job, &written.name),
+    };
+    let text = format!(
+        "took a backup of {} bytes from member {} in {:.1} s: {place}",
+        written.manifest.size,
+        source.node,
+        began.elapsed().as_secs_f64(),
+    );
+    clean(root, job, secrets, bucket.is_some(), &folder).await;
+    Ok(Done {
+        text,
+        taken_ms: written.manifest.taken_ms,
+        place,
+        is_ours: true,
+        content: String::new(),
+    })
 }
 
-async fn open(
+/// The directory of a job for backups of its cluster.
+pub(super) fn directory(root: &Root, job: &Job) -> Option<Directory> {
+    let path = root.at(job.directory.as_ref()?);
+    Some(Directory::new(path.join(job.cluster.as_str())))
+}
+
+/// Where the copy on this host lies.
+fn local(root: &Root, job: &Job, name: &BackupName) -> String {
+    let path = directory(root, job).map(|directory| directory.path(&name.snapshot()));
+    path.unwrap_or_default().display().to_string()
+}
+
+pub(super) async fn open(
     job: &Job,
     credentials: Option<&Credentials>,
 ) -> Result<Option<Bucket>, store::Error> {
@@ -170,17 +295,15 @@ async fn take(
     bucket: Option<&Bucket>,
     folder: &str,
     source: &Source,
-) -> Result<Done, Failed> {
-    let (began, taken_ms) = (Instant::now(), clock::now_ms());
-    let directory = job.directory.as_ref();
-    let directory = directory.map(|path| Directory::new(root.at(path).join(job.cluster.as_str())));
+) -> Result<Written, Failed> {
+    let directory = directory(root, job);
     let places = Places {
         bucket,
         folder,
         directory: directory.as_ref(),
     };
     let (sender, snapshot) = mpsc::channel(PIECES);
-    let draft = draft(root, job, source, taken_ms);
+    let draft = draft(root, job, source, clock::now_ms());
     let (read, written) = tokio::join!(
         snapshot::read(root, source, sender, |piece| piece),
         store::back_up(
@@ -194,27 +317,13 @@ async fn take(
     );
     read?;
     let written = written.map_err(of_store)?;
-    if let Some(error) = written.lost {
-        let kept = Places {
-            bucket: None,
-            ..places
-        };
-        return Err(beside(of_store(error), Some(&kept.path(&written.name))));
+    match written.lost {
+        Some(error) => {
+            let place = local(root, job, &written.name);
+            Err(beside(of_store(error), Some(&place)))
+        }
+        None => Ok(written),
     }
-    let place = places.path(&written.name);
-    let text = format!(
-        "took a backup of {} bytes from member {} in {:.1} s: {place}",
-        written.manifest.size,
-        source.node,
-        began.elapsed().as_secs_f64(),
-    );
-    clean(root, job, secrets, bucket.is_some(), directory, folder).await;
-    Ok(Done {
-        text,
-        taken_ms,
-        place,
-        is_ours: true,
-    })
 }
 
 /// What is known of a backup before it is taken.
@@ -239,12 +348,11 @@ fn draft(root: &Root, job: &Job, source: &Source, taken_ms: i64) -> Manifest {
 }
 
 /// Deletes what has expired. The backup is good without it, so a failure is only told.
-async fn clean(
+pub(super) async fn clean(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
     has_new_one: bool,
-    directory: Option<Directory>,
     folder: &str,
 ) {
     let mut results = Vec::new();
@@ -257,7 +365,7 @@ async fn clean(
             Err(error) => results.push(Err(error)),
         }
     }
-    if let Some(directory) = directory {
+    if let Some(directory) = directory(root, job) {
         results.push(clean::directory(&directory, job));
     }
     for result in results {

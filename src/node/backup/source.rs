@@ -62,8 +62,8 @@ pub(super) fn request(job: &Job) -> ReadSnapshotRequest {
     }
 }
 
-/// A healthy member: a follower before the leader, which has more to do, and the one on this host before others.
-pub(crate) async fn find(root: &Root, request: &ReadSnapshotRequest) -> Result<Source, Failed> {
+/// All members at once.
+async fn ask(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source> {
     let asked = request.members.iter().map(|(node, query)| async move {
         let with_limit = |timeout_ms| EtcdQuery {
             timeout_ms,
@@ -75,8 +75,27 @@ pub(crate) async fn find(root: &Root, request: &ReadSnapshotRequest) -> Result<S
             query: with_limit(STREAM_MS),
         }
     });
+    join_all(asked).await
+}
+
+/// The member on this host, if all are healthy: only then it can be spared for a while.
+///
+/// # Errors
+/// Why it cannot be.
+pub(super) async fn all(root: &Root, request: &ReadSnapshotRequest) -> Result<Source, String> {
+    let sources = ask(root, request).await;
+    for source in &sources {
+        if let Some(why) = fault(&source.fact) {
+            return Err(format!("member {} is not healthy: {why}", source.node));
+        }
+    }
+    choose(sources, &request.node)
+}
+
+/// A healthy member: a follower before the leader, which has more to do, and the one on this host before others.
+pub(crate) async fn find(root: &Root, request: &ReadSnapshotRequest) -> Result<Source, Failed> {
     let cluster = &request.cluster;
-    choose(join_all(asked).await, &request.node).map_err(|why| {
+    choose(ask(root, request).await, &request.node).map_err(|why| {
         let message = format!("no member of {cluster} can give a snapshot: {why}");
         Failed::new(Kind::NotYet, cluster, message)
             .hint("See the cluster with `tofu plan`, and the journal of its units.")

@@ -12,11 +12,11 @@ use super::{
     protection, sign,
 };
 use crate::{
-    account, atomic, ensure,
+    account, atomic, clock, ensure,
     failure::Failed,
     ledger::{ItemKind, Ledger, Standing},
-    lock,
-    proto::{InitialiseCaRequest, InitialiseCaResponse, Outcome, User},
+    lock::{self, Lock},
+    proto::{InitialiseCaRequest, InitialiseCaResponse, Outcome, User, failure::Kind},
     record,
     root::Root,
     secret::Secret,
@@ -34,14 +34,34 @@ pub(crate) fn initialise(
     let place = root.wanted(&request.directory)?;
     let step = root.wanted(&request.step_path)?.display().to_string();
     // Two at once would make two roots.
-    let name = lock::name_of("initialise", &request.directory);
-    let _lock = lock::take(root, &name, operator, WAIT)?;
-    enter(root, &place, request, operator)?;
+    let _lock = lock(root, &request.directory, operator)?;
+    let InitialiseCaRequest {
+        owner,
+        id,
+        directory,
+        ..
+    } = request;
+    let is_known = !request.root_fingerprint.is_empty()
+        && fs::read_to_string(place.join(ROOT))
+            .is_ok_and(|pem| x509::fingerprint(&pem) == request.root_fingerprint);
+    let is_put_back = is_known && !ensure::is_own(root, owner, directory)?;
+    enter(root, &place, [owner, id, directory], is_known, operator)?;
+    let configuration = place.join(CONFIGURATION);
+    if is_put_back && configuration.exists() {
+        // It came with the keys, and is written anew.
+        fs::remove_file(&configuration)
+            .map_err(|error| Failed::io("removing", &configuration, &error))?;
+    }
     let service = protection::group(root, &request.directory);
     let was_protected = protection::exposed(root, &request.directory).is_empty()
         && protection::closed(root, &request.directory).is_empty();
     protection::make_directories(&place, service)?;
     protection::protect(&place, service)?;
+    if request.is_copy && !place.join(ROOT).exists() {
+        let shown = place.display().to_string();
+        let why = format!("there are no keys in {shown} yet");
+        return Err(Failed::new(Kind::NotFound, &shown, why).hint("The next apply copies them."));
+    }
     let new_root = pair::make(
         &place,
         &step,
@@ -51,6 +71,7 @@ pub(crate) fn initialise(
             lifetime_hours: request.root_lifetime_hours,
             above: None,
             signed: Some("intermediate"),
+            is_renewed: false,
         },
     )?;
     let new_intermediate = pair::make(
@@ -59,9 +80,10 @@ pub(crate) fn initialise(
         &Stage {
             name: "intermediate",
             subject: format!("{} Intermediate CA", request.name),
-            lifetime_hours: request.intermediate_lifetime_hours,
+            lifetime_hours: intermediate_hours(&place, request),
             above: Some("root"),
             signed: None,
+            is_renewed: request.renews_intermediate,
         },
     )?;
     make_provisioner_key(&place)?;
@@ -95,34 +117,56 @@ pub(crate) fn initialise(
     })
 }
 
-/// The whole directory is the CA's; one that somebody else filled is refused. step-ca gets a user of its own.
-fn enter(
+/// How long an intermediate may live. A successor ends before the root does, which is as old as the first one.
+fn intermediate_hours(place: &Path, request: &InitialiseCaRequest) -> u32 {
+    let wanted = request.intermediate_lifetime_hours;
+    if !request.renews_intermediate {
+        return wanted;
+    }
+    let root = fs::read_to_string(place.join(ROOT)).unwrap_or_default();
+    let left_ms = x509::summary(&root).1 - clock::now_ms();
+    u32::try_from(left_ms / 3_600_000).map_or(wanted, |left| left.min(wanted))
+}
+
+/// Keeps others from making or replacing keys in a directory.
+pub(super) fn lock(root: &Root, directory: &str, operator: &str) -> Result<Lock, Failed> {
+    lock::take(
+        root,
+        &lock::name_of("initialise", directory),
+        operator,
+        WAIT,
+    )
+}
+
+/// The whole directory is the CA's. One that has other files is refused, unless it `is_known` to be this very CA. step-ca
+/// gets a user of its own.
+pub(super) fn enter(
     root: &Root,
     place: &Path,
-    request: &InitialiseCaRequest,
+    [owner, id, directory]: [&String; 3],
+    is_known: bool,
     operator: &str,
 ) -> Result<(), Failed> {
-    let directory = &request.directory;
     let _lock = lock::host(root, operator)?;
     let mut ledger = Ledger::load(root)?;
     let before = ledger.clone();
-    ledger.owner_mut(&request.owner, &request.id)?;
-    match ledger.standing(directory, &request.owner) {
+    ledger.owner_mut(owner, id)?;
+    match ledger.standing(directory, owner) {
         Standing::Other(other) => return Err(Failed::conflict(directory, other)),
         Standing::Shared => return Err(Failed::conflict(directory, "several owners")),
-        Standing::Unknown if ensure::is_populated(place) => {
+        Standing::Unknown if !is_known && ensure::is_populated(place) => {
             return Err(Failed::foreign(directory)
                 .hint("Give this CA an instance name of its own, or move the directory away."));
         }
         Standing::Own | Standing::Unknown => {}
     }
-    ledger.enter(root, &request.owner, directory, ItemKind::Data, None);
+    ledger.enter(root, owner, directory, ItemKind::Data, None);
     let user = User {
         name: user(directory),
         home: directory.clone(),
         group: String::new(),
     };
-    account::enter(root, &mut ledger, &request.owner, &user)?;
+    account::enter(root, &mut ledger, owner, &user)?;
     if ledger != before {
         ledger.save(root)?;
     }

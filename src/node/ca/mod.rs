@@ -2,8 +2,12 @@
 
 mod client;
 mod configuration;
+mod copy;
+mod foreign;
 mod initialise;
+mod key;
 mod pair;
+mod password;
 mod protection;
 mod register;
 mod request;
@@ -12,7 +16,10 @@ mod token;
 
 pub(crate) use client::{client, loopback, text};
 pub(crate) use configuration::Configuration;
+pub(crate) use copy::{offer, pack, parts, place, seal, try_packed};
+pub(crate) use foreign::root as foreign_root;
 pub(crate) use initialise::initialise;
+pub(crate) use key::trial;
 pub(crate) use pair::lost;
 pub(crate) use protection::{closed, exposed};
 pub(crate) use register::{Register, forget};

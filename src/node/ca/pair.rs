@@ -1,8 +1,9 @@
 //! A CA certificate and its key, made by the step CLI and put in place together.
 //!
 //! The pair is made in a directory of its own, which gets another name when it is complete; from then
-//! on a run that was cut off only moves files. A key that is in place is never made again: without it
-//! everything that the CA ever signed is lost.
+//! on a run that was cut off only moves files. A key that is in place is not made again: without that of the root
+//! everything that the CA ever signed is lost. The intermediate can have a successor, because members trust the root alone
+//! and certificates carry the one that signed them.
 
 use std::{
     fs::{self, Permissions},
@@ -29,6 +30,8 @@ pub(super) struct Stage<'a> {
     pub(super) above: Option<&'a str>,
     /// The level below, which it signs and which then does without its key.
     pub(super) signed: Option<&'a str>,
+    /// It gets a successor if it is there.
+    pub(super) is_renewed: bool,
 }
 
 struct Paths {
@@ -62,7 +65,7 @@ pub(crate) fn lost(root: &Root, directory: &str) -> Vec<String> {
         .collect()
 }
 
-/// Makes the pair where there is none. Answers whether it did.
+/// Makes the pair where there is none, or its successor. Answers whether it did.
 pub(super) fn make(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool, Failed> {
     let paths = paths(place, stage.name);
     if paths.complete.exists() {
@@ -70,6 +73,7 @@ pub(super) fn make(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool, 
         return Ok(true);
     }
     match (paths.certificate.exists(), paths.key.exists()) {
+        (true, true) if stage.is_renewed => has_password(&paths)?,
         (true, true) => return has_password(&paths).map(|()| false),
         (false, false) => {}
         // The key of the root may be kept elsewhere, once what it signed is in place.
@@ -212,6 +216,7 @@ mod tests {
             lifetime_hours: 1,
             above: None,
             signed: Some("intermediate"),
+            is_renewed: false,
         }
     }
 

@@ -23,7 +23,7 @@ const DIRECTORIES: [(&str, u32); 4] = [
 ];
 
 /// Files that are written once, with their modes.
-const FILES: [(&str, u32); 8] = [
+pub(super) const FILES: [(&str, u32); 8] = [
     (ROOT, 0o444),
     (INTERMEDIATE, 0o444),
     (CONFIGURATION, CONFIGURATION_MODE),
@@ -48,7 +48,7 @@ fn is_for_service(mode: u32) -> bool {
 }
 
 /// Owner and group that a path with this mode should have.
-fn ids(mode: u32, service: Option<u32>) -> Ids {
+pub(super) fn ids(mode: u32, service: Option<u32>) -> Ids {
     let own = record::root_ids();
     match service {
         Some(gid) if is_for_service(mode) => Ids { gid, ..own },

@@ -16,6 +16,9 @@ use crate::{
     root::Root,
 };
 
+/// Its file below the directory of a CA.
+pub(super) const REGISTER: &str = "consumers.json";
+
 const FORMAT: u32 = 1;
 
 /// Longest wait for the register, which is held for moments only.
@@ -34,7 +37,7 @@ pub(crate) struct Register {
 
 impl Register {
     fn path(place: &Path) -> PathBuf {
-        place.join("consumers.json")
+        place.join(REGISTER)
     }
 
     /// Reads it below the directory of a CA.

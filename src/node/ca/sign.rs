@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use planner::etcd_step_ca::Manifest;
 use rcgen::KeyPair;
 use reqwest::StatusCode;
 use serde::Deserialize;
@@ -14,11 +15,12 @@ use serde_json::{Value as Json, json};
 use super::{
     Configuration, PROVISIONER_KEY, ROOT,
     client::{loopback, text},
-    register, request,
-    token::{self, Grant},
+    foreign, register, request,
+    token::{self, Grant, Signer},
 };
 use crate::{
     failure::{Failed, chain},
+    ledger::Ledger,
     proto::{SignRequest, SignResponse, failure::Kind},
     root::Root,
     secret::Secret,
@@ -71,6 +73,9 @@ pub(super) fn provisioner_key(place: &Path) -> Result<KeyPair, Failed> {
 }
 
 pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignResponse, Failed> {
+    if let Some(foreign) = &request.foreign {
+        return foreign::sign(&request, foreign).await;
+    }
     // Checking and entering wait for locks and disks.
     let prepared = tokio::task::spawn_blocking({
         let (root, request) = (root.clone(), request.clone());
@@ -85,6 +90,14 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
         chain_pem: signed.chain_pem(),
         root_pem: prepared.root_pem,
     })
+}
+
+/// Whether another node signs, by what the last apply wrote down.
+fn stands_by(ledger: &Ledger, directory: &str) -> bool {
+    let mut owners = ledger.owners.values();
+    let owner = owners.find(|owner| owner.items.contains_key(directory));
+    let manifest = owner.and_then(|owner| Manifest::parse(&owner.manifest));
+    manifest.is_some_and(|manifest| !manifest.signs)
 }
 
 struct Prepared {
@@ -117,6 +130,12 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
     })?;
     let consumer = request.consumer.clone().unwrap_or_default();
     register::enter(root, &request.ca_directory, &consumer)?;
+    // It knows the consumer from now on, should it have to take over.
+    if stands_by(&Ledger::load(root)?, &request.ca_directory) {
+        let message = format!("the CA in {} stands by", request.ca_directory);
+        let hint = "If the active node is lost, name this one in active_node and apply.";
+        return Err(Failed::new(Kind::Standby, &request.ca_directory, message).hint(hint));
+    }
     Ok(Prepared {
         configuration,
         root_pem,
@@ -147,7 +166,7 @@ fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
         .cloned()
         .collect();
     let token = token::mint(
-        key,
+        Signer::of(key).as_ref(),
         &Grant {
             provisioner,
             audience: &audience(configuration.own_name()?),
@@ -234,7 +253,7 @@ async fn post(
 }
 
 /// What step-ca's answer to a refused request says in words (`errs/error.go`).
-fn reason(text: &str) -> Option<String> {
+pub(super) fn reason(text: &str) -> Option<String> {
     let answer: Json = serde_json::from_str(text).ok()?;
     let words = answer["message"].as_str()?.trim_end_matches('.');
     (!words.is_empty()).then(|| words.to_owned())

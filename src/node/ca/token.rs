@@ -7,6 +7,7 @@ use aws_lc_rs::{
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use rcgen::KeyPair;
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
 
 use crate::{clock, digest, failure::Failed, secret::Secret};
@@ -42,14 +43,57 @@ pub(super) fn kid(key: &KeyPair) -> String {
     digest::bytes(key.public_key_raw())[..32].to_owned()
 }
 
+/// The private key of a provisioner, and its name in ca.json.
+pub(super) struct Signer {
+    kid: String,
+    pair: EcdsaKeyPair,
+}
+
+impl Signer {
+    /// A key that this project has made.
+    pub(super) fn of(key: &KeyPair) -> Option<Self> {
+        let pkcs8 = Secret::new(key.serialize_der());
+        let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.expose());
+        Some(Self {
+            kid: kid(key),
+            pair: pair.ok()?,
+        })
+    }
+
+    /// A key in JWK (RFC 7518, 6.2). Provisioners have one on P-256 unless somebody chose otherwise.
+    pub(super) fn read(jwk: &Secret) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Key {
+            kid: String,
+            x: String,
+            y: String,
+            d: String,
+        }
+        let key: Key = serde_json::from_slice(jwk.expose()).ok()?;
+        let decode = |text: &str| URL_SAFE_NO_PAD.decode(text).ok();
+        let point = [vec![4], decode(&key.x)?, decode(&key.y)?].concat();
+        let private = Secret::new(decode(&key.d)?);
+        let pair = EcdsaKeyPair::from_private_key_and_public_key(
+            &ECDSA_P256_SHA256_FIXED_SIGNING,
+            private.expose(),
+            &point,
+        );
+        Some(Self {
+            kid: key.kid,
+            pair: pair.ok()?,
+        })
+    }
+}
+
 /// A token that lets one request for exactly these names be signed, within seconds.
 ///
 /// step-ca remembers used tokens until it is restarted, and then refuses all that were made before. Whoever saw
 /// one could have no other key signed with it either.
-pub(super) fn mint(key: &KeyPair, grant: &Grant<'_>) -> Result<String, Failed> {
+pub(super) fn mint(signer: Option<&Signer>, grant: &Grant<'_>) -> Result<String, Failed> {
     let failed = || Failed::internal(grant.provisioner, "the provisioner's key cannot sign");
+    let signer = signer.ok_or_else(failed)?;
     let now = clock::now_ms() / 1000;
-    let header = json!({ "alg": "ES256", "kid": kid(key), "typ": "JWT" });
+    let header = json!({ "alg": "ES256", "kid": signer.kid, "typ": "JWT" });
     let claims = json!({
         "iss": grant.provisioner,
         "aud": grant.audience,
@@ -67,10 +111,8 @@ pub(super) fn mint(key: &KeyPair, grant: &Grant<'_>) -> Result<String, Failed> {
         encode(header.to_string()),
         encode(claims.to_string())
     );
-    let pkcs8 = Secret::new(key.serialize_der());
-    let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.expose())
-        .map_err(|_| failed())?;
-    let signature = pair
+    let signature = signer
+        .pair
         .sign(&SystemRandom::new(), text.as_bytes())
         .map_err(|_| failed())?;
     Ok(format!("{text}.{}", encode(signature)))
@@ -94,7 +136,8 @@ mod tests {
             sans: &sans,
             request: b"abc",
         };
-        let token = mint(&key, &grant).expect("a token");
+        let signer = Signer::of(&key);
+        let token = mint(signer.as_ref(), &grant).expect("a token");
         let parts: Vec<&str> = token.split('.').collect();
         let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).expect("base64");
         let header: Json = serde_json::from_slice(&decode(parts[0])).expect("JSON");
@@ -120,8 +163,23 @@ mod tests {
             .expect("a good signature");
         assert_ne!(
             token,
-            mint(&key, &grant).expect("another"),
+            mint(signer.as_ref(), &grant).expect("another"),
             "each is used once"
         );
+    }
+
+    #[test]
+    fn a_key_of_others_signs_under_the_name_that_they_gave_it() {
+        let key = KeyPair::generate().expect("a key");
+        let mut jwk = jwk(&key);
+        // The private number stands in the form of SEC 1 within PKCS 8.
+        let der = key.serialize_der();
+        let start = der.windows(3).position(|part| part == [1, 4, 32]);
+        let start = start.expect("a private key") + 3;
+        jwk["d"] = encode(&der[start..start + 32]).into();
+        jwk["kid"] = "theirs".into();
+        let signer = Signer::read(&Secret::new(jwk.to_string())).expect("a signer");
+        assert_eq!(signer.kid, "theirs");
+        assert!(Signer::read(&Secret::new("{}")).is_none());
     }
 }

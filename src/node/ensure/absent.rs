@@ -1,13 +1,14 @@
 //! Files of an owner that are not wanted any more.
 
-use std::{fs, io};
+use std::{fs, io, time::Duration};
 
 use crate::{
     atomic,
     failure::Failed,
     ledger::{ItemKind, Ledger, Standing},
-    proto::Outcome,
+    proto::{Outcome, control_unit_request::Verb},
     root::Root,
+    unit,
 };
 
 /// Only what the owner has may go.
@@ -34,6 +35,9 @@ pub(super) fn check(root: &Root, ledger: &Ledger, owner: &str, path: &str) -> Re
     }
 }
 
+/// A timer or what it starts ends in this time.
+const STOP: Duration = Duration::from_mins(1);
+
 /// Removes it, and then its entry: a run that is killed in between does it again.
 pub(super) fn remove(
     root: &Root,
@@ -52,7 +56,12 @@ pub(super) fn remove(
         }
         ledger.shared.remove(path);
     } else if let Some(entry) = ledger.owners.get_mut(owner) {
-        entry.items.remove(path);
+        let item = entry.items.remove(path);
+        // Without its file it would go on until the next boot.
+        if item.is_some_and(|item| item.kind == ItemKind::Unit) {
+            let name = path.rsplit('/').next().unwrap_or_default();
+            unit::order(name, Verb::Stop, false, STOP)?;
+        }
     }
     let place = root.at(path);
     atomic::sweep(&place);

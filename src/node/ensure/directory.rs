@@ -132,7 +132,7 @@ pub(crate) fn open_to_services(path: &Path, found: &Metadata) -> Result<Outcome,
 }
 
 /// Makes the directories on the way to a path, root's and readable by all.
-pub(super) fn make_parents(path: &Path) -> Result<(), Failed> {
+pub(crate) fn make_parents(path: &Path) -> Result<(), Failed> {
     let Some(parent) = path.parent() else {
         return Ok(());
     };

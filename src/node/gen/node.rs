@@ -55,7 +55,7 @@ pub mod failure {
         UnitFailed = 9,
         /// Something that was asked for is not there.
         NotFound = 10,
-        /// The CA cannot be reached, is stopped, or is a standby.
+        /// The CA cannot be reached or is stopped.
         CaUnavailable = 11,
         /// The CA refused to sign.
         CaRefused = 12,
@@ -82,6 +82,8 @@ pub mod failure {
         Killed = 23,
         /// The ledger, journal or another file of ours is there and cannot be read.
         BrokenFile = 24,
+        /// The CA on this host stands by: another node signs.
+        Standby = 25,
     }
     impl Kind {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -115,6 +117,7 @@ pub mod failure {
                 Self::OutputMissing => "OUTPUT_MISSING",
                 Self::Killed => "KILLED",
                 Self::BrokenFile => "BROKEN_FILE",
+                Self::Standby => "STANDBY",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -145,6 +148,7 @@ pub mod failure {
                 "OUTPUT_MISSING" => Some(Self::OutputMissing),
                 "KILLED" => Some(Self::Killed),
                 "BROKEN_FILE" => Some(Self::BrokenFile),
+                "STANDBY" => Some(Self::Standby),
                 _ => None,
             }
         }
@@ -191,6 +195,15 @@ pub struct ObserveRequest {
     /// Issuer files (/etc/etcd/issuers/<ca>.json) whose CA is tried from here, as a renewal would.
     #[prost(string, repeated, tag = "14")]
     pub issuers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Every etcd that runs here, whoever started it, and what other tools run for it by the clock.
+    #[prost(bool, tag = "15")]
+    pub strangers: bool,
+    /// How many lines of the log of what was done here are wanted, at most 100.
+    #[prost(uint32, tag = "16")]
+    pub log_lines: u32,
+    /// Ports as "address:port" whose TLS certificate is wanted.
+    #[prost(string, repeated, tag = "17")]
+    pub shown: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -235,6 +248,15 @@ pub struct EtcdQuery {
     /// Name that its certificate must have; empty for what is dialled.
     #[prost(string, tag = "6")]
     pub server_name: ::prost::alloc::string::String,
+    /// Also read how fast its disk is, from its metrics.
+    #[prost(bool, tag = "7")]
+    pub disk: bool,
+    /// Where the local member may listen too, while it gets another port: as its configuration file says, and where it
+    /// did before. Both may be empty.
+    #[prost(string, tag = "8")]
+    pub configuration_path: ::prost::alloc::string::String,
+    #[prost(string, tag = "9")]
+    pub former_endpoint: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -245,6 +267,11 @@ pub struct CaQuery {
     /// Loopback port of its API.
     #[prost(uint32, tag = "2")]
     pub port: u32,
+    /// Instead of these: URLs of a CA that others run, and the SHA-256 of its root, in hex. It is asked for that root alone.
+    #[prost(string, repeated, tag = "3")]
+    pub urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, tag = "4")]
+    pub root_fingerprint: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -286,6 +313,48 @@ pub struct ObserveResponse {
     >,
     #[prost(message, repeated, tag = "15")]
     pub issuers: ::prost::alloc::vec::Vec<IssuerFact>,
+    #[prost(message, repeated, tag = "16")]
+    pub processes: ::prost::alloc::vec::Vec<EtcdProcess>,
+    /// Jobs of cron that speak of etcd or of certificates, each as "file: line".
+    #[prost(string, repeated, tag = "17")]
+    pub jobs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The last lines of the log, each a JSON object, the newest last.
+    #[prost(string, repeated, tag = "18")]
+    pub log: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// SHA-256 of the certificates that the ports show which were asked for, in DER and hex. One that shows none is left out.
+    #[prost(map = "string, string", tag = "19")]
+    pub shown: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+}
+/// An etcd that runs, as the kernel knows it.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct EtcdProcess {
+    #[prost(uint32, tag = "1")]
+    pub pid: u32,
+    /// Its unit; empty if it has none.
+    #[prost(string, tag = "2")]
+    pub unit: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub executable: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "5")]
+    pub arguments: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Those variables of its environment that are options of etcd.
+    #[prost(map = "string, string", tag = "6")]
+    pub environment: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// Text of the file that it is configured by; empty if there is none.
+    #[prost(string, tag = "7")]
+    pub configuration: ::prost::alloc::string::String,
+    /// It runs in a container: its paths are not those of the host.
+    #[prost(bool, tag = "8")]
+    pub is_contained: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -524,6 +593,14 @@ pub struct CertificateFact {
     pub mode: u32,
     #[prost(string, tag = "19")]
     pub user: ::prost::alloc::string::String,
+    /// Why its timer, which tries each day, could not have renewed it, and since when; empty if it could.
+    #[prost(string, tag = "20")]
+    pub renewal_error: ::prost::alloc::string::String,
+    #[prost(int64, tag = "21")]
+    pub renewal_fails_since_ms: i64,
+    /// When the first of the certificates ends that its file holds beside it; 0 if there is none. Nobody trusts it after that.
+    #[prost(int64, tag = "22")]
+    pub chain_not_after_ms: i64,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -581,6 +658,10 @@ pub struct EtcdFact {
     /// The version that all members are on the way down to, such as 3.6.0; empty if they are on none.
     #[prost(string, tag = "23")]
     pub downgrade_target: ::prost::alloc::string::String,
+    /// 99 of 100 entries of its log were on the disk within this time since it started, in milliseconds; 0 if that is not
+    /// known.
+    #[prost(uint32, tag = "24")]
+    pub disk_ms: u32,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -649,6 +730,15 @@ pub struct CaFact {
     /// Files and directories of it that its service cannot read, which has a user of its own.
     #[prost(string, repeated, tag = "16")]
     pub closed: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// SHA-256 of each part of its keys, hex, by what it is called in sentences ("intermediate"): the same on all nodes.
+    #[prost(map = "string, string", tag = "17")]
+    pub parts: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// Why the key of its intermediate cannot sign, by a trial; empty if it can.
+    #[prost(string, tag = "18")]
+    pub trial_error: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1226,6 +1316,15 @@ pub struct InitialiseCaRequest {
     /// Path of the step CLI that makes the keys.
     #[prost(string, tag = "13")]
     pub step_path: ::prost::alloc::string::String,
+    /// The keys came from another node: only their configuration is written, and none is made.
+    #[prost(bool, tag = "14")]
+    pub is_copy: bool,
+    /// A directory that the ledger does not know is taken over if its root has this SHA-256: somebody put it back.
+    #[prost(string, tag = "15")]
+    pub root_fingerprint: ::prost::alloc::string::String,
+    /// The intermediate gets a successor with a key of its own, which the root signs.
+    #[prost(bool, tag = "16")]
+    pub renews_intermediate: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1263,6 +1362,24 @@ pub struct SignRequest {
     /// `.etcd.internal` may only be signed for the consumer that is registered under that name.
     #[prost(message, optional, tag = "8")]
     pub consumer: ::core::option::Option<Consumer>,
+    /// Asked instead of a CA on this host. It has no register of ours.
+    #[prost(message, optional, tag = "9")]
+    pub foreign: ::core::option::Option<ForeignCa>,
+}
+/// A step-ca that others run.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ForeignCa {
+    #[prost(string, repeated, tag = "1")]
+    pub urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// SHA-256 of its root in DER, hex.
+    #[prost(string, tag = "2")]
+    pub root_fingerprint: ::prost::alloc::string::String,
+    /// A provisioner of the type JWK, and the password of its key. It is written nowhere.
+    #[prost(string, tag = "3")]
+    pub provisioner: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub password: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1272,6 +1389,53 @@ pub struct SignResponse {
     pub chain_pem: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub root_pem: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OfferKeyRequest {}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OfferKeyResponse {
+    /// A recipient of age.
+    #[prost(string, tag = "1")]
+    pub recipient: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SealCaRequest {
+    #[prost(string, tag = "1")]
+    pub ca_directory: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub recipient: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SealCaResponse {
+    /// An age file with a tar archive of all that makes the CA.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub sealed: ::prost::bytes::Bytes,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PlaceCaRequest {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub ca_directory: ::prost::alloc::string::String,
+    /// SHA-256 of the root that it must have, hex; empty while the CA is made.
+    #[prost(string, tag = "4")]
+    pub root_fingerprint: ::prost::alloc::string::String,
+    /// For the key that this helper offered.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub sealed: ::prost::bytes::Bytes,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PlaceCaResponse {
+    #[prost(enumeration = "Outcome", tag = "1")]
+    pub outcome: i32,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1333,6 +1497,9 @@ pub struct MemberRequest {
     pub etcd: ::core::option::Option<EtcdQuery>,
     #[prost(uint64, tag = "2")]
     pub member_id: u64,
+    /// For UpdateMember.
+    #[prost(string, repeated, tag = "3")]
+    pub peer_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1420,6 +1587,52 @@ pub struct SetDataAsideResponse {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TakeOverRequest {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub id: ::prost::alloc::string::String,
+    /// The service that the other tool runs it by.
+    #[prost(string, tag = "3")]
+    pub unit: ::prost::alloc::string::String,
+    /// Its data directory.
+    #[prost(string, tag = "4")]
+    pub from: ::prost::alloc::string::String,
+    /// The data directory of the owner that its data is moved to. Both are on one file system.
+    #[prost(string, tag = "5")]
+    pub to: ::prost::alloc::string::String,
+    /// Certificates and keys that the owner gets copies of.
+    #[prost(message, repeated, tag = "6")]
+    pub copies: ::prost::alloc::vec::Vec<CopiedFile>,
+    /// Files that the owner writes next. What another tool has there is kept beside them.
+    #[prost(string, repeated, tag = "7")]
+    pub replaced: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Without it nothing but the copies is made, and the rest is checked.
+    #[prost(bool, tag = "8")]
+    pub stops: bool,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CopiedFile {
+    #[prost(string, tag = "1")]
+    pub from: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub to: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub group: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "5")]
+    pub mode: u32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TakeOverResponse {
+    #[prost(enumeration = "Outcome", tag = "1")]
+    pub outcome: i32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReadSnapshotRequest {
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
@@ -1449,6 +1662,23 @@ pub mod read_snapshot_response {
         #[prost(bytes, tag = "2")]
         Chunk(::prost::bytes::Bytes),
     }
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BackUpRequest {
+    /// The job of a schedule that has a directory and no bucket, as JSON.
+    #[prost(string, tag = "1")]
+    pub job: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BackUpResponse {
+    /// Where it lies on this host.
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    /// Its manifest, as JSON.
+    #[prost(string, tag = "2")]
+    pub manifest: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1807,6 +2037,23 @@ pub mod node_server {
             &self,
             request: tonic::Request<super::SignRequest>,
         ) -> std::result::Result<tonic::Response<super::SignResponse>, tonic::Status>;
+        /// The keys of a CA on their way to another host. The helper there offers a key that exists in its memory alone; the
+        /// one here seals everything for that key; and the one there puts it in place. Whoever carries it can read nothing.
+        async fn offer_key(
+            &self,
+            request: tonic::Request<super::OfferKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::OfferKeyResponse>,
+            tonic::Status,
+        >;
+        async fn seal_ca(
+            &self,
+            request: tonic::Request<super::SealCaRequest>,
+        ) -> std::result::Result<tonic::Response<super::SealCaResponse>, tonic::Status>;
+        async fn place_ca(
+            &self,
+            request: tonic::Request<super::PlaceCaRequest>,
+        ) -> std::result::Result<tonic::Response<super::PlaceCaResponse>, tonic::Status>;
         /// Takes a consumer out of the CA's register.
         async fn forget_consumer(
             &self,
@@ -1850,6 +2097,11 @@ pub mod node_server {
             &self,
             request: tonic::Request<super::MemberRequest>,
         ) -> std::result::Result<tonic::Response<super::MemberResponse>, tonic::Status>;
+        /// Gives a member other peer URLs in the list.
+        async fn update_member(
+            &self,
+            request: tonic::Request<super::MemberRequest>,
+        ) -> std::result::Result<tonic::Response<super::MemberResponse>, tonic::Status>;
         /// One piece of maintenance, asked of the local member.
         async fn maintain(
             &self,
@@ -1861,6 +2113,14 @@ pub mod node_server {
             request: tonic::Request<super::SetDataAsideRequest>,
         ) -> std::result::Result<
             tonic::Response<super::SetDataAsideResponse>,
+            tonic::Status,
+        >;
+        /// Takes over a member that another tool runs. What was done before is not done again.
+        async fn take_over(
+            &self,
+            request: tonic::Request<super::TakeOverRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TakeOverResponse>,
             tonic::Status,
         >;
         /// Server streaming response type for the ReadSnapshot method.
@@ -1878,6 +2138,11 @@ pub mod node_server {
             tonic::Response<Self::ReadSnapshotStream>,
             tonic::Status,
         >;
+        /// Takes one backup into a directory here, as a schedule does.
+        async fn back_up(
+            &self,
+            request: tonic::Request<super::BackUpRequest>,
+        ) -> std::result::Result<tonic::Response<super::BackUpResponse>, tonic::Status>;
         /// Reads such a snapshot and keeps it here, instead of the former ones.
         async fn keep_snapshot(
             &self,
@@ -2529,6 +2794,135 @@ pub mod node_server {
                     };
                     Box::pin(fut)
                 }
+                "/etcd_node.v1.Node/OfferKey" => {
+                    #[allow(non_camel_case_types)]
+                    struct OfferKeySvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<super::OfferKeyRequest>
+                    for OfferKeySvc<T> {
+                        type Response = super::OfferKeyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::OfferKeyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::offer_key(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = OfferKeySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/SealCa" => {
+                    #[allow(non_camel_case_types)]
+                    struct SealCaSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<super::SealCaRequest>
+                    for SealCaSvc<T> {
+                        type Response = super::SealCaResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SealCaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::seal_ca(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SealCaSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/PlaceCa" => {
+                    #[allow(non_camel_case_types)]
+                    struct PlaceCaSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<super::PlaceCaRequest>
+                    for PlaceCaSvc<T> {
+                        type Response = super::PlaceCaResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PlaceCaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::place_ca(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PlaceCaSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/etcd_node.v1.Node/ForgetConsumer" => {
                     #[allow(non_camel_case_types)]
                     struct ForgetConsumerSvc<T: Node>(pub Arc<T>);
@@ -2832,6 +3226,49 @@ pub mod node_server {
                     };
                     Box::pin(fut)
                 }
+                "/etcd_node.v1.Node/UpdateMember" => {
+                    #[allow(non_camel_case_types)]
+                    struct UpdateMemberSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<super::MemberRequest>
+                    for UpdateMemberSvc<T> {
+                        type Response = super::MemberResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::MemberRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::update_member(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UpdateMemberSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/etcd_node.v1.Node/Maintain" => {
                     #[allow(non_camel_case_types)]
                     struct MaintainSvc<T: Node>(pub Arc<T>);
@@ -2918,6 +3355,49 @@ pub mod node_server {
                     };
                     Box::pin(fut)
                 }
+                "/etcd_node.v1.Node/TakeOver" => {
+                    #[allow(non_camel_case_types)]
+                    struct TakeOverSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<super::TakeOverRequest>
+                    for TakeOverSvc<T> {
+                        type Response = super::TakeOverResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TakeOverRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::take_over(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TakeOverSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/etcd_node.v1.Node/ReadSnapshot" => {
                     #[allow(non_camel_case_types)]
                     struct ReadSnapshotSvc<T: Node>(pub Arc<T>);
@@ -2960,6 +3440,49 @@ pub mod node_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/BackUp" => {
+                    #[allow(non_camel_case_types)]
+                    struct BackUpSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<super::BackUpRequest>
+                    for BackUpSvc<T> {
+                        type Response = super::BackUpResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BackUpRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::back_up(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = BackUpSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -14,6 +14,9 @@ use crate::{
 const HEALTH_LIMIT: Duration = Duration::from_secs(2);
 
 pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed> {
+    if !query.urls.is_empty() {
+        return Ok(foreign(query).await);
+    }
     let directory = &query.directory;
     let place = root.wanted(directory)?;
     let mut fact = CaFact {
@@ -37,6 +40,10 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
         .await
         .map_err(|error| Failed::internal(directory, format!("looking ended early: {error}")))?;
     fact.lost = ca::lost(root, directory);
+    fact.parts = ca::parts(&place);
+    if fact.lost.is_empty() {
+        fact.trial_error = ca::trial(&place).err().unwrap_or_default();
+    }
     fact.lacks_provisioner_key = !place.join(ca::PROVISIONER_KEY).exists();
     fact.present = place.join(ca::CONFIGURATION).exists();
     (fact.root_fingerprint, fact.root_not_after_ms) = x509::summary(&root_pem);
@@ -78,5 +85,21 @@ async fn health(place: &Path, port: u32, root_pem: &str) -> Result<(), String> {
         Ok(())
     } else {
         Err(format!("it answers {}", text.trim()))
+    }
+}
+
+/// A CA that others run, as far as its root goes.
+async fn foreign(query: &CaQuery) -> CaFact {
+    match ca::foreign_root(&query.urls, &query.root_fingerprint).await {
+        Ok(root_pem) => CaFact {
+            present: true,
+            root_fingerprint: query.root_fingerprint.clone(),
+            root_pem,
+            ..CaFact::default()
+        },
+        Err(failed) => CaFact {
+            error: failed.to_string(),
+            ..CaFact::default()
+        },
     }
 }

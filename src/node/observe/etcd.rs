@@ -9,6 +9,7 @@ use etcd_client::{
     AlarmAction, AlarmType, Certificate, ConnectOptions, GetOptions, Identity, TlsOptions,
 };
 use serde::Deserialize;
+use tokio::{net::TcpStream, time::timeout};
 
 use crate::{
     bounded, ca,
@@ -19,6 +20,9 @@ use crate::{
 
 /// Limit for a request that comes without one.
 const USUAL: Duration = Duration::from_secs(2);
+
+/// Limit for a connection within the host.
+const NEAR: Duration = Duration::from_millis(200);
 
 /// A key that is never written; asking for it takes a quorum all the same.
 const PROBE: &str = "etcd-node/health";
@@ -44,6 +48,7 @@ impl Client {
             read.map(|file| file.bytes)
                 .map_err(|error| Failed::io("reading", &place, &error))
         };
+        let query = &located(root, query).await;
         let mut options = ConnectOptions::new()
             .with_connect_timeout(limit(query))
             .with_timeout(limit(query));
@@ -62,6 +67,49 @@ impl Client {
             .map(Self)
             .map_err(|error| failed(query, &error))
     }
+}
+
+/// The same query to where the member listens now: one that gets another port does so when it is restarted.
+async fn located(root: &Root, query: &EtcdQuery) -> EtcdQuery {
+    let written = written(root, &query.configuration_path).unwrap_or_default();
+    let places = [&written, &query.endpoint, &query.former_endpoint];
+    let mut endpoint = &query.endpoint;
+    if places
+        .iter()
+        .any(|place| !place.is_empty() && *place != endpoint)
+    {
+        for place in places.into_iter().filter(|place| !place.is_empty()) {
+            if listens(place).await {
+                endpoint = place;
+                break;
+            }
+        }
+    }
+    EtcdQuery {
+        endpoint: endpoint.clone(),
+        configuration_path: String::new(),
+        former_endpoint: String::new(),
+        ..query.clone()
+    }
+}
+
+/// Where a member listens for clients on its own host, as its configuration file says.
+fn written(root: &Root, path: &str) -> Option<String> {
+    let file = bounded::read(&root.wanted(path).ok()?).ok()?;
+    let text = String::from_utf8(file.bytes).ok()?;
+    let mut lines = text.lines();
+    let urls = lines.find_map(|line| line.strip_prefix("listen-client-urls:"))?;
+    let mut urls = urls.trim().trim_matches('"').split(',');
+    let url = urls.find(|url| url.contains("//127.0.0.1:") || url.contains("//[::1]:"))?;
+    Some(url.to_owned())
+}
+
+async fn listens(endpoint: &str) -> bool {
+    let address = endpoint
+        .rsplit_once("//")
+        .map_or("", |(_, address)| address);
+    let connected = timeout(NEAR, TcpStream::connect(address)).await;
+    connected.is_ok_and(|connected| connected.is_ok())
 }
 
 /// The name that only members of one cluster have. Those of another one on this host, under the same CA, have its
@@ -129,6 +177,7 @@ fn is_denied(error: &etcd_client::Error) -> bool {
 }
 
 pub(crate) async fn fact(root: &Root, query: &EtcdQuery) -> EtcdFact {
+    let query = &located(root, query).await;
     let mut fact = EtcdFact {
         endpoint: query.endpoint.clone(),
         ..EtcdFact::default()
@@ -148,6 +197,11 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
         fact.cluster_version = version.etcdcluster;
     }
     fact.storage_version = version.storage;
+    if query.disk {
+        // An old member, or one with another port for them, has none here.
+        let metrics = get(root, query, "metrics").await.unwrap_or_default();
+        fact.disk_ms = disk_ms(&metrics).unwrap_or_default();
+    }
     let mut client = Client::connect(root, query)
         .await
         .map_err(|failed| failed.0.message)?
@@ -205,6 +259,35 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
 }
 
 async fn version(root: &Root, query: &EtcdQuery) -> Result<Version, String> {
+    let text = get(root, query, "version").await?;
+    serde_json::from_str(&text).map_err(|error| format!("its version cannot be read: {error}"))
+}
+
+/// Time within which 99 of 100 writes to its log were on the disk, by the buckets of its histogram.
+fn disk_ms(metrics: &str) -> Option<u32> {
+    const NAME: &str = "etcd_disk_wal_fsync_duration_seconds_";
+    let lines = metrics.lines().filter_map(|line| line.strip_prefix(NAME));
+    let mut all = 0.0;
+    let mut buckets: Vec<(f64, f64)> = Vec::new();
+    for line in lines {
+        let (name, value) = line.rsplit_once(' ')?;
+        let value: f64 = value.parse().ok()?;
+        if name == "count" {
+            all = value;
+        } else if let Some(limit) = name.strip_prefix("bucket{le=\"") {
+            let limit: f64 = limit.trim_end_matches("\"}").parse().ok()?;
+            buckets.push((limit, value));
+        }
+    }
+    let (limit, _) = buckets
+        .into_iter()
+        .find(|(_, count)| all > 0.0 && *count >= all * 0.99)?;
+    let limit = Duration::try_from_secs_f64(limit).ok()?;
+    u32::try_from(limit.as_millis()).ok()
+}
+
+/// What the member answers to a plain request.
+async fn get(root: &Root, query: &EtcdQuery, path: &str) -> Result<String, String> {
     let read = |path: &str| {
         let place = root.wanted(path)?;
         let read = bounded::read(&place);
@@ -221,13 +304,12 @@ async fn version(root: &Root, query: &EtcdQuery) -> Result<Version, String> {
     };
     let client = client().map_err(|failed| failed.0.message)?;
     let response = client
-        .get(format!("{}/version", query.endpoint.trim_end_matches('/')))
+        .get(format!("{}/{path}", query.endpoint.trim_end_matches('/')))
         .timeout(limit(query))
         .send()
         .await
         .map_err(|error| chain(&error))?;
-    let text = ca::text(response).await.map_err(|error| chain(&error))?;
-    serde_json::from_str(&text).map_err(|error| format!("its version cannot be read: {error}"))
+    ca::text(response).await.map_err(|error| chain(&error))
 }
 
 pub(crate) fn member(member: &etcd_client::Member) -> EtcdMember {
@@ -250,4 +332,52 @@ fn alarm(alarm: &etcd_client::AlarmMember) -> Option<EtcdAlarm> {
         member_id: alarm.member_id(),
         kind: kind.to_owned(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_member_is_asked_where_it_listens() {
+        let free = || {
+            let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+            let address = listener.local_addr().expect("an address");
+            (listener, format!("https://{address}"))
+        };
+        let ((here, former), (there, written), (_, wanted)) = (free(), free(), free());
+        let directory = tempfile::tempdir().expect("a directory");
+        let text = format!("name: a\nlisten-client-urls: \"https://10.0.1.11:1,{written}\"\n");
+        std::fs::write(directory.path().join("a.yaml"), text).expect("a file");
+        let query = EtcdQuery {
+            endpoint: wanted.clone(),
+            configuration_path: "/a.yaml".to_owned(),
+            former_endpoint: former.clone(),
+            ..EtcdQuery::default()
+        };
+        let root = Root::below(directory.path());
+        let ask = async || located(&root, &query).await.endpoint;
+        assert_eq!(ask().await, written);
+        drop(there);
+        assert_eq!(ask().await, former);
+        drop(here);
+        assert_eq!(ask().await, wanted);
+    }
+
+    #[test]
+    fn reads_how_fast_the_disk_is() {
+        let name = "etcd_disk_wal_fsync_duration_seconds";
+        let text = |counts: [u32; 3]| {
+            format!(
+                "# TYPE {name} histogram\n{name}_bucket{{le=\"0.001\"}} {}\n{name}_bucket{{le=\"0.016\"}} {}\n\
+                 {name}_bucket{{le=\"+Inf\"}} {}\n{name}_sum 1.5\n{name}_count {}\n",
+                counts[0], counts[1], counts[2], counts[2]
+            )
+        };
+        assert_eq!(disk_ms(&text([100, 100, 100])), Some(1));
+        assert_eq!(disk_ms(&text([90, 99, 100])), Some(16));
+        assert_eq!(disk_ms(&text([0, 0, 100])), None, "slower than all limits");
+        assert_eq!(disk_ms(&text([0, 0, 0])), None);
+        assert_eq!(disk_ms("other 1\n"), None);
+    }
 }

@@ -5,6 +5,8 @@ mod dial;
 mod etcd;
 mod file;
 mod host;
+mod shown;
+mod stranger;
 
 use tokio::task::{self, JoinError};
 
@@ -13,7 +15,7 @@ use crate::{
     failure::Failed,
     journal,
     ledger::{ItemKind, Ledger, SharedKind},
-    port,
+    log, port,
     proto::{IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, UserFact},
     renew,
     root::Root,
@@ -57,6 +59,11 @@ pub(crate) async fn observe(
     let (etcd, cas, issuers, host, units, local, cut_off) =
         tokio::join!(members, cas, issuers, host, units, local, dials);
     let mut response = local.map_err(|error| panicked(&error))??;
+    // What went wrong at the last trial may be mended by now. A refresh waits for that, and no change.
+    let failing = response.certificates.iter_mut();
+    let failing =
+        failing.filter(|fact| !fact.renewal_error.is_empty() && !request.issuers.is_empty());
+    futures::future::join_all(failing.map(|fact| renew::confirm(root, fact))).await;
     let (host, timer_helper_version) = host.map_err(|error| panicked(&error))?;
     response.host = Some(host);
     response.timer_helper_version = timer_helper_version;
@@ -95,7 +102,11 @@ fn look(root: &Root, request: &ObserveRequest) -> Result<ObserveResponse, Failed
         certificates: request
             .certificates
             .iter()
-            .map(|query| x509::queried(root, query))
+            .map(|query| {
+                let mut fact = x509::queried(root, query);
+                renew::recall(root, &mut fact);
+                fact
+            })
             .collect(),
         ports: port::facts(&request.ports, &ledger),
         users: request
@@ -114,6 +125,18 @@ fn look(root: &Root, request: &ObserveRequest) -> Result<ObserveResponse, Failed
             .filter(|entry| is_wanted(&entry.owner))
             .collect(),
         sources: host::sources(&request.peers),
+        processes: if request.strangers {
+            stranger::processes(root)
+        } else {
+            Vec::new()
+        },
+        jobs: if request.strangers {
+            stranger::jobs(root)
+        } else {
+            Vec::new()
+        },
+        log: log::last(root, request.log_lines),
+        shown: shown::fingerprints(&request.shown),
         space: request
             .space
             .iter()

@@ -38,6 +38,7 @@ pub(crate) fn of_ca(station: &Station) -> InitialiseCaRequest {
         default_lifetime: "24h".to_owned(),
         max_lifetime: "48h".to_owned(),
         step_path: "/opt/bin/step".to_owned(),
+        ..InitialiseCaRequest::default()
     }
 }
 
@@ -82,6 +83,7 @@ pub(crate) async fn fact(station: &mut Station) -> CaFact {
     let query = CaQuery {
         directory: DIRECTORY.to_owned(),
         port: PORT,
+        ..CaQuery::default()
     };
     let request = ObserveRequest {
         cas: vec![query],
@@ -116,6 +118,7 @@ pub(crate) async fn request(station: &mut Station) -> SignRequest {
         ip_addresses: addresses,
         lifetime_seconds: 24 * 3600,
         consumer: Some(consumer("k8s", CLUSTER_ID)),
+        foreign: None,
     }
 }
 

@@ -56,6 +56,7 @@ impl Member {
         MemberRequest {
             etcd: Some(self.query()),
             member_id: other,
+            ..MemberRequest::default()
         }
     }
 

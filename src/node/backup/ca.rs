@@ -1,0 +1,157 @@
+//! The keys of a CA, saved when they have changed.
+
+use std::time::Instant;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use planner::backup::{BackupName, Job, MANIFEST_FORMAT, Manifest, Sealed, Secrets, folder};
+use store::Places;
+use tokio::sync::mpsc;
+
+use super::{
+    claim::{self, Turn},
+    job,
+    run::{BASE, Done, clean, directory, of_store, open},
+};
+use crate::{ca, clock, failure::Failed, proto::failure::Kind, record, root::Root};
+
+/// Saves the CA in `ca_directory` as a tar archive, in the same form as a snapshot: its checksum comes at its end, which
+/// tar does not read.
+pub(super) async fn attempt(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    is_forced: bool,
+    ca_directory: &str,
+) -> Result<Done, Failed> {
+    let (began, taken_ms) = (Instant::now(), clock::now_ms());
+    let place = root.wanted(ca_directory)?;
+    // The newest backup must be one of a CA that works: it is what a lost one is brought back from.
+    let packed = tokio::task::spawn_blocking(move || {
+        ca::trial(&place).map_err(|why| {
+            let message = format!("the CA cannot sign, so it is not saved: {why}");
+            Failed::new(Kind::CaUnavailable, "backup", message)
+        })?;
+        ca::pack(&place)
+    })
+    .await;
+    let packed = packed.map_err(|error| Failed::internal("backup", error))??;
+    let sum = digest(&SHA256, packed.expose());
+    let content = hex::encode(sum);
+    let bucket = open(job, secrets.writing.as_ref())
+        .await
+        .map_err(of_store)?;
+    let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
+    let directory = directory(root, job);
+    let places = Places {
+        bucket: bucket.as_ref(),
+        folder: &folder,
+        directory: directory.as_ref(),
+    };
+    let done = |text: String, place: String, is_ours| Done {
+        text,
+        taken_ms,
+        place,
+        is_ours,
+        content: content.clone(),
+    };
+    let before = job::load_record(root, &job.name);
+    let is_saved = before.content == content && before.object.starts_with(&whole(&places, job));
+    if is_saved && !is_forced && is_there(&places, &folder, &before.object).await? {
+        let text = format!("nothing has changed since {}", before.object);
+        return Ok(done(text, before.object, false));
+    }
+    let mut held = None;
+    if let Some(bucket) = bucket.as_ref().filter(|_| !is_forced) {
+        let turn = claim::claim(bucket, &folder, job, taken_ms / 60_000 * 60, BASE).await;
+        match turn.map_err(of_store)? {
+            Turn::Ours(claim) => held = Some(claim),
+            Turn::Taken(name) => {
+                let place = places.path(&name);
+                return Ok(done(
+                    format!("another host has saved it: {place}"),
+                    place,
+                    false,
+                ));
+            }
+        }
+    }
+    let (sender, pieces) = mpsc::channel(2);
+    let size = packed.expose().len() as u64;
+    for piece in [packed.expose().to_vec(), sum.as_ref().to_vec()] {
+        // Both fit.
+        let _ = sender.send(piece).await;
+    }
+    drop((sender, packed));
+    let credentials = secrets.writing.as_ref();
+    let draft = draft(job, taken_ms, size);
+    let written = store::back_up(
+        places,
+        job.name.as_str(),
+        &job.encryption,
+        credentials,
+        draft,
+        pieces,
+    );
+    let written = written.await.map_err(of_store);
+    let lost = written
+        .as_ref()
+        .map_or(true, |written| written.lost.is_some());
+    if let (true, Some(claim), Some(bucket)) = (lost, &held, &bucket) {
+        claim::give_up(bucket, claim).await;
+    }
+    let written = written?;
+    if let Some(error) = written.lost {
+        return Err(of_store(error));
+    }
+    let path = places.path(&written.name);
+    let text = format!(
+        "saved the CA in {:.1} s: {path}",
+        began.elapsed().as_secs_f64()
+    );
+    clean(root, job, secrets, bucket.is_some(), &folder).await;
+    Ok(done(text, path, true))
+}
+
+/// What the paths of this schedule's backups begin with.
+fn whole(places: &Places<'_>, job: &Job) -> String {
+    let name = BackupName {
+        taken_s: 0,
+        cluster_id: job.cluster_id.clone(),
+        schedule: job.name.to_string(),
+    };
+    let path = places.path(&name);
+    let year = name.snapshot();
+    path.strip_suffix(&year).unwrap_or(&path).to_owned()
+}
+
+/// Whether the newest backup still lies there. Somebody may have emptied the store.
+async fn is_there(places: &Places<'_>, folder: &str, object: &str) -> Result<bool, Failed> {
+    match (places.bucket, places.directory) {
+        (Some(bucket), _) => {
+            let start = format!("s3://{}/", bucket.name());
+            let path = object.strip_prefix(&start).unwrap_or(folder);
+            let found = bucket.list(path).await.map_err(of_store)?;
+            Ok(!found.is_empty())
+        }
+        _ => Ok(std::path::Path::new(object).exists()),
+    }
+}
+
+fn draft(job: &Job, taken_ms: i64, size: u64) -> Manifest {
+    Manifest {
+        format: MANIFEST_FORMAT,
+        written_by: record::VERSION.to_owned(),
+        cluster: job.cluster.to_string(),
+        cluster_id: job.cluster_id.clone(),
+        client_name: String::new(),
+        member: job.node.to_string(),
+        taken_ms,
+        etcd_version: String::new(),
+        revision_at_least: 0,
+        size,
+        sha256: String::new(),
+        object_size: 0,
+        sealed: Sealed::Recipients(Vec::new()),
+        limits: std::collections::BTreeMap::new(),
+    }
+}

@@ -1,0 +1,92 @@
+//! Keys of provisioners as step-ca gives them to everybody: encrypted by a password.
+//!
+//! They are in the compact form of JWE (RFC 7516): a password makes the key (PBES2, RFC 7518, 4.8) that wraps the one of the
+//! content.
+
+use std::num::NonZeroU32;
+
+use aws_lc_rs::{
+    aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey},
+    key_wrap::{AES_128, AesKek, KeyWrap as _},
+    pbkdf2::{self, PBKDF2_HMAC_SHA256},
+};
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use serde::Deserialize;
+
+use crate::secret::Secret;
+
+/// What the step CLI writes.
+const ALGORITHMS: (&str, &str) = ("PBES2-HS256+A128KW", "A256GCM");
+
+/// Ten times what the step CLI takes: more would only hold this host up.
+const MOST_ROUNDS: u32 = 6_000_000;
+
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    enc: String,
+    #[serde(default, rename = "p2c")]
+    rounds: u32,
+    #[serde(default, rename = "p2s")]
+    salt: String,
+}
+
+/// Opens a text with its password.
+///
+/// # Errors
+/// Why it stays closed.
+pub(super) fn open(text: &str, password: &[u8]) -> Result<Secret, &'static str> {
+    const TORN: &str = "it is torn";
+    let parts: Vec<&str> = text.trim().split('.').collect();
+    let &[protected, wrapped, nonce, content, tag] = parts.as_slice() else {
+        return Err(TORN);
+    };
+    let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| TORN);
+    let header: Header = serde_json::from_slice(&decode(protected)?).map_err(|_| TORN)?;
+    if (header.alg.as_str(), header.enc.as_str()) != ALGORITHMS {
+        return Err("it is encrypted otherwise than the step CLI does it");
+    }
+    let rounds = NonZeroU32::new(header.rounds).filter(|rounds| rounds.get() <= MOST_ROUNDS);
+    let salt = [header.alg.as_bytes(), &[0], &decode(&header.salt)?].concat();
+    let mut outer = [0; 16];
+    pbkdf2::derive(
+        PBKDF2_HMAC_SHA256,
+        rounds.ok_or(TORN)?,
+        &salt,
+        password,
+        &mut outer,
+    );
+    let outer = Secret::new(outer);
+    let wrong = |_| "the password does not open it";
+    let kek = AesKek::new(&AES_128, outer.expose()).map_err(wrong)?;
+    let mut inner = [0; 32];
+    let inner = Secret::new(&*kek.unwrap(&decode(wrapped)?, &mut inner).map_err(wrong)?);
+    let key = UnboundKey::new(&AES_256_GCM, inner.expose()).map_err(wrong)?;
+    let nonce = Nonce::try_assume_unique_for_key(&decode(nonce)?).map_err(|_| TORN)?;
+    let mut sealed = [decode(content)?, decode(tag)?].concat();
+    let length = LessSafeKey::new(key)
+        .open_in_place(nonce, Aad::from(protected.as_bytes()), &mut sealed)
+        .map_err(wrong)?
+        .len();
+    sealed.truncate(length);
+    Ok(Secret::new(sealed))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The example of RFC 7517, appendix C, is encrypted by other algorithms; this one by those of the step CLI, with few
+    /// rounds.
+    const SAMPLE: &str = include_str!("sample/provisioner_key.jwe");
+
+    #[test]
+    fn only_the_password_opens_it() {
+        let opened = open(SAMPLE, b"s3cret").expect("a key");
+        assert_eq!(opened.expose(), br#"{"kty":"EC"}"#);
+        assert!(open(SAMPLE, b"other").is_err());
+        let other = SAMPLE.replacen('.', ".A", 1);
+        assert!(open(&other, b"s3cret").is_err());
+        assert!(open("a.b", b"s3cret").is_err());
+    }
+}
