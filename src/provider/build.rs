@@ -36,8 +36,8 @@ fn embed(path: &Path, out: &Path) -> Result<String, Box<dyn Error>> {
         .any(|bytes| bytes == wanted.as_bytes())
     {
         return Err(format!(
-            "{} is built from other sources than these; build it anew with `cargo build --release -p node \
-             --bin etcd-node`, with the same target",
+            "{} is built from other sources than these; build it anew with `cargo build --bin \
+             etcd-node`, with the same profile and target",
             path.display()
         )
         .into());

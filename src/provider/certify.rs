@@ -1,8 +1,10 @@
 //! Certificates for consumers of a CA: the request from their host, the signature from the CA's.
 
+use std::time::Duration;
+
 use host::proto::{
-    CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, InstallCertificateRequest,
-    ObserveRequest, SignRequest, SignResponse,
+    CaQuery, Consumer, CreateCertificateRequestRequest, FileQuery, ForeignCa,
+    InstallCertificateRequest, ObserveRequest, SignRequest, SignResponse,
 };
 use planner::{
     etcd_cluster::{CERTIFICATE_MODE, Subject},
@@ -10,7 +12,13 @@ use planner::{
     name::{Name, NodeKey},
 };
 
-use crate::{common::ensured, executor::Ensure, hosts::Hosts, report::HostError, root_certificate};
+use crate::{
+    common::ensured,
+    executor::Ensure,
+    hosts::{Hosts, soon},
+    report::HostError,
+    root_certificate,
+};
 
 /// The root certificate as a host of a consumer has it; none if it is not there or has another fingerprint.
 pub(crate) async fn known_root(hosts: &Hosts, issuer: &Issuer, key: &NodeKey) -> Option<String> {
@@ -27,12 +35,47 @@ pub(crate) async fn known_root(hosts: &Hosts, issuer: &Issuer, key: &NodeKey) ->
     root_certificate::find(&pem, issuer.fingerprint.as_deref()?)
 }
 
-/// The root certificate of the issuer, from a host of the CA, checked against the fingerprint.
-pub(crate) async fn root(ca: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
+/// The root certificate of a CA that others run, as the first of these hosts gets it from there.
+async fn foreign_root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
+    let wanted = issuer.fingerprint.clone().unwrap_or_default();
+    let query = CaQuery {
+        urls: issuer.urls.clone(),
+        root_fingerprint: wanted.clone(),
+        ..CaQuery::default()
+    };
+    let mut why = "no host answers".to_owned();
+    for key in hosts.keys() {
+        let request = ObserveRequest {
+            cas: vec![query.clone()],
+            ..ObserveRequest::default()
+        };
+        let Ok(response) = hosts.observe(key, request).await else {
+            continue;
+        };
+        let fact = response.cas.into_iter().next().unwrap_or_default();
+        if let Some(root) = root_certificate::find(&fact.root_pem, &wanted) {
+            return Ok(root);
+        }
+        why = fact.error;
+    }
+    Err(HostError::Refused {
+        why: format!("the root of the CA {} is not known: {why}", issuer.name),
+        hint: "see that urls and root_fingerprint of the issuer are right, and open its port to the hosts."
+            .to_owned(),
+    })
+}
+
+/// The root certificate of the issuer, from a host of the CA, checked against the fingerprint. `hosts` are those of its
+/// consumer.
+pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
+    if issuer.is_foreign() {
+        return foreign_root(hosts, issuer).await;
+    }
     let wanted = issuer.fingerprint.clone().unwrap_or_default();
     let query = CaQuery {
         directory: issuer.directory.clone(),
         port: issuer.port.into(),
+        ..CaQuery::default()
     };
     let mut last = None;
     for key in ca.keys() {
@@ -93,6 +136,8 @@ pub(crate) struct Order<'a> {
     pub(crate) issuer: &'a Issuer,
     /// Whom the CA signs for.
     pub(crate) consumer: Consumer,
+    /// How it is asked if others run it.
+    pub(crate) foreign: Option<ForeignCa>,
 }
 
 /// Makes the key if there is none, has the CA sign, and puts the certificate in place.
@@ -129,8 +174,21 @@ pub(crate) async fn issue(
         ip_addresses: wanted.ip_addresses,
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
+        foreign: order.foreign,
     };
-    let signed = sign(ca, &order.issuer.name, request).await?;
+    let name = &order.issuer.name;
+    let signed = if request.foreign.is_some() {
+        let signed = hosts.call(key, "Sign", |mut client| async move {
+            client.sign(request).await
+        });
+        signed.await.map_err(|error| HostError::Ca {
+            place: format!("the CA {name}"),
+            retry: hosts.retry(&error),
+            source: Box::new(error),
+        })?
+    } else {
+        sign(ca, name, request).await?
+    };
     let request = InstallCertificateRequest {
         owner,
         id: id.to_owned(),
@@ -149,21 +207,32 @@ pub(crate) async fn issue(
     Ok(ensured(installed.outcome()))
 }
 
-/// Asks the hosts of the CA in the order of their keys; a standby says that it cannot sign.
+/// How long the other nodes of a CA are waited for when one has signed.
+const OTHERS: Duration = Duration::from_secs(2);
+
+/// Asks all hosts of the CA side by side: the active one signs, and the others learn for whom, should they have to take
+/// over.
 async fn sign(ca: &Hosts, name: &Name, request: SignRequest) -> Result<SignResponse, HostError> {
-    let mut last = None;
-    for key in ca.keys() {
+    let asked = ca.keys().map(|key| {
         let request = request.clone();
         let signed = ca.call(key, "Sign", |mut client| async move {
             client.sign(request).await
         });
-        match signed.await {
+        async move { (key, signed.await) }
+    });
+    let mut failed = None;
+    for (key, answer) in soon(asked, |(_, answer)| answer.is_ok(), OTHERS).await {
+        match answer {
             Ok(signed) => return Ok(signed),
-            Err(error) => last = Some(of_ca(ca, key, name, error)),
+            // That one stands by says nothing of why the active one did not sign.
+            Err(error) if failed.is_some() && error.is_standby() => {}
+            Err(error) => failed = Some(of_ca(ca, key, name, error)),
         }
     }
-    Err(last.unwrap_or_else(|| HostError::Refused {
+    Err(failed.unwrap_or_else(|| HostError::Refused {
         why: "the issuer names no host".to_owned(),
-        hint: "give issuer the attribute issuer of an etcd_step_ca.".to_owned(),
+        hint: "give issuer the attribute issuer of an etcd_step_ca. For clients of a cluster whose CA others run, make \
+               certificates with the step CLI."
+            .to_owned(),
     }))
 }

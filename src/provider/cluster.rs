@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use planner::{
     backup::Tls,
-    etcd_backup_schedule::Member,
+    etcd_backup_schedule::{Cluster, Member},
     name::{Name, NodeKey},
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
@@ -13,14 +13,6 @@ use crate::{
     common::text,
     issuer::{self, Handle},
 };
-
-/// Which cluster it is.
-pub(crate) struct Identity {
-    pub(crate) name: Name,
-    pub(crate) id: String,
-    /// The name that its members look for in certificates of clients.
-    pub(crate) client_name: String,
-}
 
 /// Reads the CA of the cluster that a resource was given; `None` if it is unknown or wrong.
 pub(crate) fn read_issuer(cluster: &Value, diagnostics: &mut Diagnostics) -> Option<Handle> {
@@ -36,7 +28,7 @@ pub(crate) fn read_issuer(cluster: &Value, diagnostics: &mut Diagnostics) -> Opt
 }
 
 /// Reads a cluster that is wholly known.
-pub(crate) fn identify(cluster: &Value, diagnostics: &mut Diagnostics) -> Option<Identity> {
+pub(crate) fn identify(cluster: &Value, diagnostics: &mut Diagnostics) -> Option<Cluster> {
     let text = |name| text(cluster, name).filter(|text| !text.is_empty());
     let name = text("name").and_then(|name| Name::parse(&name).ok());
     let known = name.zip(text("id")).zip(text("client_name"));
@@ -44,10 +36,12 @@ pub(crate) fn identify(cluster: &Value, diagnostics: &mut Diagnostics) -> Option
         diagnostics.push(not_a_cluster());
         return None;
     };
-    Some(Identity {
+    Some(Cluster {
         name,
         id,
         client_name,
+        members: members(cluster),
+        ca_directory: None,
     })
 }
 
@@ -71,7 +65,7 @@ pub(crate) fn nodes(cluster: &Value) -> Value {
 }
 
 /// Its members, as clients on their hosts need them.
-pub(crate) fn members(cluster: &Value) -> BTreeMap<NodeKey, Member> {
+fn members(cluster: &Value) -> BTreeMap<NodeKey, Member> {
     let members = cluster.get("members").as_map().into_iter().flatten();
     let member = |(key, member): (&String, &Value)| {
         let files = member.get("client_certificate");

@@ -25,6 +25,7 @@ fn backup() -> Type {
         ("cluster_id", Type::String),
         ("taken_at", Type::String),
         ("size", Type::Number),
+        ("rehearsed_at", Type::String),
     ])
 }
 
@@ -65,7 +66,8 @@ impl DataSource for EtcdBackups {
                         "backups",
                         Type::list(backup()),
                         "All of them, the newest first. `path` is what `restore.from` of a cluster takes, `taken_at` is in \
-                         RFC 3339, and `size` is that of the encrypted file in bytes.",
+                         RFC 3339, and `size` is that of the encrypted file in bytes. `rehearsed_at` is when it was restored to see that \
+                         it can be, or `null`.",
                     ),
                     Attribute::computed(
                         "newest",
@@ -108,7 +110,13 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
     })?;
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
-    let whole = complete(&bucket.list(&folder).await.map_err(failed)?);
+    let files = bucket.list(&folder).await.map_err(failed)?;
+    let whole = complete(&files);
+    let rehearsed = |name: &BackupName| {
+        let path = name.rehearsed();
+        let note = files.iter().find(|file| file.path == path)?;
+        Some(instant(note.written_s))
+    };
     let newest = match whole.first() {
         Some((name, _)) => describe(&bucket, &folder, name).await.map_err(failed)?,
         None => Value::Null,
@@ -122,6 +130,7 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
                 "size",
                 Value::integer(i64::try_from(*size).unwrap_or(i64::MAX)),
             ),
+            ("rehearsed_at", Value::optional_string(rehearsed(name))),
         ])
     });
     Ok((backups.collect(), newest))

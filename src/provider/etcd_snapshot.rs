@@ -3,14 +3,19 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use planner::backup::SNAPSHOT_NAME;
+use planner::{
+    backup::{Destination, Encryption, SNAPSHOT_NAME},
+    name::NodeKey,
+    problem::Problems,
+};
 use tf_plugin::{
     Attribute, Block, Diagnostics, Schema, Type, Value,
     provider::{Change, Current, Outcome, Plan, Resource},
 };
 
 use crate::{
-    bucket, cluster, common,
+    bucket, cluster,
+    common::{self, text},
     etcd_backups::instant,
     etcd_cluster::handle_type,
     hosts::Hosts,
@@ -22,8 +27,9 @@ use crate::{
 };
 
 /// Another snapshot is taken when one of these changes.
-const CAUSES: [&str; 7] = [
+const CAUSES: [&str; 8] = [
     "triggers",
+    "node",
     "directory",
     "s3",
     "recipients",
@@ -43,7 +49,7 @@ impl EtcdSnapshot {
     async fn take(&self, change: &Change) -> Result<Outcome, Diagnostics> {
         let context = ready(&self.0.get())?;
         let mut state = change.planned.clone();
-        let to = snapshot::destination(&change.config).map_err(report::problems)?;
+        let to = Place::read(&change.config).map_err(report::problems)?;
         let handle = state.get("cluster");
         let nodes = match state.get("nodes") {
             Value::Null => cluster::nodes(handle),
@@ -55,13 +61,51 @@ impl EtcdSnapshot {
             return Err(diagnostics);
         }
         let hosts = Hosts::new(&context, &nodes.entries)?;
-        let credentials = bucket::credentials(change.config.get("s3"));
-        let taken = snapshot::take(&hosts, handle, &to, credentials.as_ref(), SNAPSHOT_NAME).await;
+        let taken = match to {
+            Place::Host(node, encryption) => {
+                snapshot::take_on(&hosts, handle, &node, encryption).await
+            }
+            Place::Other(to) => {
+                let credentials = bucket::credentials(change.config.get("s3"));
+                snapshot::take(&hosts, handle, &to, credentials.as_ref(), SNAPSHOT_NAME).await
+            }
+        };
         let taken = taken.map_err(|error| error.diagnostic("No snapshot was taken"))?;
         for (name, value) in facts(&taken) {
             state.set(name, value);
         }
         Ok(kept(state, diagnostics))
+    }
+}
+
+/// Where a snapshot goes.
+enum Place {
+    /// It stays on the host of this node.
+    Host(NodeKey, Encryption),
+    /// A bucket, or a directory here.
+    Other(Destination),
+}
+
+impl Place {
+    /// Reads it. Everything in it must be known.
+    fn read(values: &Value) -> Result<Self, Problems> {
+        let Some(node) = text(values, "node") else {
+            return snapshot::destination(values).map(Self::Other);
+        };
+        let mut problems = Problems::default();
+        let is_elsewhere = !values.get("s3").is_null() || !values.get("directory").is_null();
+        if is_elsewhere {
+            let detail = "Leave out node, or s3 and directory: one snapshot has one place.";
+            problems.error(&["node"], "Two places", detail);
+        }
+        let key = NodeKey::parse(&node).map_err(|error| {
+            problems.error(&["node"], "Invalid node key", error.to_string());
+        });
+        let encryption = bucket::keys(values).checked(None, &mut problems);
+        match key.ok().zip(encryption) {
+            Some((key, encryption)) if !problems.has_errors() => Ok(Self::Host(key, encryption)),
+            _ => Err(problems),
+        }
     }
 }
 
@@ -162,6 +206,12 @@ impl Resource for EtcdSnapshot {
                 "Any texts. When one changes, another snapshot is taken.",
             ),
         ];
+        attributes.push(Attribute::optional(
+            "node",
+            Type::String,
+            "Node key of a member on whose host it stays, below `/var/lib/etcd/backups`, instead of a bucket or a \
+             directory here. It is lost with that host.",
+        ));
         attributes.extend(snapshot::attributes());
         attributes.extend(computed());
         let rights = "Access key that writes and lists. Default: what AWS' own tools use on the machine that runs this.";
@@ -182,7 +232,7 @@ impl Resource for EtcdSnapshot {
         let is_known = CAUSES
             .iter()
             .all(|name| *name == "cluster" || config.get(name).is_wholly_known());
-        match snapshot::destination(config) {
+        match Place::read(config) {
             Err(problems) if is_known => report::problems(problems),
             _ => Diagnostics::new(),
         }

@@ -8,7 +8,7 @@ use std::{
 use host::proto::{self, ObserveResponse, file_fact::Kind};
 use planner::facts::{
     AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, HostFacts, JournalFact,
-    MemberFact, OwnerFact, PortFact, SpaceFact, UnitFact,
+    MemberFact, OwnerFact, PortFact, Process, SpaceFact, UnitFact,
 };
 
 use crate::{root_certificate, session};
@@ -82,6 +82,19 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
             .unwrap_or_default(),
         users: users().map(|user| user.name.clone()).collect(),
         accounts: users().map(account).collect(),
+        processes: response.processes.into_iter().map(process).collect(),
+        jobs: response.jobs,
+    }
+}
+
+pub(crate) fn process(process: proto::EtcdProcess) -> Process {
+    Process {
+        unit: process.unit,
+        executable: process.executable,
+        arguments: process.arguments,
+        environment: process.environment.into_iter().collect(),
+        configuration: process.configuration,
+        is_contained: process.is_contained,
     }
 }
 
@@ -158,6 +171,9 @@ fn certificate(fact: proto::CertificateFact) -> (String, CertificateFact) {
         chain_error: fact.chain_error,
         mode: fact.mode,
         user: fact.user,
+        renewal_error: fact.renewal_error,
+        renewal_fails_since_ms: fact.renewal_fails_since_ms,
+        chain_not_after_ms: fact.chain_not_after_ms,
     };
     (fact.path, certificate)
 }
@@ -183,6 +199,7 @@ fn etcd(fact: proto::EtcdFact) -> EtcdFact {
             .collect(),
         database_size_bytes: u64::try_from(fact.database_size_bytes).unwrap_or_default(),
         database_used_bytes: u64::try_from(fact.database_size_in_use_bytes).unwrap_or_default(),
+        disk_ms: fact.disk_ms,
         cluster_version: fact.cluster_version,
         storage_version: fact.storage_version,
         downgrade_target: fact.downgrade_target,
@@ -223,6 +240,8 @@ fn ca(fact: proto::CaFact) -> CaFact {
         lacks_provisioner_key: fact.lacks_provisioner_key,
         lacks_name: fact.lacks_name,
         closed: fact.closed,
+        parts: fact.parts.into_iter().collect(),
+        trial_error: fact.trial_error,
     }
 }
 

@@ -6,16 +6,23 @@ use std::{
     time::Duration,
 };
 
-use futures::future::join_all;
+use futures::{
+    StreamExt as _,
+    future::{BoxFuture, join_all},
+    stream::FuturesUnordered,
+};
 use host::{
     Client, Node, Target,
     proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
 };
 use planner::{facts::Fact, name::NodeKey, node::NodeConfig};
 use tf_plugin::{Diagnostic, Diagnostics, Path};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::{context::Context, executor::Retry, facts, facts::Facts, report::HostError};
+
+/// How long a host has to answer that a resource can spare: time for two packets that are lost.
+const SPARED: Duration = Duration::from_secs(3);
 
 /// How long a host may be away in the middle of a change before the change gives up.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -34,7 +41,7 @@ const CALL_LIMIT: Duration = Duration::from_mins(15);
 /// good. Builds and snapshots end when nothing comes any more.
 fn limit(call: &str) -> Duration {
     match call {
-        "BuildImage" | "ReadSnapshot" => Duration::from_hours(24),
+        "BuildImage" | "ReadSnapshot" | "KeepSnapshot" | "BackUp" => Duration::from_hours(24),
         "Lock" | "Unlock" | "WriteJournal" | "ClearJournal" => NOTE_LIMIT,
         _ => CALL_LIMIT,
     }
@@ -83,6 +90,14 @@ impl Hosts {
         })
     }
 
+    /// Gives up sooner on nodes that a resource can spare.
+    pub(crate) fn hurry(&mut self, can_spare: impl Fn(&NodeKey) -> bool) {
+        let spared = self.targets.iter_mut().filter(|(key, _)| can_spare(key));
+        for (_, target) in spared {
+            *target = target.answering_within(SPARED);
+        }
+    }
+
     pub(crate) fn context(&self) -> &Arc<Context> {
         &self.context
     }
@@ -104,29 +119,33 @@ impl Hosts {
         })
     }
 
-    /// One call to the helper on the host of a node.
-    pub(crate) async fn call<T, C, F>(
-        &self,
-        key: &NodeKey,
+    /// One call to the helper on the host of a node. Boxed, because the compiler looks through the futures of all that
+    /// await it, each time anew.
+    pub(crate) fn call<'a, T, C, F>(
+        &'a self,
+        key: &'a NodeKey,
         name: &'static str,
         call: C,
-    ) -> Result<T, HostError>
+    ) -> BoxFuture<'a, Result<T, HostError>>
     where
-        C: FnOnce(Client) -> F,
-        F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
+        T: Send + 'a,
+        C: FnOnce(Client) -> F + Send + 'a,
+        F: Future<Output = Result<tonic::Response<T>, tonic::Status>> + Send + 'a,
     {
-        let node = self.node(key).await?;
-        tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
-        let answer = node.call_within(limit(name), name, call).await;
-        if answer.is_ok() {
-            self.failing
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .remove(key);
-        }
-        answer.map_err(|source| HostError::Call {
-            key: key.clone(),
-            source: Box::new(source),
+        Box::pin(async move {
+            let node = self.node(key).await?;
+            tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
+            let answer = node.call_within(limit(name), name, call).await;
+            if answer.is_ok() {
+                self.failing
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .remove(key);
+            }
+            answer.map_err(|source| HostError::Call {
+                key: key.clone(),
+                source: Box::new(source),
+            })
         })
     }
 
@@ -198,5 +217,28 @@ impl Hosts {
         } else {
             Retry::Permanent
         }
+    }
+}
+
+/// Answers to questions that are asked side by side, without those that come later than `grace` after the one that
+/// matters.
+pub(crate) async fn soon<T>(
+    asked: impl Iterator<Item = impl Future<Output = T>>,
+    matters: impl Fn(&T) -> bool,
+    grace: Duration,
+) -> Vec<T> {
+    let mut asked: FuturesUnordered<_> = asked.collect();
+    let (mut answers, mut deadline) = (Vec::new(), None);
+    loop {
+        let next = asked.next();
+        let next = match deadline {
+            None => next.await,
+            Some(deadline) => timeout_at(deadline, next).await.unwrap_or_default(),
+        };
+        let Some(answer) = next else { return answers };
+        if matters(&answer) {
+            deadline.get_or_insert_with(|| Instant::now() + grace);
+        }
+        answers.push(answer);
     }
 }

@@ -154,27 +154,28 @@ async fn find(
         )
         .into());
     }
-    let unreadable = || -> Diagnostics {
+    recorded(schema, id, manifest).ok_or_else(|| {
         Diagnostic::error(
             format!("{owner} cannot be imported"),
             "What its hosts wrote down about it cannot be read by this version of the provider.",
         )
         .into()
-    };
-    let manifest = serde_json::from_str::<serde_json::Value>(manifest).unwrap_or_default();
-    let record = manifest["record"].as_str();
-    let mut record = record
-        .and_then(|record| serde_json::from_str::<serde_json::Value>(record).ok())
-        .ok_or_else(unreadable)?;
+    })
+}
+
+/// The state of an object as its manifest on a host tells it: what a person wrote, and what the creation made.
+pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Value> {
+    let manifest = serde_json::from_str::<serde_json::Value>(manifest).ok()?;
+    let mut record: serde_json::Value = serde_json::from_str(manifest["record"].as_str()?).ok()?;
     make_printable(&mut record);
-    let mut state = json::from_json(&record, &schema.block.ty()).map_err(|_| unreadable())?;
+    let mut state = json::from_json(&record, &schema.block.ty()).ok()?;
     state.set("id", Value::string(id));
     drop_logins(&mut state);
     // What the creation made stands beside what a person wrote.
     if let Some(scope) = manifest[SCOPE].as_str() {
         state.set(SCOPE, Value::string(scope));
     }
-    Ok(state)
+    Some(state)
 }
 
 /// Makes the texts of a record fit to be shown. In its JSON, control characters are hidden from the check that all

@@ -4,41 +4,72 @@
 //! name is there is then no fault, as it would be for a state that was lost.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Mutex, PoisonError},
+    time::Duration,
 };
 
 use planner::facts::Fact;
 use tf_plugin::Value;
+use tokio::{sync::watch, time::timeout};
 
 use crate::facts::Facts;
 
 /// What is remembered of each: enough to say whether it may be deleted.
 const KEPT: [&str; 3] = ["id", "name", "deletion_protection"];
 
+/// How long a removal that is planned waits for others that may be planned side by side with it.
+const SIDE_BY_SIDE: Duration = Duration::from_secs(10);
+
 /// Objects of the state by their owner in ledgers.
 #[derive(Debug, Default)]
-pub(crate) struct InState(Mutex<BTreeMap<String, Value>>);
+pub(crate) struct InState {
+    objects: Mutex<BTreeMap<String, Value>>,
+    /// Uids of those whose removal is planned.
+    leaving: watch::Sender<BTreeSet<String>>,
+}
 
 impl InState {
     /// Remembers an object that Core has in its state.
     pub(crate) fn note(&self, owner: String, state: &Value) {
         let kept = KEPT.map(|name| (name, state.get(name).clone()));
-        let mut objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         objects.insert(owner, Value::object(kept));
     }
 
     /// Whether an object of the state has this uid.
     pub(crate) fn has(&self, id: &str) -> bool {
-        let objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         objects
             .values()
             .any(|state| state.get("id").as_str() == Some(id))
     }
 
+    /// Remembers that the removal of an object is planned.
+    pub(crate) fn leaves(&self, id: &str) {
+        self.leaving.send_modify(|leaving| {
+            leaving.insert(id.to_owned());
+        });
+    }
+
+    /// Those of these objects that stay when the one with the uid `id` is removed.
+    ///
+    /// A destroy plans first what depends on others (`DestroyEdgeTransformer` of OpenTofu and Terraform), and has read nothing
+    /// before. Objects that are left out of a configuration are read, and planned in any order.
+    pub(crate) async fn stay(&self, id: &str, mut others: BTreeSet<String>) -> BTreeSet<String> {
+        let mut leaving = self.leaving.subscribe();
+        if self.has(id) {
+            let all = leaving.wait_for(|leaving| others.is_subset(leaving));
+            // Who is still missing stays.
+            let _ = timeout(SIDE_BY_SIDE, all).await;
+        }
+        others.retain(|other| !self.leaving.borrow().contains(other));
+        others
+    }
+
     /// The object of the state that is on these hosts under this name, and its uid.
     pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Value)> {
-        let objects = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         let state = objects.get(owner)?;
         let id = state.get("id").as_str()?;
         let hosts = facts.values().filter_map(Fact::known);
@@ -86,5 +117,25 @@ mod tests {
         assert_eq!(objects.on(owner, &with("2")), None);
         assert_eq!(objects.on("etcd_cluster/events", &with("1")), None);
         assert_eq!(objects.on(owner, &Facts::new()), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn who_is_removed_by_the_same_run_does_not_stay() {
+        let ids =
+            |ids: &[&str]| -> BTreeSet<String> { ids.iter().map(ToString::to_string).collect() };
+        let objects = InState::default();
+        objects.leaves("cluster");
+        let stay = objects.stay("ca", ids(&["cluster", "other"])).await;
+        assert_eq!(stay, ids(&["other"]));
+        // Left out of the configuration: the other one is planned a moment later.
+        let ca = Value::object([("id", Value::string("ca"))]);
+        objects.note("etcd_step_ca/main".to_owned(), &ca);
+        let later = async {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            objects.leaves("other");
+        };
+        let (stay, ()) = tokio::join!(objects.stay("ca", ids(&["cluster", "other"])), later);
+        assert_eq!(stay, ids(&[]));
+        assert_eq!(objects.stay("ca", ids(&["third"])).await, ids(&["third"]));
     }
 }

@@ -79,6 +79,23 @@ pub(crate) fn value(
     ])
 }
 
+/// The hosts of a CA as `nodes` has them; unknown until all of them are known.
+pub(crate) fn nodes(issuer: &Value) -> Value {
+    let nodes = issuer.get("nodes");
+    let Some(list) = nodes.as_list().filter(|_| nodes.is_wholly_known()) else {
+        return Value::unknown();
+    };
+    let members = ["host", "port", "user", "ssh_profile", "host_key"];
+    let node = |node: &Value| {
+        let given = members
+            .into_iter()
+            .map(|name| (name, node.get(name).clone()));
+        let given = given.filter(|(_, value)| !value.is_null());
+        Some((node.get("key").as_str()?.to_owned(), Value::object(given)))
+    };
+    Value::Map(list.iter().filter_map(node).collect())
+}
+
 /// Stands for an issuer that is not known yet while the rest of a configuration is checked.
 pub(crate) fn anonymous() -> Issuer {
     Issuer {
@@ -94,7 +111,8 @@ pub(crate) fn anonymous() -> Issuer {
 /// and still have configurations validated here.
 pub(crate) fn without_mock(config: &Value) -> Value {
     let mut config = config.clone();
-    let is_mock = |issuer: &Value| issuer.get("nodes").as_list() == Some(&[]);
+    let is_empty = |issuer: &Value, name: &str| issuer.get(name).as_list() == Some(&[]);
+    let is_mock = |issuer: &Value| is_empty(issuer, "nodes") && is_empty(issuer, "urls");
     if is_mock(config.get("issuer")) {
         config.set("issuer", Value::unknown());
     }
@@ -125,7 +143,8 @@ pub(crate) fn read(value: &Value, diagnostics: &mut Diagnostics) -> Option<Handl
     let handle = parse(value);
     if handle.is_none() {
         let detail = "issuer is the attribute issuer of an etcd_step_ca, such as \
-                      etcd_step_ca.main.issuer.";
+                      etcd_step_ca.main.issuer. For a step-ca that you run yourself it has name, urls, root_fingerprint and \
+                      provisioner, and no nodes.";
         diagnostics.push(Diagnostic::error("Not an issuer", detail).at(Path::attribute("issuer")));
     }
     handle
@@ -155,12 +174,22 @@ fn parse(value: &Value) -> Option<Handle> {
         .as_list()?
         .iter()
         .map(|url| url.as_str().map(str::to_owned));
+    let urls = urls.collect::<Option<Vec<_>>>()?;
+    // Somebody wrote it by hand, for a CA on hosts that nobody here logs in to.
+    let is_foreign = nodes.is_empty() && !urls.is_empty();
+    let (directory, port) = if is_foreign {
+        value.get("root_fingerprint").as_str()?;
+        (String::new(), 0)
+    } else {
+        let port = u16::try_from(value.get("port").as_i64()?).ok()?;
+        (text(value, "directory")?, port)
+    };
     let issuer = Issuer {
         name: Name::parse(value.get("name").as_str()?).ok()?,
-        urls: urls.collect::<Option<Vec<_>>>()?,
+        urls,
         fingerprint: text(value, "root_fingerprint"),
-        directory: text(value, "directory")?,
-        port: u16::try_from(value.get("port").as_i64()?).ok()?,
+        directory,
+        port,
     };
     Some(Handle { issuer, nodes })
 }

@@ -6,7 +6,7 @@ use planner::node::NodeConfig;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 /// Members of a node, with what they hold.
-const MEMBERS: [(&str, &str); 8] = [
+const MEMBERS: [(&str, &str); 9] = [
     ("host", "string, required"),
     ("address", "string"),
     ("advertise", "string"),
@@ -15,6 +15,7 @@ const MEMBERS: [(&str, &str); 8] = [
     ("ssh_profile", "string"),
     ("host_key", "string"),
     ("server_sans", "list of strings"),
+    ("machine", "string"),
 ];
 
 /// What `nodes` says in the docs.
@@ -29,7 +30,10 @@ pub(crate) const DESCRIPTION: &str = "The hosts by node key: a map of objects. T
     - `ssh_profile` (string): name of an `ssh_profile` block of the provider.\n\
     - `host_key` (string): public key or `SHA256:` fingerprint of the host; known hosts then do not \
     matter.\n\
-    - `server_sans` (list of strings): more names for the node's server certificate.";
+    - `server_sans` (list of strings): more names for the node's server certificate.\n\
+    - `machine` (string): an id that another machine would not have, such as that of the resource that makes it. A plan \
+    that replaces more machines than the cluster can lose is refused then, and several nodes can move to other machines by \
+    one apply.";
 
 /// The nodes that were read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -163,6 +167,7 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
         "advertise" => &mut config.advertise,
         "user" => &mut config.user,
         "ssh_profile" => &mut config.ssh_profile,
+        "machine" => &mut config.machine,
         _ => &mut config.host_key,
     };
     *place = text();
@@ -180,6 +185,21 @@ pub(crate) fn settle(prior: &Value, config: &Value) -> Value {
     } else {
         config.clone()
     }
+}
+
+/// Nodes of before whose machines may be replaced before anybody here is asked: who they are is known only after that.
+pub(crate) fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
+    let before = prior.as_map().into_iter().flatten();
+    let is_uncertain = |(key, _): &(&String, &Value)| {
+        let node = config.get(key);
+        config.is_unknown()
+            || node.is_unknown()
+            || ["host", "address", "machine"]
+                .iter()
+                .any(|name| node.get(name).is_unknown())
+    };
+    let uncertain = before.filter(is_uncertain);
+    uncertain.map(|(key, _)| key.clone()).collect()
 }
 
 /// Nodes of `configurations` whose hosts are reached otherwise than before.
@@ -253,6 +273,21 @@ mod tests {
             ("port", Value::string("ssh")),
         ]);
         assert_eq!(summaries(&port), ["Wrong type"]);
+    }
+
+    #[test]
+    fn a_machine_that_may_be_replaced_is_uncertain() {
+        let node = |host: &str, machine| {
+            Value::object([("host", Value::string(host)), ("machine", machine)])
+        };
+        let nodes = |second| Value::object([("1", node("a", Value::string("x"))), ("2", second)]);
+        let prior = nodes(node("b", Value::string("y")));
+        let uncertain = |config: &Value| uncertain(&prior, config).join(" ");
+        assert_eq!(uncertain(&prior), "");
+        assert_eq!(uncertain(&nodes(node("c", Value::Null))), "");
+        assert_eq!(uncertain(&nodes(node("b", Value::unknown()))), "2");
+        assert_eq!(uncertain(&nodes(Value::unknown())), "2");
+        assert_eq!(uncertain(&Value::unknown()), "1 2");
     }
 
     #[test]

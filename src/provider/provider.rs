@@ -18,11 +18,14 @@ use tokio::sync::watch;
 use crate::{
     context::{Context, Names, Setup},
     download::{Downloads, Source},
+    etcd_backup_key::EtcdBackupKey,
     etcd_backup_schedule::EtcdBackupSchedule,
     etcd_backups::EtcdBackups,
     etcd_client_certificate::EtcdClientCertificate,
     etcd_cluster::EtcdCluster,
+    etcd_discovery::EtcdDiscovery,
     etcd_snapshot::EtcdSnapshot,
+    etcd_status::EtcdStatus,
     etcd_step_ca::EtcdStepCa,
     helper,
     in_state::InState,
@@ -251,6 +254,7 @@ impl Provider for EtcdProvider {
             Arc::new(Living::<EtcdClientCertificate>::new(Arc::clone(
                 &self.shared,
             ))),
+            Arc::new(EtcdBackupKey),
             Arc::new(EtcdSnapshot::new(Arc::clone(&self.shared))),
             Arc::new(TalosArtifact::new(Arc::clone(&self.shared))),
             Arc::new(TalosArtifact::copy(Arc::clone(&self.shared))),
@@ -258,7 +262,11 @@ impl Provider for EtcdProvider {
     }
 
     fn data_sources(&self) -> Vec<Arc<dyn DataSource>> {
-        vec![Arc::new(EtcdBackups)]
+        vec![
+            Arc::new(EtcdBackups),
+            Arc::new(EtcdStatus(Arc::clone(&self.shared))),
+            Arc::new(EtcdDiscovery(Arc::clone(&self.shared))),
+        ]
     }
 
     fn functions(&self) -> Vec<Arc<dyn Function>> {

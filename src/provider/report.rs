@@ -129,6 +129,11 @@ impl HostError {
         }
     }
 
+    /// Whether a node of a CA answers that another one signs.
+    pub(crate) fn is_standby(&self) -> bool {
+        self.failed_with(Kind::Standby)
+    }
+
     /// Whether what answers is perhaps not the host.
     pub(crate) fn is_wrong_key(&self) -> bool {
         matches!(self, Self::Connect { source, .. } if source.is_wrong_key())

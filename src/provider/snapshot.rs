@@ -5,10 +5,15 @@ use std::path::Path;
 
 use host::{
     Client,
-    proto::{EtcdQuery, ReadSnapshotRequest, SnapshotSource, read_snapshot_response::Part},
+    proto::{
+        BackUpRequest, EtcdQuery, ReadSnapshotRequest, SnapshotSource, read_snapshot_response::Part,
+    },
 };
 use planner::{
-    backup::{Destination, Listed, MANIFEST_FORMAT, Manifest, Sealed, folder},
+    backup::{
+        BackupName, Destination, Encryption, Listed, MANIFEST_FORMAT, Manifest, Sealed, folder,
+    },
+    etcd_backup_schedule::{Cluster, once},
     etcd_cluster::server_name,
     name::NodeKey,
     problem::Problems,
@@ -19,8 +24,7 @@ use tokio::sync::mpsc;
 use tonic::{Response, Status};
 
 use crate::{
-    bucket,
-    cluster::{self, Identity},
+    bucket, cluster,
     common::{now_ms, text},
     hosts::Hosts,
     report::HostError,
@@ -74,7 +78,7 @@ impl Store {
     pub(crate) async fn open(
         to: &Destination,
         credentials: Option<&Credentials>,
-        cluster: &Identity,
+        cluster: &Cluster,
     ) -> Result<Self, store::Error> {
         let prefix = to.s3.as_ref().map_or("", |s3| &s3.prefix);
         let directory = to.directory.as_ref();
@@ -128,7 +132,7 @@ pub(crate) async fn take(
     let store = Store::open(to, credentials, &cluster).await?;
     let mut unreachable = None;
     for key in hosts.keys() {
-        let Some(request) = request(handle, &cluster, key) else {
+        let Some(request) = request(&cluster, key) else {
             continue;
         };
         let taken = hosts
@@ -156,17 +160,64 @@ pub(crate) async fn take(
     Err(unreachable.unwrap_or_else(|| refused("none of its hosts is known")))
 }
 
+/// Takes a snapshot that stays on the host of a node, where that of a schedule with a directory would lie.
+///
+/// # Errors
+/// What failed. Then there is none.
+pub(crate) async fn take_on(
+    hosts: &Hosts,
+    handle: &Value,
+    node: &NodeKey,
+    encryption: Encryption,
+) -> Result<Taken, HostError> {
+    let cluster = cluster::identify(handle, &mut Diagnostics::new());
+    let job = cluster.and_then(|cluster| once(&cluster, node, encryption));
+    let job = job.ok_or_else(|| HostError::Refused {
+        why: format!("the cluster has no member {node}"),
+        hint: "Choose one of its node keys.".to_owned(),
+    })?;
+    let request = BackUpRequest {
+        job: serde_json::to_string(&job).expect("texts and numbers are JSON"),
+    };
+    let answer = hosts
+        .call(node, "BackUp", |mut client| async move {
+            client.back_up(request).await
+        })
+        .await?;
+    let manifest: Result<Manifest, _> = serde_json::from_str(&answer.manifest);
+    let folder = format!("{}/{}/", job.directory.unwrap_or_default(), job.cluster);
+    let name = answer
+        .path
+        .strip_prefix(&folder)
+        .and_then(BackupName::parse);
+    let (manifest, (name, _)) = manifest.ok().zip(name).ok_or_else(|| HostError::Refused {
+        why: format!("the host of {node} does not say what it wrote"),
+        hint: String::new(),
+    })?;
+    Ok(Taken {
+        location: format!(
+            "{} on {}",
+            host::shown(&answer.path),
+            hosts.target(node).host
+        ),
+        written: Written {
+            name,
+            manifest,
+            lost: None,
+        },
+    })
+}
+
 /// How the helper on the host of a node asks the members, with the certificate that lies there.
-fn request(handle: &Value, cluster: &Identity, here: &NodeKey) -> Option<ReadSnapshotRequest> {
-    let members = cluster::members(handle);
-    let own = members.get(here)?;
-    let queries = members.iter().map(|(node, member)| {
+fn request(cluster: &Cluster, here: &NodeKey) -> Option<ReadSnapshotRequest> {
+    let own = cluster.members.get(here)?;
+    let queries = cluster.members.iter().map(|(node, member)| {
         let query = EtcdQuery {
             endpoint: member.url.clone(),
             ca_path: own.tls.ca_file.clone(),
             certificate_path: own.tls.certificate_file.clone(),
             key_path: own.tls.key_file.clone(),
-            server_name: server_name(&cluster.client_name),
+            server_name: server_name(&cluster.client_name, &own.tls.ca_file),
             ..EtcdQuery::default()
         };
         (node.to_string(), query)
@@ -183,7 +234,7 @@ fn request(handle: &Value, cluster: &Identity, here: &NodeKey) -> Option<ReadSna
 async fn receive(
     mut client: Client,
     request: ReadSnapshotRequest,
-    cluster: &Identity,
+    cluster: &Cluster,
     store: &Store,
     to: &Destination,
     credentials: Option<&Credentials>,
@@ -226,7 +277,7 @@ async fn receive(
     Ok(Response::new(written))
 }
 
-fn draft(cluster: &Identity, source: SnapshotSource) -> Manifest {
+fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
     Manifest {
         format: MANIFEST_FORMAT,
         written_by: env!("CARGO_PKG_VERSION").to_owned(),

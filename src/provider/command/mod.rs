@@ -1,10 +1,18 @@
 //! What the provider does when a person runs it, and not OpenTofu or Terraform.
 
+mod completion;
+mod discover;
+mod doctor;
 mod install;
+mod login;
 mod mirror;
+mod options;
+mod ssh_config;
+mod status;
 
 use std::{
     error::Error,
+    fmt::Write as _,
     fs,
     io::{self, Write},
     os::unix::fs::PermissionsExt,
@@ -14,48 +22,106 @@ use std::{
 
 use tempfile::NamedTempFile;
 
+use self::options::{Flag, Given};
 use crate::report::chain;
 
 /// Version of this provider.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
+/// What a command answers.
+#[derive(Default)]
+struct Said {
+    text: String,
+    /// Exit code.
+    code: u8,
+}
+
+impl From<String> for Said {
+    fn from(text: String) -> Self {
+        Self { text, code: 0 }
+    }
+}
+
 /// What is printed, or why nothing was done.
-type Answer = Result<String, Box<dyn Error>>;
+type Answer = Result<Said, Box<dyn Error>>;
 
 /// Something that a person may ask for.
 struct Command {
     name: &'static str,
     /// The words that it takes; empty for none.
     words: &'static str,
+    flags: &'static [&'static [Flag]],
     about: &'static str,
-    /// Takes the words after the name.
-    run: fn(&[&str]) -> Answer,
+    /// Exit code if it fails.
+    failure: u8,
+    run: fn(&Given<'_>) -> Answer,
 }
 
-const COMMANDS: [Command; 4] = [
+const COMMANDS: [Command; 8] = [
+    Command {
+        name: "status",
+        words: "[CLUSTER...]",
+        flags: &[status::SOURCES, status::FLAGS, login::FLAGS],
+        about: "how all clusters are, or these; its exit code says it to scripts",
+        // Not known: what monitoring systems make of it.
+        failure: 3,
+        run: status::run,
+    },
+    Command {
+        name: "doctor",
+        words: "CLUSTER",
+        flags: &[status::SOURCES, login::FLAGS],
+        about: "what is wrong with a cluster, the worst first, with the commands that help",
+        failure: 3,
+        run: doctor::run,
+    },
+    Command {
+        name: "discover",
+        words: "HOST...",
+        flags: &[login::FLAGS],
+        about: "print the configuration that imports what runs on these hosts",
+        failure: 3,
+        run: discover::run,
+    },
     Command {
         name: "install",
         words: "",
+        flags: &[],
         about: "put it where your tofu and terraform look for providers",
-        run: |_| Ok(install::run()?),
+        failure: 1,
+        run: |_| Ok(install::run()?.into()),
     },
     Command {
         name: "mirror",
         words: mirror::WORDS,
+        flags: &[],
         about: "fill a directory with all that hosts need, for networks without internet",
-        run: |words| Ok(mirror::run(words)?),
+        failure: 1,
+        run: |given| Ok(mirror::run(&given.words)?.into()),
+    },
+    Command {
+        name: "completion",
+        words: "bash|zsh|fish",
+        flags: &[],
+        about: "print what a shell reads to complete these words",
+        failure: 1,
+        run: completion::run,
     },
     Command {
         name: "--version",
         words: "",
+        flags: &[],
         about: "print the version",
-        run: |_| Ok(format!("terraform-provider-etcd {VERSION}\n")),
+        failure: 1,
+        run: |_| Ok(format!("terraform-provider-etcd {VERSION}\n").into()),
     },
     Command {
         name: "--help",
         words: "",
-        about: "print this",
-        run: |_| Ok(usage()),
+        flags: &[],
+        about: "print this; after the name of a command, its options",
+        failure: 1,
+        run: |_| Ok(usage().into()),
     },
 ];
 
@@ -75,31 +141,33 @@ pub fn run(words: &[&str]) -> ExitCode {
         let text = format!("There is no command `{name}`.\n\n{}", usage());
         return complain(&text, ExitCode::from(WRONG_USE));
     };
-    // No command has options. A directory named `--help` would be nobody's configuration.
-    let is_option = |word: &&&str| word.starts_with('-');
-    if rest
-        .iter()
-        .any(|word| ["help", "h"].contains(&&*bare(word)) && is_option(&word))
-    {
-        return say(&usage());
+    let asks_for_help =
+        |word: &&str| word.starts_with('-') && ["help", "h"].contains(&&*bare(word));
+    if rest.iter().any(asks_for_help) {
+        return say(&help(command), 0);
     }
-    let surplus = rest
-        .iter()
-        .find(|word| command.words.is_empty() || is_option(word));
-    if let Some(word) = surplus {
-        let text = format!("`{name}` does not take `{word}`.\n\n{}", usage());
-        return complain(&text, ExitCode::from(WRONG_USE));
-    }
-    match (command.run)(rest) {
-        Ok(text) => say(&text),
-        Err(error) => complain(&format!("error: {}\n", chain(&*error)), ExitCode::FAILURE),
+    let given = Given::read(rest, command.flags);
+    let given = given.and_then(|given| match given.words.first() {
+        Some(word) if command.words.is_empty() => Err(format!("does not take `{word}`")),
+        _ => Ok(given),
+    });
+    match given.map(|given| (command.run)(&given)) {
+        Err(why) => {
+            let text = format!("`{name}` {why}.\n\n{}", help(command));
+            complain(&text, ExitCode::from(WRONG_USE))
+        }
+        Ok(Ok(said)) => say(&said.text, said.code),
+        Ok(Err(error)) => complain(
+            &format!("error: {}\n", chain(&*error)),
+            ExitCode::from(command.failure),
+        ),
     }
 }
 
-fn say(text: &str) -> ExitCode {
+fn say(text: &str, code: u8) -> ExitCode {
     // Whoever reads may have seen enough.
     let _ = io::stdout().write_all(text.as_bytes());
-    ExitCode::SUCCESS
+    ExitCode::from(code)
 }
 
 /// Puts a file in place as a whole, whatever is there and wherever it comes from: `from` may be the very file.
@@ -118,6 +186,33 @@ fn complain(text: &str, code: ExitCode) -> ExitCode {
     // Nobody can be told that standard error is gone.
     let _ = io::stderr().write_all(text.as_bytes());
     code
+}
+
+/// How a command is called, with its options.
+fn help(command: &Command) -> String {
+    let Command {
+        name, words, about, ..
+    } = command;
+    let mut text = format!("terraform-provider-etcd {name} {words}")
+        .trim_end()
+        .to_owned();
+    let _ = writeln!(text, "\n\n  {about}");
+    let flags: Vec<(String, &str)> = command
+        .flags
+        .iter()
+        .copied()
+        .flatten()
+        .map(|flag| (format!("--{} {}", flag.name, flag.value), flag.about))
+        .collect();
+    let width = flags
+        .iter()
+        .map(|(call, _)| call.len())
+        .max()
+        .unwrap_or_default();
+    for (call, about) in flags {
+        let _ = write!(text, "\n  {call:<width$}  {about}");
+    }
+    text.trim_end().to_owned() + "\n"
 }
 
 fn usage() -> String {

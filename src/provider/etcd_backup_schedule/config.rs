@@ -3,6 +3,7 @@
 use planner::{
     backup::Secrets,
     etcd_backup_schedule::{Cluster, Config, Desired},
+    name::NodeKey,
     problem::Problems,
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
@@ -11,16 +12,18 @@ use super::schema;
 use crate::{
     bucket, cluster,
     common::{integer, record, text},
+    issuer,
     nodes::{self, Nodes},
     on_hosts::Read,
     report,
 };
 
 /// Attributes and blocks that must be known for anything to be said.
-const DECISIVE: [&str; 13] = [
+const DECISIVE: [&str; 15] = [
     "nodes",
     "name",
     "cluster",
+    "issuer",
     "schedule",
     "enabled",
     "recipients",
@@ -30,11 +33,12 @@ const DECISIVE: [&str; 13] = [
     "secrets_version",
     "s3",
     "retention",
+    "rehearsal",
     "ping",
 ];
 
 /// Blocks that an import finds again.
-const BLOCKS: [&str; 2] = ["s3", "retention"];
+const BLOCKS: [&str; 3] = ["s3", "retention", "rehearsal"];
 
 /// Attributes that decide what is done and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
@@ -49,13 +53,24 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
     if !config.get("nodes").is_null() {
         return;
     }
-    let nodes = cluster::nodes(planned.get("cluster"));
+    let nodes = match planned.get("issuer") {
+        Value::Null => cluster::nodes(planned.get("cluster")),
+        issuer => issuer::nodes(issuer),
+    };
     planned.set("nodes", nodes);
 }
 
 /// What is wrong with a configuration that the planner does not find.
 pub(super) fn check(values: &Value) -> Diagnostics {
     let mut diagnostics = report::problems(bucket::check(values));
+    let (cluster, issuer) = (values.get("cluster"), values.get("issuer"));
+    // What is not known yet may turn out to be null.
+    let is_known = !cluster.is_unknown() && !issuer.is_unknown();
+    if is_known && cluster.is_null() == issuer.is_null() {
+        let detail = "Give either cluster, such as etcd_cluster.k8s.cluster, or issuer, such as etcd_step_ca.main.issuer.";
+        let place = Path::attribute("cluster");
+        diagnostics.push(Diagnostic::error("What is backed up?", detail).at(place));
+    }
     let secrets = secrets(values);
     if has_any(&secrets) && values.get("secrets_version").is_null() {
         let detail = "Write-only attributes stand in no state, so nobody sees when they change. Set secrets_version = 1, \
@@ -71,16 +86,24 @@ pub(super) fn has_any(secrets: &Secrets) -> bool {
     let Secrets {
         writing,
         deleting,
+        reading,
+        identity,
         success_url,
         failure_url,
+        rehearsal_url,
     } = secrets;
-    writing.is_some() || deleting.is_some() || success_url.is_some() || failure_url.is_some()
+    let keys = [writing, deleting, reading];
+    let texts = [identity, success_url, failure_url, rehearsal_url];
+    keys.iter().any(|key| key.is_some()) || texts.iter().any(|text| text.is_some())
 }
 
 /// Secrets of a configuration. Plans and states have none.
 pub(super) fn secrets(config: &Value) -> Secrets {
-    let ping = config.get("ping");
+    let (ping, rehearsal) = (config.get("ping"), config.get("rehearsal"));
     Secrets {
+        reading: bucket::credentials(rehearsal),
+        identity: text(rehearsal, "identity"),
+        rehearsal_url: text(ping, "rehearsal_url"),
         writing: bucket::credentials(config.get("s3")),
         deleting: bucket::credentials(config.get("retention")),
         success_url: text(ping, "success_url"),
@@ -94,22 +117,28 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         Value::Null => Nodes::default(),
         given => nodes::read(given, diagnostics),
     };
-    let cluster = values.get("cluster");
-    cluster::read_issuer(cluster, diagnostics);
+    let (cluster, ca) = (values.get("cluster"), values.get("issuer"));
+    let ca = match ca {
+        Value::Null => {
+            cluster::read_issuer(cluster, diagnostics);
+            None
+        }
+        ca => issuer::read(ca, diagnostics),
+    };
     let is_wrong = diagnostics.has_errors();
     let is_known =
         !nodes.is_unknown && unknown(values).is_empty() && !values.get("nodes").is_null();
-    let identity = is_known
-        .then(|| cluster::identify(cluster, diagnostics))
-        .flatten();
-    let desired = identity.and_then(|identity| {
+    let source = match ca {
+        _ if !is_known => None,
+        Some(ca) => {
+            let keys = ca.nodes.keys().filter_map(|key| NodeKey::parse(key).ok());
+            Cluster::of_ca(&ca.issuer, keys)
+        }
+        None if cluster.is_null() => None,
+        None => cluster::identify(cluster, diagnostics),
+    };
+    let desired = source.and_then(|of_cluster| {
         let mut problems = Problems::default();
-        let of_cluster = Cluster {
-            name: identity.name,
-            id: identity.id,
-            client_name: identity.client_name,
-            members: cluster::members(cluster),
-        };
         let config = config(values, &nodes, diagnostics);
         let desired = Desired::read(&config, of_cluster, &mut problems);
         if is_wrong {
@@ -142,6 +171,7 @@ fn record_of(values: &Value) -> String {
 fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Config {
     let text = |name| text(values, name);
     let (s3, retention) = (values.get("s3"), values.get("retention"));
+    let rehearsal = values.get("rehearsal");
     let mut number =
         |block: &Value, place: Path, name| integer(block.get(name), place, diagnostics);
     let of_retention = |name| Path::attribute("retention").member(name);
@@ -156,6 +186,12 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         days: number(retention, of_retention("days"), "days"),
         keep_last: number(retention, of_retention("keep_last"), "keep_last"),
         cleaner: crate::common::text(retention, "node"),
+        rehearser: crate::common::text(rehearsal, "node"),
+        rehearsal_days: number(
+            rehearsal,
+            Path::attribute("rehearsal").member("days"),
+            "days",
+        ),
         secrets_version: number(
             values,
             Path::attribute("secrets_version"),

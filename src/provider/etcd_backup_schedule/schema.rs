@@ -2,7 +2,7 @@
 
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
-use crate::{bucket, common, etcd_cluster::handle_type, nodes, timeouts};
+use crate::{bucket, common, etcd_cluster::handle_type, issuer, nodes, timeouts};
 
 pub(super) fn schema() -> Schema {
     Schema {
@@ -12,7 +12,7 @@ pub(super) fn schema() -> Schema {
                           each; the next takes over when it fails. Destroying the schedule keeps the backups."
                 .to_owned(),
             attributes: attributes(),
-            blocks: vec![s3(), retention(), ping(), timeouts::block()],
+            blocks: vec![s3(), retention(), rehearsal(), ping(), timeouts::block()],
         },
     }
 }
@@ -29,10 +29,17 @@ pub(super) fn attributes() -> Vec<Attribute> {
             Type::String,
             "Name of the schedule, unique on its hosts: 1 to 40 lower-case letters, digits and hyphens. Cannot change.",
         ),
-        Attribute::required(
+        Attribute::optional(
             "cluster",
             handle_type(),
-            "The cluster: `etcd_cluster.NAME.cluster`.",
+            "The cluster: `etcd_cluster.NAME.cluster`. Needed unless `issuer` is given.",
+        ),
+        Attribute::optional(
+            "issuer",
+            issuer::ty(),
+            "A CA instead of a cluster: `etcd_step_ca.NAME.issuer`. Its keys are looked at every 5 minutes, saved when they \
+             have changed, and kept for a year. Whoever can decrypt them is let into all that trusts the CA: give them \
+             recipients of their own.",
         ),
         Attribute::optional_computed(
             "nodes",
@@ -126,6 +133,40 @@ fn retention() -> NestedBlock {
     )
 }
 
+fn rehearsal() -> NestedBlock {
+    let attributes = vec![
+        Attribute::required(
+            "node",
+            Type::String,
+            "Node whose host does it, while all members are healthy. It must be able to decrypt, so whoever breaks into it can \
+             read backups.",
+        ),
+        Attribute::optional(
+            "days",
+            Type::Number,
+            "Days between two rehearsals. Default: `7`.",
+        ),
+        text(
+            "identity",
+            "What opens the backups: the content of the file that `age-keygen` has written, best of a recipient of its own. Not \
+             needed with `kms_key_id`.",
+        )
+        .write_only(),
+        text(
+            "access_key_id",
+            "Access key that reads, which no other host gets. It needs `s3:GetObject` and `s3:ListBucket`, and `kms:Decrypt` with \
+             `kms_key_id`. Default: that of `s3`, or the role of the host.",
+        ),
+        text("secret_access_key", "Its secret part.").write_only(),
+    ];
+    block(
+        "rehearsal",
+        "Restores the newest backup now and then into a member of its own, compares it with its manifest, and throws the member \
+         away. A backup that cannot be restored is drift.",
+        attributes,
+    )
+}
+
 fn ping() -> NestedBlock {
     let url = |name, description: &str| text(name, description).write_only();
     let attributes = vec![
@@ -134,6 +175,7 @@ fn ping() -> NestedBlock {
             "Called after the store has confirmed a backup.",
         ),
         url("failure_url", "Called when a backup has failed."),
+        url("rehearsal_url", "Called after a rehearsal went well."),
     ];
     block(
         "ping",

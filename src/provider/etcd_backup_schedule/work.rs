@@ -74,6 +74,11 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
     secrets.deleting = secrets
         .deleting
         .filter(|_| job.desired.cleaner.as_ref() == Some(key));
+    // Nor read anything.
+    let rehearses = job.desired.rehearsal.as_ref();
+    if rehearses.is_none_or(|(node, _)| node != key) {
+        (secrets.reading, secrets.identity) = (None, None);
+    }
     let file = File {
         path,
         user: "root".to_owned(),

@@ -62,9 +62,10 @@ impl Kind for EtcdClientCertificate {
     }
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
+        let issuer = desired.issuer.file_path();
         let files = looked_at(desired).into_iter().map(|path| FileQuery {
+            content: path == issuer,
             path,
-            content: false,
         });
         let issuer = &desired.issuer;
         ObserveRequest {

@@ -22,7 +22,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
     // The CA may be away, and is needed for signatures alone.
     let root = match certify::known_root(hosts, issuer, key).await {
         Some(root) => root,
-        None => certify::root(ca, issuer).await?,
+        None => certify::root(hosts, ca, issuer).await?,
     };
     let manifest = Manifest {
         format: 1,
@@ -66,6 +66,7 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
             id: desired.cluster.id.clone(),
             record: String::new(),
         },
+        foreign: None,
     };
     certify::issue(&job.target.hosts, &job.target.ca, key, order).await
 }

@@ -13,6 +13,25 @@ use tf_plugin::{Diagnostics, Value, json};
 use super::{EtcdCluster, certify, observe, schema};
 use crate::{common, context::Context, hosts::Hosts, import, on_hosts::Target, session, timeouts};
 
+/// A cluster by what its CA knows of it: how it was configured, and where it is.
+fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Value, Target<Desired>)> {
+    let record = serde_json::from_str(&consumer.record).ok()?;
+    let mut state = json::from_json(&record, &schema::schema().block.ty()).ok()?;
+    state.set("id", Value::string(&consumer.id));
+    import::drop_logins(&mut state);
+    let target = Target::read::<EtcdCluster>(context, &state).ok()?;
+    Some((state, target))
+}
+
+/// Whether a cluster was begun and never had a quorum, so that nobody needs the CA for it.
+pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) -> bool {
+    let Some((state, target)) = registered(context, consumer) else {
+        return false;
+    };
+    let left = abandoned(&target.hosts, &target.desired, &state).await;
+    left.is_some()
+}
+
 /// Takes a cluster off its hosts that was begun and never had a quorum, by what its CA knows of it. `None` if
 /// another state may have it, if an apply is at work on it, or if a host does not answer.
 pub(crate) async fn take_away(
@@ -20,11 +39,7 @@ pub(crate) async fn take_away(
     ca: &Hosts,
     consumer: &Consumer,
 ) -> Option<Diagnostics> {
-    let record = serde_json::from_str(&consumer.record).ok()?;
-    let mut state = json::from_json(&record, &schema::schema().block.ty()).ok()?;
-    state.set("id", Value::string(&consumer.id));
-    import::drop_logins(&mut state);
-    let target = Target::read::<EtcdCluster>(context, &state).ok()?;
+    let (state, target) = registered(context, consumer)?;
     let Target { hosts, desired, .. } = &target;
     let observed = abandoned(hosts, desired, &state).await?;
     let owner = names::owner(&desired.name);

@@ -27,6 +27,10 @@ pub(super) async fn registered(
     ca: &Hosts,
     desired: &Desired,
 ) -> Result<Option<Registered>, String> {
+    // A CA that others run has no register, and the scope of the creation keeps clusters of one name apart.
+    if desired.issuer.is_foreign() && !desired.issuer.urls.is_empty() {
+        return Ok(None);
+    }
     let name = &desired.issuer.name;
     let mut why = "the issuer names no host".to_owned();
     for key in ca.keys() {
@@ -34,6 +38,7 @@ pub(super) async fn registered(
         let query = CaQuery {
             directory: desired.issuer.directory.clone(),
             port: desired.issuer.port.into(),
+            ..CaQuery::default()
         };
         let request = ObserveRequest {
             cas: vec![query],
@@ -82,6 +87,7 @@ pub(super) fn order<'a>(
         lifetime_s: desired.certificate_lifetime_s,
         issuer: &desired.issuer,
         consumer: consumer(desired),
+        foreign: None,
     }
 }
 

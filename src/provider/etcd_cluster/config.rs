@@ -37,10 +37,14 @@ fn decisive() -> impl Iterator<Item = &'static str> {
         "peer_port",
         "metrics_port",
         "metrics_address",
+        "defragmentation_hour",
         "server_sans",
         "certificate_lifetime",
+        "renewal_timers",
+        "renew_trigger",
         "user",
         "restore",
+        "take_over",
     ];
     let options = options::attributes().map(|(attribute, _)| attribute);
     own.into_iter().chain(options).chain(["extra_options"])
@@ -128,14 +132,18 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         peer_port: number("peer_port"),
         metrics_port: number("metrics_port"),
         metrics_address: text(values, "metrics_address"),
+        defragmentation_hour: number("defragmentation_hour"),
         options,
         extra_options: map(values, "extra_options"),
         server_sans: texts(values, "server_sans"),
         certificate_lifetime: text(values, "certificate_lifetime"),
+        renewal_timers: values.get("renewal_timers").as_bool(),
+        renew_trigger: text(values, "renew_trigger"),
         certificate_scope: text(values, "certificate_scope"),
         user: text(values, "user"),
         archives: Archives::default(),
         restore: restore(values),
+        takes_over: values.get("take_over").as_bool() == Some(true),
     }
 }
 
@@ -148,6 +156,7 @@ fn restore(values: &Value) -> Option<Restore> {
         trigger: text(block, "trigger"),
         gone: texts(block, "gone_nodes"),
         scope: None,
+        is_over: false,
     })
 }
 
@@ -288,6 +297,7 @@ mod tests {
             "client_port",
             "peer_port",
             "metrics_port",
+            "defragmentation_hour",
             "heartbeat_interval_ms",
             "election_timeout_ms",
             "snapshot_count",

@@ -9,6 +9,7 @@ mod questions;
 mod restore;
 mod schema;
 mod state;
+mod takeover;
 mod work;
 
 use std::{sync::Arc, time::Duration};
@@ -25,13 +26,15 @@ use planner::{
 };
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
-pub(crate) use abandoned::take_away;
+pub(crate) use abandoned::{is_abandoned, take_away};
 pub(crate) use schema::cluster as handle_type;
 
 use crate::{
     context::Context,
     executor::Limits,
     facts::Facts,
+    hosts::Hosts,
+    issuer,
     on_hosts::{Job, Kind, Ran, Read, Target},
     report::{self, HostError},
 };
@@ -112,6 +115,7 @@ impl Kind for EtcdCluster {
         diagnostics: &mut Diagnostics,
     ) {
         questions::ask(target, stage, view, diagnostics).await;
+        takeover::ask(target, stage, view).await;
         questions::ask_backup(stage, view, config, diagnostics).await;
     }
 
@@ -162,6 +166,30 @@ impl Kind for EtcdCluster {
         state: &Value,
     ) -> Result<Diagnostics, Diagnostics> {
         final_snapshot::take(target, state).await
+    }
+
+    /// A CA that signs for it no more must not keep its name.
+    async fn after_change(
+        context: &Arc<Context>,
+        target: &Target<Desired>,
+        prior: &Value,
+    ) -> Diagnostics {
+        let former = target.desired.former_issuer.as_ref();
+        let handle =
+            former.and_then(|_| issuer::read(prior.get("issuer"), &mut Diagnostics::new()));
+        let Some(handle) = handle else {
+            return Diagnostics::new();
+        };
+        match Hosts::new(context, &handle.nodes) {
+            Ok(ca) => {
+                let desired = Desired {
+                    issuer: handle.issuer,
+                    ..target.desired.clone()
+                };
+                certify::forget(&ca, &desired).await
+            }
+            Err(diagnostics) => diagnostics,
+        }
     }
 
     async fn after_removal(target: &Target<Desired>) -> Diagnostics {

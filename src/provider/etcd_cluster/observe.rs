@@ -5,8 +5,8 @@ use std::time::Duration;
 use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ObserveRequest};
 use planner::{
     etcd_cluster::{
-        Desired, Former, Observed, Phase, Reach, Role, admitted, files, names, peer_ports,
-        without_data,
+        Desired, Observed, Phase, Reach, Role, Trust, admitted, defragmentation_units, files,
+        kept_stem, names, peer_ports, without_data,
     },
     facts::Fact,
     name::NodeKey,
@@ -52,24 +52,69 @@ pub(super) async fn all(
 
 /// How the helper on a node's host reaches its member.
 pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
-    let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    if desired.was_kept {
+        let before = Desired {
+            trust: Trust::Kept,
+            was_kept: false,
+            ..desired.clone()
+        };
+        return member(&before, key);
+    }
+    let stem = match desired.trust {
+        // Those that are not taken over yet accept no other.
+        Trust::Kept => kept_stem(&desired.name, key, Role::Server),
+        Trust::Issuer | Trust::Both => {
+            names::certificate_stem(&desired.name, key, Role::Client.as_str())
+        }
+    };
+    if desired.trust != Trust::Issuer {
+        // Certificates of another tool are for what clients call the member, and for nothing else for certain.
+        return EtcdQuery {
+            endpoint: desired.client_url(&desired.nodes[key]),
+            ca_path: desired.trusted_path(),
+            certificate_path: format!("{stem}.crt"),
+            key_path: format!("{stem}.key"),
+            ..EtcdQuery::default()
+        };
+    }
     EtcdQuery {
         endpoint: desired.local_endpoint(&desired.nodes[key]),
-        ca_path: desired.issuer.root_path(),
+        ca_path: desired.trusted_path(),
         certificate_path: format!("{stem}.crt"),
         key_path: format!("{stem}.key"),
         timeout_ms: 0,
         server_name: admitted(desired, Role::Server),
+        disk: false,
+        configuration_path: names::configuration(&desired.name, key),
+        former_endpoint: desired
+            .former_places
+            .get(key)
+            .map(|former| former.endpoint.clone())
+            .unwrap_or_default(),
     }
 }
 
-/// How the helper on a node's host reaches members that leave.
-fn former(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
-    let query = |former: &Former| EtcdQuery {
-        endpoint: former.client_url.clone(),
+/// The same for a member on another host.
+pub(super) fn distant(desired: &Desired, key: &NodeKey, endpoint: String) -> EtcdQuery {
+    EtcdQuery {
+        endpoint,
+        configuration_path: String::new(),
+        former_endpoint: String::new(),
         ..member(desired, key)
-    };
-    desired.former.iter().map(query).collect()
+    }
+}
+
+/// How the helper on a node's host reaches members that leave, and those that the others would go on without.
+fn beside(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
+    let former = desired
+        .former
+        .iter()
+        .map(|former| former.client_url.clone());
+    let passage = desired.passage.iter().flat_map(|passage| &passage.without);
+    let left = passage.filter(|other| *other != key);
+    let left = left.map(|other| desired.client_url(&desired.nodes[other]));
+    let query = |endpoint| distant(desired, key, endpoint);
+    former.chain(left).map(query).collect()
 }
 
 /// Whether the member that an earlier creation left was started, and whether it has a leader.
@@ -123,6 +168,15 @@ pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
     }
 }
 
+/// Whether the ports are free that members are to get, and whether they reach each other there.
+pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    ObserveRequest {
+        ports: desired.ports().into_iter().map(u32::from).collect(),
+        dials: peer_ports(desired, key),
+        ..ObserveRequest::default()
+    }
+}
+
 /// Everything that drift, plan and status are made of.
 pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let plain = |path: String| FileQuery {
@@ -135,7 +189,10 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         plain(format!("{data}/member/wal")),
         plain(data),
         plain(desired.issuer.root_path()),
-        plain(desired.issuer.file_path()),
+        FileQuery {
+            path: desired.issuer.file_path(),
+            content: true,
+        },
         plain(format!("/opt/step/{}/step", version::STEP)),
         plain(names::kept(&desired.name, &desired.version)),
     ];
@@ -166,21 +223,44 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         path: desired.issuer.root_path(),
         ..CertificateQuery::default()
     });
+    if desired.trust == Trust::Kept {
+        certificates.extend([Role::Peer, Role::Server].map(|role| {
+            let stem = kept_stem(&desired.name, key, role);
+            CertificateQuery {
+                path: format!("{stem}.crt"),
+                key_path: format!("{stem}.key"),
+                ..CertificateQuery::default()
+            }
+        }));
+    }
     let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
     let renewals = renewals
         .iter()
         .flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]);
+    let [defragmentation, _] = defragmentation_units(&desired.name);
+    if desired.defragmentation_hour.is_none() {
+        // It may be left from when it was wanted.
+        queries.push(plain(format!("/etc/systemd/system/{defragmentation}")));
+    }
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
+    let dials = if desired.former_places.is_empty() {
+        Vec::new()
+    } else {
+        peer_ports(desired, key)
+    };
     ObserveRequest {
+        dials,
         files: queries,
         peers: others.map(|(_, node)| node.address.to_string()).collect(),
         units: std::iter::once(names::unit(&desired.name, key))
             .chain(renewals)
+            .chain([defragmentation])
             .collect(),
         certificates,
         etcd: std::iter::once(member(desired, key))
-            .chain(former(desired, key))
+            .chain(beside(desired, key))
             .collect(),
+        strangers: desired.trust == Trust::Kept,
         ports: desired.ports().into_iter().map(u32::from).collect(),
         users: vec![desired.user.clone()],
         owners: vec![names::owner(&desired.name)],

@@ -56,6 +56,7 @@ pub(super) async fn ask(
             ask_joining(target, view, diagnostics).await;
             ask_access(target, view).await;
             ask_sizes(target, view).await;
+            ask_places(target, view).await;
         }
         _ => {}
     }
@@ -150,6 +151,16 @@ async fn ask_sizes(target: &Target<Desired>, view: &mut View) {
     let before = view.before.as_ref();
     if before.is_some_and(|before| desired.quota_bytes() < before.quota_bytes()) {
         view.answers.sizes = answers(target, |key| observe::request(desired, key)).await;
+    }
+}
+
+/// Asks about ports and addresses that members are to get on the hosts that they are on.
+async fn ask_places(target: &Target<Desired>, view: &mut View) {
+    let desired = &target.desired;
+    let before = view.before.as_ref();
+    let has_other_ports = before.is_some_and(|before| before.ports() != desired.ports());
+    if has_other_ports || !desired.former_places.is_empty() {
+        view.answers.places = answers(target, |key| observe::places(desired, key)).await;
     }
 }
 

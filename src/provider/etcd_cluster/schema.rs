@@ -83,18 +83,35 @@ fn wanted() -> Vec<Attribute> {
         Attribute::required(
             "issuer",
             issuer::ty(),
-            "The CA that signs its certificates: `etcd_step_ca.NAME.issuer`. Cannot change yet.",
+            "The CA that signs its certificates: `etcd_step_ca.NAME.issuer`. The members go to another one \
+             [while they serve](../guides/lost-ca.md). A step-ca that you run yourself is \
+             [written by hand](../guides/your-own-ca.md).",
         ),
+        Attribute::optional(
+            "issuer_password",
+            Type::String,
+            "Password of the provisioner of a step-ca that you run yourself. It is needed when certificates are issued, \
+             and kept nowhere.",
+        )
+        .write_only(),
         Attribute::required("nodes", Type::Dynamic, nodes::DESCRIPTION),
+        Attribute::optional(
+            "take_over",
+            Type::Bool,
+            "Takes over the members that another tool runs on these hosts, with their data, instead of making new ones: \
+             [how](../guides/take-over-an-existing-cluster.md). They keep the certificates that their clients trust for as \
+             long as it is `true`. Taken out later, it makes them go to certificates of `issuer`. Default: `false`.",
+        ),
         Attribute::optional(
             "client_port",
             Type::Number,
-            "Port for clients, on every node. Cannot change yet. Default: `2379`.",
+            "Port for clients, on every node. An apply with another one brings the members to it one at a time; give clients both \
+             endpoints before. Default: `2379`.",
         ),
         Attribute::optional(
             "peer_port",
             Type::Number,
-            "Port for the other members, on every node. Cannot change yet. Default: `2380`.",
+            "Port for the other members, on every node. Changes as `client_port` does. Default: `2380`.",
         ),
         Attribute::optional(
             "metrics_port",
@@ -108,6 +125,14 @@ fn wanted() -> Vec<Attribute> {
              on another host) or `all`. Default: `loopback`.",
         ),
         Attribute::optional(
+            "defragmentation_hour",
+            Type::Number,
+            "Hour of the day (UTC) at which timers on the hosts give free space in the databases back to the disk, one \
+             member after the other. A member answers nobody meanwhile, so it is done only if a third of its file is free, \
+             no change is under way, and all members are healthy; the leader hands over before. Default: none. An apply does \
+             it in any case before a database is full.",
+        ),
+        Attribute::optional(
             "server_sans",
             Type::list(Type::String),
             "More names and addresses for all server certificates.",
@@ -117,6 +142,18 @@ fn wanted() -> Vec<Attribute> {
             Type::String,
             "Lifetime of certificates, from `1h` to `26280h`. Timers renew them when two thirds are \
              over. Default: `17520h` (two years).",
+        ),
+        Attribute::optional(
+            "renewal_timers",
+            Type::Bool,
+            "Let timers on the hosts renew certificates. With `false`, each plan names those that are due, and an \
+             apply renews them. Default: `true`.",
+        ),
+        Attribute::optional(
+            "renew_trigger",
+            Type::String,
+            "Any text, such as a date. When it changes, all certificates are issued anew. No member restarts for it, \
+             and the apply ends when all show the new ones.",
         ),
         Attribute::optional_computed(
             "user",

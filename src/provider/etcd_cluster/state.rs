@@ -14,7 +14,7 @@ use crate::common;
 fn certificate(desired: &Desired, key: &NodeKey) -> Value {
     let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
     Value::object([
-        ("ca_file", Value::string(desired.issuer.root_path())),
+        ("ca_file", Value::string(desired.trusted_path())),
         ("certificate_file", Value::string(format!("{stem}.crt"))),
         ("key_file", Value::string(format!("{stem}.key"))),
     ])

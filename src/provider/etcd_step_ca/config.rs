@@ -17,9 +17,10 @@ use crate::{
 use super::schema;
 
 /// Attributes that must be known for anything to be said.
-const DECISIVE: [&str; 8] = [
+const DECISIVE: [&str; 9] = [
     "name",
     "active_node",
+    "standbys_renew",
     "port",
     "instance",
     "provisioner_name",
@@ -59,6 +60,7 @@ pub(super) fn read(
         instance: text(values, "instance"),
         nodes: nodes.entries.clone(),
         active_node: text(values, "active_node").unwrap_or_default(),
+        standbys_renew: values.get("standbys_renew").as_bool() == Some(true),
         port: integer(
             values.get("port"),
             Path::attribute("port"),

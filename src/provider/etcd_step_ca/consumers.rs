@@ -1,12 +1,35 @@
 //! Who has certificates from a CA, and keeps it from being removed.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
+use host::proto::Consumer;
 use planner::etcd_step_ca::{self as planner_ca, Desired};
 use tf_plugin::{Diagnostic, Diagnostics};
 
 use super::observe;
-use crate::{context::Context, etcd_cluster::take_away, on_hosts::Target};
+use crate::{
+    context::Context,
+    etcd_cluster::{is_abandoned, take_away},
+    on_hosts::Target,
+};
+
+/// Refuses the plan of a removal while others need the CA that stay.
+pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
+    let consumers = registered(target).await;
+    let ids = consumers.iter().map(|consumer| consumer.id.clone());
+    let stay = context.in_state.stay(&target.desired.id, ids.collect());
+    let stay = stay.await;
+    let mut served = Vec::new();
+    for consumer in consumers {
+        if stay.contains(&consumer.id) && !is_abandoned(context, &consumer).await {
+            served.push(consumer.name);
+        }
+    }
+    if served.is_empty() {
+        return Diagnostics::new();
+    }
+    still_serves(&target.desired, &served).into()
+}
 
 /// Takes away what only failed creations left under the CA.
 ///
@@ -16,24 +39,37 @@ pub(super) async fn let_go(
     context: &Arc<Context>,
     target: &Target<Desired>,
 ) -> Result<Diagnostics, Diagnostics> {
-    let Target { hosts, desired, .. } = target;
     let (mut served, mut diagnostics) = (Vec::new(), Diagnostics::new());
-    for key in hosts.keys() {
-        let Ok(response) = hosts.observe(key, observe::request(desired)).await else {
-            continue;
-        };
-        for consumer in response.cas.into_iter().flat_map(|ca| ca.consumers) {
-            let taken = take_away(context, hosts, &consumer).await;
-            if taken.as_ref().is_none_or(Diagnostics::has_errors) {
-                served.push(consumer.name);
-            }
-            diagnostics.extend(taken.unwrap_or_default());
+    for consumer in registered(target).await {
+        let taken = take_away(context, &target.hosts, &consumer).await;
+        if taken.as_ref().is_none_or(Diagnostics::has_errors) {
+            served.push(consumer.name);
         }
+        diagnostics.extend(taken.unwrap_or_default());
     }
     if served.is_empty() {
         return Ok(diagnostics);
     }
-    diagnostics.push(Diagnostic::error(
+    diagnostics.push(still_serves(&target.desired, &served));
+    Err(diagnostics)
+}
+
+/// Clusters and clients in the register of the CA, which all of its nodes have.
+async fn registered(target: &Target<Desired>) -> Vec<Consumer> {
+    let Target { hosts, desired, .. } = target;
+    let (mut consumers, mut known) = (Vec::new(), BTreeSet::new());
+    for key in hosts.keys() {
+        let Ok(response) = hosts.observe(key, observe::request(desired)).await else {
+            continue;
+        };
+        let found = response.cas.into_iter().flat_map(|ca| ca.consumers);
+        consumers.extend(found.filter(|consumer| known.insert(consumer.name.clone())));
+    }
+    consumers
+}
+
+fn still_serves(desired: &Desired, served: &[String]) -> Diagnostic {
+    Diagnostic::error(
         format!("CA {} still serves {}", desired.name, served.join(", ")),
         format!(
             "Without it their certificates cannot be renewed, and they stop when the last one \
@@ -42,6 +78,5 @@ pub(super) async fn let_go(
              names out of {}/consumers.json on the CA host.",
             planner_ca::directory(desired.instance.as_ref())
         ),
-    ));
-    Err(diagnostics)
+    )
 }

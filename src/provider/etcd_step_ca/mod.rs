@@ -1,4 +1,4 @@
-//! `etcd_step_ca`: a certificate authority on one host.
+//! `etcd_step_ca`: a certificate authority, with nodes that stand by.
 
 mod config;
 mod consumers;
@@ -62,6 +62,10 @@ impl Kind for EtcdStepCa {
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         work::run(job, limits).await
+    }
+
+    async fn plan_removal(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
+        consumers::check(context, target).await
     }
 
     async fn before_removal(

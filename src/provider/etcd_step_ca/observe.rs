@@ -32,6 +32,7 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
         cas: vec![CaQuery {
             directory,
             port: desired.port.into(),
+            ..CaQuery::default()
         }],
         ports: vec![desired.port.into()],
         owners: vec![planner_ca::owner(&desired.name)],

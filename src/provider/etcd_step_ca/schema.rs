@@ -8,8 +8,9 @@ pub(super) fn schema() -> Schema {
     Schema {
         version: 0,
         block: Block {
-            description: "A certificate authority (step-ca) on a host of yours, for clusters and \
-                          their clients. Keys and passwords are made on the host and never leave it."
+            description: "A certificate authority (step-ca) on hosts of yours, for clusters and their \
+                          clients. Keys and passwords are made on the active node. They go to nodes that stand \
+                          by, encrypted from host to host, and nowhere else."
                 .to_owned(),
             attributes: attributes(),
             blocks: vec![timeouts::block()],
@@ -31,7 +32,14 @@ pub(super) fn attributes() -> Vec<Attribute> {
         Attribute::required(
             "active_node",
             Type::String,
-            "Key of the node that signs. A CA has exactly one node yet.",
+            "Key of the node that signs. The others stand by with the same keys. Change it to have another one take \
+             over, also when the former one is lost: no cluster notices.",
+        ),
+        Attribute::optional(
+            "standbys_renew",
+            Type::Bool,
+            "Let step-ca run on the other nodes too: while the active one is away, certificates renew there without \
+             an apply. New ones come from the active node alone. Default: `false`.",
         ),
         Attribute::optional(
             "port",

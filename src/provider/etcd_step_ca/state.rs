@@ -24,8 +24,10 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
 
 /// Sets what was seen. What was not seen stays as it was, and another root is not taken over.
 pub(super) fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed) {
-    let host = observed.host(&desired.active);
-    let found = host.and_then(|host| host.ca.as_ref()).filter(|ca| {
+    // Before the active node has its keys, another one may have them.
+    let keys = std::iter::once(&desired.active).chain(desired.nodes.keys());
+    let hosts = keys.filter_map(|key| observed.host(key)?.ca.as_ref());
+    let found = hosts.into_iter().find(|ca| {
         let known = desired.root_fingerprint.as_ref();
         ca.present && known.is_none_or(|known| *known == ca.root_fingerprint)
     });

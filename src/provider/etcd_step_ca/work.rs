@@ -1,27 +1,34 @@
 //! The steps of a CA, carried out by the helper on its host.
 
 use std::{
+    collections::BTreeSet,
     sync::{Mutex, PoisonError},
     time::Duration,
 };
 
 use async_trait::async_trait;
-use host::proto::{EnsureRequest, InitialiseCaRequest, control_unit_request::Verb};
+use futures::future::join_all;
+use host::proto::{
+    EnsureRequest, InitialiseCaRequest, OfferKeyRequest, PlaceCaRequest, SealCaRequest,
+    control_unit_request::Verb,
+};
 use planner::{
     etcd_step_ca::{self as planner_ca, Desired, Manifest, Observed, Step},
+    facts::Fact,
     item::Item,
     name::NodeKey,
     version,
 };
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
-use super::{EtcdStepCa, observe};
+use super::observe;
 use crate::{
     common::{self, control, ensure, ensured},
     download::Program,
     executor::{Ensure, Limits, Next, Retry, Work},
+    facts::{self, Facts},
     hosts::Hosts,
-    on_hosts::{self, Job, Ran, see_all},
+    on_hosts::{self, Job, Ran},
     programs,
     report::HostError,
     session::{self, Locked},
@@ -33,12 +40,18 @@ const STARTING: Duration = Duration::from_secs(30);
 /// Root and intermediate live for ten years.
 const LIFETIME_HOURS: u32 = 87_600;
 
+/// Limit for one look at the hosts.
+const LOOK: Duration = Duration::from_secs(30);
+
 struct CaWork<'a> {
     hosts: &'a Hosts,
     locked: &'a Locked<'a>,
     desired: &'a Desired,
     /// Whether the journal of the creation may be closed: the CA stands in a state.
     claims: bool,
+    /// Nodes that could not be seen when the change began. It does without them, and does not ask again: each answer
+    /// that does not come takes seconds.
+    away: BTreeSet<NodeKey>,
     last: Mutex<Observed>,
     waiting: Mutex<Option<Instant>>,
 }
@@ -50,6 +63,7 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         locked: job.locked,
         desired: job.desired,
         claims: job.announced.is_some(),
+        away: away(job.desired, &job.view.seen),
         last: Mutex::new(job.view.seen),
         waiting: Mutex::new(None),
     };
@@ -63,7 +77,41 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
     }
 }
 
+fn away(desired: &Desired, seen: &Observed) -> BTreeSet<NodeKey> {
+    let others = desired.nodes.keys().filter(|key| **key != desired.active);
+    others
+        .filter(|key| seen.host(key).is_none())
+        .cloned()
+        .collect()
+}
+
 impl CaWork<'_> {
+    /// Looks at all nodes that are there.
+    ///
+    /// # Errors
+    /// [`HostError`] of the first that was not seen.
+    async fn look(&self) -> Result<Observed, HostError> {
+        self.locked.keep().await?;
+        let here = self.hosts.keys().filter(|key| !self.away.contains(*key));
+        let looks = here.map(|key| async move {
+            let look = self.hosts.observe(key, observe::request(self.desired));
+            (key, timeout(LOOK, look).await)
+        });
+        let mut facts = Facts::new();
+        for (key, look) in join_all(looks).await {
+            let response = look.map_err(|_| {
+                let host = &self.hosts.target(key).host;
+                HostError::NotYet(format!("{host} did not answer within {} s", LOOK.as_secs()))
+            })??;
+            let fact = Fact::Known(facts::from_response(response, &self.owner()));
+            facts.insert(key.clone(), fact);
+        }
+        for key in &self.away {
+            facts.insert(key.clone(), Fact::Unknown("it was away before".to_owned()));
+        }
+        Ok(Observed::of(facts))
+    }
+
     fn owner(&self) -> String {
         planner_ca::owner(&self.desired.name)
     }
@@ -72,7 +120,18 @@ impl CaWork<'_> {
         planner_ca::unit(self.desired.instance.as_ref())
     }
 
+    /// What is written down on a host. Whether it signs stays as it is until a step of its own changes that.
     fn manifest(&self, key: &NodeKey, started_with: String) -> String {
+        let known = {
+            let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+            let owner = last.host(key).and_then(|host| host.owner.as_ref());
+            owner.and_then(|owner| Manifest::parse(&owner.manifest))
+        };
+        let signs = known.map_or(*key == self.desired.active, |known| known.signs);
+        self.manifest_of(key, started_with, signs)
+    }
+
+    fn manifest_of(&self, key: &NodeKey, started_with: String, signs: bool) -> String {
         let manifest = Manifest {
             format: 1,
             id: self.desired.id.clone(),
@@ -80,6 +139,7 @@ impl CaWork<'_> {
             instance: self.desired.instance.as_ref().map(ToString::to_string),
             port: self.desired.port,
             started_with,
+            signs,
             record: self.desired.record.clone(),
         };
         manifest.to_json()
@@ -130,7 +190,51 @@ impl CaWork<'_> {
         Ok(result)
     }
 
-    async fn initialise(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+    /// Carries the keys of the CA from one helper to another, sealed for that one.
+    async fn copy(&self, key: &NodeKey, from: &NodeKey) -> Result<Ensure, HostError> {
+        let offered = self.hosts.call(key, "OfferKey", |mut client| async move {
+            client.offer_key(OfferKeyRequest {}).await
+        });
+        let directory = planner_ca::directory(self.desired.instance.as_ref());
+        let request = SealCaRequest {
+            ca_directory: directory.clone(),
+            recipient: offered.await?.recipient,
+        };
+        let sealed = self.hosts.call(from, "SealCa", |mut client| async move {
+            client.seal_ca(request).await
+        });
+        let request = PlaceCaRequest {
+            owner: self.owner(),
+            id: self.desired.id.clone(),
+            ca_directory: directory,
+            root_fingerprint: self.desired.root_fingerprint.clone().unwrap_or_default(),
+            sealed: sealed.await?.sealed,
+        };
+        let placed = self.hosts.call(key, "PlaceCa", |mut client| async move {
+            client.place_ca(request).await
+        });
+        Ok(ensured(placed.await?.outcome()))
+    }
+
+    /// Has a node sign, or stand by.
+    async fn appoint(&self, key: &NodeKey, signs: bool) -> Result<Ensure, HostError> {
+        let manifest = self.manifest_of(key, self.desired.configuration_hash(), signs);
+        ensure(self.hosts, key, self.request(Some(manifest))).await?;
+        if !signs && !self.desired.standbys_renew {
+            for verb in [Verb::Disable, Verb::Stop] {
+                control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
+            }
+        }
+        Ok(Ensure::Updated)
+    }
+
+    /// Makes what is missing, and `renews` the intermediate.
+    async fn initialise(
+        &self,
+        key: &NodeKey,
+        is_copy: bool,
+        renews: bool,
+    ) -> Result<Ensure, HostError> {
         let desired = self.desired;
         let [min, default, max] = desired.lifetimes.clone();
         let request = InitialiseCaRequest {
@@ -147,6 +251,9 @@ impl CaWork<'_> {
             default_lifetime: default,
             max_lifetime: max,
             step_path: format!("/opt/step/{}/step", version::STEP),
+            is_copy,
+            root_fingerprint: desired.root_fingerprint.clone().unwrap_or_default(),
+            renews_intermediate: renews,
         };
         let response = self
             .hosts
@@ -209,13 +316,12 @@ impl Work for CaWork<'_> {
     type Error = HostError;
 
     async fn next(&self) -> Result<Next<Step>, HostError> {
-        let seen = see_all::<EtcdStepCa>(self.hosts, self.desired, self.locked);
-        let observed = seen.await?;
+        let observed = self.look().await?;
         let (mut steps, blocked) = planner_ca::plan(self.desired, &observed);
         steps.retain(|step| self.claims || !matches!(step, Step::ClaimCreation { .. }));
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = observed;
         Ok(Next {
-            wave: steps.clone(),
+            wave: planner_ca::wave(self.desired, &steps),
             left: steps,
             blocked,
         })
@@ -225,7 +331,10 @@ impl Work for CaWork<'_> {
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
             Step::InstallPrograms { node } => self.install(node).await,
-            Step::Initialise { node } => self.initialise(node).await,
+            Step::Initialise { node } => self.initialise(node, false, false).await,
+            Step::RenewIntermediate { node } => self.initialise(node, false, true).await,
+            Step::CopyKeys { node, from } => self.copy(node, from).await,
+            Step::Configure { node } => self.initialise(node, true, false).await,
             Step::WriteFiles { node } => self.write(node).await,
             Step::EnableUnit { node } => {
                 control(
@@ -241,6 +350,8 @@ impl Work for CaWork<'_> {
             Step::StartUnit { node } => self.start(node, Verb::Start).await,
             Step::RestartUnit { node } => self.start(node, Verb::Restart).await,
             Step::AwaitHealthy { node } => self.healthy(node).await,
+            Step::Activate { node } => self.appoint(node, true).await,
+            Step::StandBy { node } => self.appoint(node, false).await,
             Step::ClaimCreation { node } => {
                 session::clear(self.hosts, node, &self.owner(), &self.desired.id).await
             }

@@ -19,6 +19,25 @@ use crate::{
     session, timeouts,
 };
 
+/// What stands against a removal that is planned.
+pub(super) async fn plan<K: Kind>(setup: &Setup, state: &Value) -> Diagnostics {
+    let protected = common::protected(state, K::Desired::WHAT);
+    let Ok(context) = ready(setup) else {
+        return protected;
+    };
+    if protected.has_errors() {
+        return protected;
+    }
+    if let Some(id) = common::text(state, "id") {
+        context.in_state.leaves(&id);
+    }
+    // What is wrong with its hosts is told by the removal itself.
+    match Target::read::<K>(&context, state) {
+        Ok(target) => K::plan_removal(&context, &target).await,
+        Err(_) => Diagnostics::new(),
+    }
+}
+
 pub(super) async fn delete<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     let result = try_delete::<K>(setup, &current).await;
     deleted(current, result)

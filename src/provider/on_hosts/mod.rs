@@ -32,7 +32,6 @@ pub(crate) use steps::{Steps, take_all};
 pub(crate) use target::{Read, Target};
 
 use crate::{
-    common,
     context::Context,
     executor::{self, Limits, Work},
     facts::Facts,
@@ -131,6 +130,11 @@ pub(crate) trait Kind: Send + Sync + 'static {
     /// Lets go of what is registered under its name for an earlier creation.
     async fn make_room(_target: &Target<Self::Desired>, _view: &View<Self::Desired>, _id: &str) {}
 
+    /// What stands against its removal when that is planned.
+    async fn plan_removal(_context: &Arc<Context>, _target: &Target<Self::Desired>) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// What must be done before its removal, and what stands against it.
     ///
     /// # Errors
@@ -141,6 +145,15 @@ pub(crate) trait Kind: Send + Sync + 'static {
         _state: &Value,
     ) -> Result<Diagnostics, Diagnostics> {
         Ok(Diagnostics::new())
+    }
+
+    /// Tells others what they have to know after a change of what `prior` is.
+    async fn after_change(
+        _context: &Arc<Context>,
+        _target: &Target<Self::Desired>,
+        _prior: &Value,
+    ) -> Diagnostics {
+        Diagnostics::new()
     }
 
     /// Tells others that it is gone from its hosts.
@@ -281,7 +294,7 @@ impl<K: Kind> Resource for Living<K> {
     }
 
     async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
-        let diagnostics = common::protected(&current.state, K::Desired::WHAT);
+        let diagnostics = delete::plan::<K>(&self.shared.get(), &current.state).await;
         (current.private, diagnostics)
     }
 

@@ -4,7 +4,7 @@ use planner::{
     check::Stage,
     facts::Fact,
     observed::Observed,
-    on_hosts::{OnHosts, View, departures},
+    on_hosts::{OnHosts, View, departures, outlook_of_moves},
 };
 use tf_plugin::{
     Diagnostic, Diagnostics, Mode, Path, Value,
@@ -127,6 +127,10 @@ async fn plan_change<K: Kind>(
 ) {
     let prior = &change.prior;
     let stores_settings = stores_settings(prior, planned);
+    let before = K::read(prior, &setup.archives(), &mut Diagnostics::new()).desired;
+    if let Some(before) = &before {
+        guard(before, &known, &change.config, prior, diagnostics);
+    }
     let Some(desired) = &read.desired else {
         common::unknown(planned, K::DERIVED);
         common::unknown(planned, &["change_plan", "status"]);
@@ -134,7 +138,6 @@ async fn plan_change<K: Kind>(
         let unknown = K::unknown(planned);
         return common::warn_unannounced(&what, K::MAY, &unknown, diagnostics);
     };
-    let before = K::read(prior, &setup.archives(), &mut Diagnostics::new()).desired;
     let wanted = match &before {
         Some(before) => desired.clone().succeeding(before),
         None => desired.clone(),
@@ -148,6 +151,13 @@ async fn plan_change<K: Kind>(
     };
     if let Some(target) = target::<K>(setup, read, &view.wanted, diagnostics) {
         look_behind::<K>(&target, prior, read, &mut view, diagnostics).await;
+        let former = view.before.as_ref().map(OnHosts::wanted_ports);
+        let mut ports = view.wanted.wanted_ports();
+        ports.retain(|(_, port)| {
+            let mut former = former.iter().flatten();
+            !former.any(|(_, former)| former == port)
+        });
+        creation::take_ports(&target.hosts, &ports, diagnostics);
         K::ask(
             &target,
             Stage::PlanChange,
@@ -162,7 +172,14 @@ async fn plan_change<K: Kind>(
     diagnostics.extend(report::problems(problems));
     K::set_derived(planned, desired);
     planned.set("drift", Value::List(Vec::new()));
-    let mut outlook = K::Desired::outlook(&view);
+    let moves = view.before.as_ref().map(|before| {
+        let moves = before.moves(&view.wanted);
+        (before, moves)
+    });
+    let mut outlook = match moves {
+        Some((before, moves)) if moves.len() > 1 => outlook_of_moves(&view, before, moves),
+        _ => K::Desired::outlook(&view),
+    };
     let departures = departures(&view);
     let place = if K::Desired::LEAVES_LAST {
         outlook.steps.len()
@@ -181,11 +198,10 @@ async fn plan_change<K: Kind>(
     if has_steps {
         change_plan::announce(planned, prior, outlook.steps);
     }
-    // A change that cannot be made now ends with the reason, and does not stand in the state.
+    // What the refresh said was of the configuration of before, even if an apply that was cut off has left nothing to do.
     let is_changed = view.before.is_some_and(|before| before.is_other(desired));
-    let is_stopped = is_changed && !outlook.blocked.is_empty();
     // An apply that goes a new way says what it met there.
-    if has_steps || view.is_rerouted || is_stopped {
+    if has_steps || view.is_rerouted || is_changed {
         common::unknown(planned, &["status"]);
     }
     if has_drift || planned != prior {
@@ -197,6 +213,31 @@ async fn plan_change<K: Kind>(
             );
         }
     }
+}
+
+/// Core replaces machines before the resources on them are asked. So a plan that may replace more than can be lost is the
+/// last moment to say no.
+fn guard<D: OnHosts>(
+    before: &D,
+    known: &Observed,
+    config: &Value,
+    prior: &Value,
+    diagnostics: &mut Diagnostics,
+) {
+    let uncertain = nodes::uncertain(prior.get("nodes"), config.get("nodes"));
+    let Some(spare) = before.dies_without(&uncertain, known) else {
+        return;
+    };
+    let (what, count) = (titled::<D>(before.name().as_str()), before.nodes().len());
+    let summary = format!("{what} could lose its data by this run");
+    let detail = format!(
+        "Which machines the nodes {} are on is known only after the apply, as where machines are replaced. That would be done \
+         before the cluster is asked, and of {count} members it can lose {spare}. Nothing was changed.\nHint: Replace one \
+         machine at a time: apply with -target=MACHINE, then without, and so on. If machines are only added, apply with \
+         -target=MACHINES first, unless that plan destroys one.",
+        uncertain.join(", "),
+    );
+    diagnostics.push(Diagnostic::error(summary, detail).at(Path::attribute("nodes")));
 }
 
 /// Looks behind hosts that are reached otherwise than before: what is on a machine stays there, and the refresh went

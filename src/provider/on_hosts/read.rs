@@ -23,10 +23,12 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
         return not_read(setup, current);
     };
     creation::note::<K::Desired>(setup, &current.state);
-    let target = match Target::read::<K>(&context, &current.state) {
+    let mut target = match Target::read::<K>(&context, &current.state) {
         Ok(target) => target,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
+    // What the state has was done.
+    target.desired = target.desired.clone().succeeding(&target.desired);
     let Target { hosts, desired, .. } = &target;
     let limit = timeouts::limit(&current.state, "read");
     let (mut facts, troubles) = K::observe(&target, Stage::Read, limit).await;

@@ -37,8 +37,10 @@ impl<D: OnHosts> Target<D> {
         desired: D,
     ) -> Result<Self, Diagnostics> {
         let none = std::collections::BTreeMap::<String, NodeConfig>::new();
+        let mut hosts = Hosts::new(context, &nodes.entries)?;
+        hosts.hurry(|key| desired.can_spare(key));
         Ok(Self {
-            hosts: Hosts::new(context, &nodes.entries)?,
+            hosts,
             ca: Hosts::new(context, issuer.map_or(&none, |handle| &handle.nodes))?,
             desired,
         })

@@ -6,7 +6,7 @@ use planner::{
     check::Stage,
     etcd_cluster::names,
     observed::Observed,
-    on_hosts::{OnHosts, View},
+    on_hosts::{OnHosts, View, begun},
 };
 use tf_plugin::{
     Diagnostics, Severity, Value,
@@ -23,9 +23,63 @@ use crate::{
     session, timeouts,
 };
 
-pub(super) async fn update<K: Kind>(setup: &Setup, change: Change) -> Outcome {
+pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
+    let mut told = Diagnostics::new();
+    for planned in on_the_way::<K>(setup, &change).await {
+        let part = Change {
+            planned,
+            ..change.clone()
+        };
+        match try_update::<K>(setup, &part).await {
+            Ok(outcome) => {
+                told.extend(outcome.diagnostics);
+                // What was announced is what the plan has more than the state of before.
+                let plans = change.prior.get("change_plan").clone();
+                (change.prior, change.private) = (outcome.state, outcome.private);
+                change.prior.set("change_plan", plans);
+            }
+            Err(diagnostics) => {
+                told.extend(diagnostics);
+                return updated(change, Err(told));
+            }
+        }
+    }
     let result = try_update::<K>(setup, &change).await;
-    updated(change, result)
+    let mut outcome = updated(change, result);
+    told.extend(std::mem::take(&mut outcome.diagnostics));
+    outcome.diagnostics = told;
+    outcome
+}
+
+/// What is planned before the last of several nodes moves: in each, one more is where it should be.
+async fn on_the_way<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
+    let read = |values| K::read(values, &setup.archives(), &mut Diagnostics::new()).desired;
+    let Some((before, wanted)) = read(&change.prior).zip(read(&change.planned)) else {
+        return Vec::new();
+    };
+    let mut moves = before.moves(&wanted);
+    if moves.len() < 2 {
+        return Vec::new();
+    }
+    let target = ready(setup).and_then(|context| Target::read::<K>(&context, &change.planned));
+    let Ok(target) = target else {
+        return Vec::new();
+    };
+    let limit = timeouts::limit(&change.planned, "read");
+    let (facts, _) = K::observe(&target, Stage::Change, limit).await;
+    let begun = begun(&before, &mut moves, &Observed::of(facts));
+    let with = |count: usize| {
+        let mut planned = change.planned.clone();
+        let mut nodes = planned.get("nodes").as_map().cloned().unwrap_or_default();
+        for key in &moves[count..] {
+            let former = change.prior.get("nodes").get(key.as_str());
+            nodes.insert(key.to_string(), former.clone());
+        }
+        planned.set("nodes", Value::Map(nodes));
+        K::set_derived(&mut planned, &before.moved(&wanted, &moves[..count]));
+        planned
+    };
+    (begun.max(1)..moves.len()).map(with).collect()
 }
 
 async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, Diagnostics> {
@@ -100,6 +154,7 @@ async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     if let Some(reasons) = not_applied.filter(|reasons| !reasons.is_empty()) {
         return Err(report::blocked(&what, &reasons, next).into());
     }
+    diagnostics.extend(K::after_change(&context, &target, &change.prior).await);
     if K::Desired::LEAVES_LAST {
         diagnostics.extend(leave_behind::<K>(&context, change, desired).await);
     }

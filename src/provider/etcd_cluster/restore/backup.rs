@@ -127,30 +127,18 @@ impl Backup {
 
     /// The file as it comes.
     async fn pieces(&self) -> Result<Pieces, store::Error> {
-        let (sender, pieces) = mpsc::channel(4);
         match &self.place {
-            Place::Bucket { bucket, path } => {
-                let (mut body, _) = bucket.stream(path).await?;
-                tokio::spawn(async move {
-                    while let Some(piece) = body.next().await {
-                        let piece = piece.map(|piece| piece.to_vec()).map_err(io::Error::other);
-                        let is_last = piece.is_err();
-                        if sender.send(piece).await.is_err() || is_last {
-                            return;
-                        }
-                    }
-                });
-            }
+            Place::Bucket { bucket, path } => bucket.pieces(path).await,
             Place::File(path) => {
-                let path = path.clone();
+                let ((sender, pieces), path) = (mpsc::channel(4), path.clone());
                 tokio::task::spawn_blocking(move || {
                     if let Err(error) = read_file(&path, &sender) {
                         let _ = sender.blocking_send(Err(error));
                     }
                 });
+                Ok(pieces)
             }
         }
-        Ok(pieces)
     }
 }
 

@@ -94,6 +94,14 @@ impl ClusterWork<'_> {
                 }
             }
         }
+        for timer in cluster::idle_timers(self.desired) {
+            for verb in [Verb::Disable, Verb::Stop] {
+                let done = control(self.hosts, key, &self.owner(), &timer, verb, true).await?;
+                if done != Ensure::NotNeeded {
+                    result = done;
+                }
+            }
+        }
         Ok(result)
     }
 }

@@ -209,6 +209,20 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
+    /// Stops members, and starts them when all are down: with what they ran with, none finds others.
+    pub(super) async fn restart_all(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
+        let owner = self.owner();
+        let stops = nodes.iter().map(|key| {
+            let (owner, unit) = (&owner, names::unit(&self.desired.name, key));
+            async move { control(self.hosts, key, owner, &unit, Verb::Stop, true).await }
+        });
+        for stopped in join_all(stops).await {
+            stopped?;
+        }
+        self.start_all(nodes).await?;
+        Ok(Ensure::Updated)
+    }
+
     /// The node whose member is asked for a change of the member list.
     fn spokesman(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
         let via = cluster::spokesman(self.desired, &held(&self.last), key);
@@ -224,6 +238,7 @@ impl ClusterWork<'_> {
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, from)),
             member_id,
+            peer_urls: Vec::new(),
         };
         let response = self
             .hosts
@@ -265,6 +280,7 @@ impl ClusterWork<'_> {
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, &via)),
             member_id,
+            peer_urls: Vec::new(),
         };
         let response = self
             .hosts
@@ -287,11 +303,13 @@ impl ClusterWork<'_> {
         let former = former.clone().find(|former| former.key == *key);
         if let Some(former) = former.filter(|_| leader == member_id) {
             let request = MemberRequest {
-                etcd: Some(EtcdQuery {
-                    endpoint: former.client_url.clone(),
-                    ..observe::member(self.desired, &via)
-                }),
+                etcd: Some(observe::distant(
+                    self.desired,
+                    &via,
+                    former.client_url.clone(),
+                )),
                 member_id: successor,
+                peer_urls: Vec::new(),
             };
             let moved = self
                 .hosts
@@ -303,6 +321,28 @@ impl ClusterWork<'_> {
             }
         }
         self.remove_member(key, member_id).await
+    }
+
+    /// Gives a member another peer URL in the list.
+    pub(super) async fn update_member(
+        &self,
+        key: &NodeKey,
+        member_id: u64,
+        peer_url: &str,
+    ) -> Result<Ensure, HostError> {
+        let via = cluster::speaker(self.desired, &held(&self.last), key)?.clone();
+        let request = MemberRequest {
+            etcd: Some(observe::member(self.desired, &via)),
+            member_id,
+            peer_urls: vec![peer_url.to_owned()],
+        };
+        let response = self
+            .hosts
+            .call(&via, "UpdateMember", |mut client| async move {
+                client.update_member(request).await
+            })
+            .await?;
+        Ok(ensured(response.outcome()))
     }
 
     pub(super) async fn add_learner(&self, key: &NodeKey) -> Result<Ensure, HostError> {
@@ -331,6 +371,7 @@ impl ClusterWork<'_> {
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, &via)),
             member_id,
+            peer_urls: Vec::new(),
         };
         self.hosts
             .call(&via, "PromoteLearner", |mut client| async move {

@@ -1,11 +1,15 @@
 //! The steps of a cluster, carried out by the helpers on its hosts.
 
 mod alone;
+mod from_kept;
 mod install;
 mod maintenance;
 mod members;
+mod other_ca;
 mod restore;
 mod signing;
+mod stages;
+mod takeover;
 mod upgrade;
 
 use std::{
@@ -17,7 +21,9 @@ use std::{
 use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
 use planner::{
-    etcd_cluster::{self as cluster, Desired, Note, Notes, Observed, Phase, Run, Step, names},
+    etcd_cluster::{
+        self as cluster, Desired, Note, Notes, Observed, Phase, Run, Step, Trust, names,
+    },
     item::Item,
     name::NodeKey,
 };
@@ -80,8 +86,32 @@ struct ClusterWork<'a> {
     root: OnceCell<String>,
 }
 
-/// Takes the steps of a cluster on its hosts until none is left: for each version on the way to the one that is wanted.
+/// Takes the steps of a cluster on its hosts until none is left.
 pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
+    if job.desired.former_issuer.is_some() {
+        return Box::pin(other_ca::go_to(job, limits)).await;
+    }
+    if job.desired.was_kept {
+        return Box::pin(from_kept::go_on(job, limits)).await;
+    }
+    let desired = cluster::renewing(job.desired, &job.view.seen);
+    let hosts = &job.target.hosts;
+    let renewing = Job {
+        desired: &desired,
+        ..job
+    };
+    let mut ran = Box::pin(through_versions(renewing, limits)).await;
+    if ran.result.is_ok()
+        && !desired.replaced.is_empty()
+        && let Err(error) = signing::are_shown(hosts, &desired, &ran.seen).await
+    {
+        ran.result = Err(Error::Observe(error));
+    }
+    ran
+}
+
+/// Takes them for each version on the way to the one that is wanted.
+async fn through_versions(job: Job<'_, Desired>, limits: Limits) -> Ran {
     let begun = Instant::now();
     let path = match &job.announced {
         // No member runs anything yet.
@@ -164,9 +194,11 @@ impl ClusterWork<'_> {
     fn end(self, result: Result<(), Error<String, HostError>>) -> Ran {
         let seen = self.last.into_inner().unwrap_or_default();
         let notes = self.notes.into_inner().unwrap_or_default();
+        // Members of another tool are well before anything is done.
+        let is_own = self.desired.trust != Trust::Kept;
         let exists = seen.bootstrapped()
             || notes.is_bootstrapped()
-            || seen.hosts.keys().any(|key| seen.is_healthy(key));
+            || (is_own && seen.hosts.keys().any(|key| seen.is_healthy(key)));
         let archives = self.archives.into_inner().unwrap_or_default().into_iter();
         let archives = archives.map(|(architecture, sha256)| (architecture, Value::string(sha256)));
         Ran {
@@ -318,6 +350,8 @@ impl ClusterWork<'_> {
             Step::Disarm { node } => self.maintain(node, Care::Disarm, "").await,
             Step::RestoreMembers { nodes, stops, .. } => self.restore(nodes, *stops).await,
             Step::GoOnAlone { node } => self.go_on_alone(node).await,
+            Step::KeepCertificates { node, .. } => self.keep_certificates(node).await,
+            Step::TakeOver { node, .. } => self.take_over(node).await,
             Step::StartMembers { nodes } => {
                 self.start_all(nodes).await?;
                 Ok(Ensure::Updated)
@@ -327,7 +361,13 @@ impl ClusterWork<'_> {
                 self.write(node, Phase::Existing, Note::Bootstrapped).await
             }
             Step::MoveLeader { node, to } => self.move_leader(node, to).await,
+            Step::UpdateMember {
+                node,
+                member_id,
+                peer_url,
+            } => self.update_member(node, *member_id, peer_url).await,
             Step::RestartMember { node, user, .. } => self.restart(node, user.is_some()).await,
+            Step::RestartTogether { nodes } => self.restart_all(nodes).await,
             Step::StopMember { node } => {
                 let unit = names::unit(&self.desired.name, node);
                 control(self.hosts, node, &self.owner(), &unit, Verb::Stop, true).await

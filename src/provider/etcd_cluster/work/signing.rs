@@ -1,17 +1,58 @@
 //! What comes from the CA. It may be away for long, and only what needs a signature waits for it.
 
+use futures::future::try_join_all;
+use host::proto::{ForeignCa, ObserveRequest};
 use planner::{
-    etcd_cluster::{self as cluster, Observed, Role},
+    etcd_cluster::{self as cluster, Desired, Observed, Role, names},
     name::NodeKey,
 };
 
 use super::{ClusterWork, held};
 use crate::{
-    certify::{self, issue},
+    certify::{self, Order, issue},
+    common::{self, text},
     etcd_cluster::certify::order,
     executor::Ensure,
+    hosts::Hosts,
     report::HostError,
 };
+
+/// Proves that members show other certificates than those that were replaced: etcd reads the files at each handshake.
+///
+/// # Errors
+/// One shows a former certificate, or none.
+pub(super) async fn are_shown(
+    hosts: &Hosts,
+    desired: &Desired,
+    seen: &Observed,
+) -> Result<(), HostError> {
+    let keys = desired.nodes.keys().filter(|key| seen.host(key).is_some());
+    let shown = keys.map(|key| async move {
+        let request = ObserveRequest {
+            shown: cluster::tls_ports(desired, key).to_vec(),
+            ..ObserveRequest::default()
+        };
+        Ok::<_, HostError>((key, hosts.observe(key, request).await?.shown))
+    });
+    for (key, shown) in try_join_all(shown).await? {
+        let is_new = |port: &String| {
+            let fingerprint = shown.get(port);
+            fingerprint.is_some_and(|fingerprint| !desired.replaced.contains(fingerprint))
+        };
+        let ports = cluster::tls_ports(desired, key);
+        if let Some(port) = ports.iter().find(|port| !is_new(port)) {
+            let unit = names::unit(&desired.name, key);
+            return Err(HostError::Refused {
+                why: format!(
+                    "{} does not show its new certificate at {port}",
+                    desired.called(key)
+                ),
+                hint: common::journal(&unit, &hosts.target(key).host),
+            });
+        }
+    }
+    Ok(())
+}
 
 impl ClusterWork<'_> {
     /// Has the CA sign. If it does not, and something can be done without it, the step is left for later.
@@ -23,13 +64,11 @@ impl ClusterWork<'_> {
         let sources = last.host(key).map(|host| host.sources.clone());
         let sources = sources.unwrap_or_default();
         let desired = self.for_now(key);
-        let issued = issue(
-            self.hosts,
-            self.ca,
-            key,
-            order(&desired, key, role, &sources),
-        )
-        .await;
+        let order = Order {
+            foreign: self.foreign()?,
+            ..order(&desired, key, role, &sources)
+        };
+        let issued = issue(self.hosts, self.ca, key, order).await;
         if let Err(error @ HostError::Ca { .. }) = &issued {
             *held(&self.signs_last) = true;
             if self.can_wait(&last) {
@@ -38,6 +77,28 @@ impl ClusterWork<'_> {
             }
         }
         issued
+    }
+
+    /// How a CA is asked that others run; `None` for one of ours.
+    fn foreign(&self) -> Result<Option<ForeignCa>, HostError> {
+        let issuer = &self.desired.issuer;
+        if !issuer.is_foreign() {
+            return Ok(None);
+        }
+        let password = text(self.config, "issuer_password");
+        let password = password.ok_or_else(|| HostError::Refused {
+            why: format!(
+                "the CA {} signs only with the password of its provisioner",
+                issuer.name
+            ),
+            hint: "give issuer_password, and apply again.".to_owned(),
+        })?;
+        Ok(Some(ForeignCa {
+            urls: issuer.urls.clone(),
+            root_fingerprint: issuer.fingerprint.clone().unwrap_or_default(),
+            provisioner: text(self.config.get("issuer"), "provisioner").unwrap_or_default(),
+            password,
+        }))
     }
 
     /// Whether the CA did not sign, and something can be done without it.
@@ -62,6 +123,6 @@ impl ClusterWork<'_> {
                 return Ok(root);
             }
         }
-        certify::root(self.ca, &self.desired.issuer).await
+        certify::root(self.hosts, self.ca, &self.desired.issuer).await
     }
 }

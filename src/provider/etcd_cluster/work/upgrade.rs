@@ -2,7 +2,7 @@
 
 use futures::future::try_join_all;
 use host::proto::{
-    EtcdFact, EtcdQuery, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest, StageHeader,
+    EtcdFact, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest, StageHeader,
 };
 use planner::{
     etcd_cluster::{self as cluster, Desired, Observed, View, names},
@@ -123,12 +123,8 @@ impl ClusterWork<'_> {
     /// Keeps a snapshot on the host of a node, from the healthy member that has least to do.
     pub(super) async fn keep_snapshot(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let desired = self.desired;
-        let own = observe::member(desired, key);
         let members = desired.nodes.iter().map(|(other, node)| {
-            let query = EtcdQuery {
-                endpoint: desired.client_url(node),
-                ..own.clone()
-            };
+            let query = observe::distant(desired, key, desired.client_url(node));
             (other.to_string(), query)
         });
         let request = KeepSnapshotRequest {

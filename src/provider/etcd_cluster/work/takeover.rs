@@ -1,0 +1,107 @@
+//! Taking over members that another tool runs.
+
+use host::proto::{CopiedFile, FileQuery, ObserveRequest, TakeOverRequest};
+use planner::{
+    etcd_cluster::{self as cluster, Note, Origin, Phase, names},
+    item::Item,
+    name::NodeKey,
+};
+
+use super::{ClusterWork, held};
+use crate::{common::ensured, executor::Ensure, report::HostError};
+
+impl ClusterWork<'_> {
+    /// Copies the certificates of a member, and writes down what runs it. It serves meanwhile, and whatever would stand
+    /// in the way later fails here.
+    pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let host = held(&self.last).host(key).cloned().unwrap_or_default();
+        let origin = Origin::find(self.desired, key, &host)?;
+        let root = self.root.get_or_try_init(|| self.find_root()).await?;
+        self.ensure(key, cluster::before_takeover(self.desired))
+            .await?;
+        self.ask_to_take_over(key, &origin, false).await?;
+        let older = self.texts(key, &origin.roots).await?;
+        let roots = cluster::kept_roots(&self.desired.name, &older, root);
+        let request = self.request(vec![Item::File(roots)]);
+        self.write_down(key, Note::Found(origin), request).await
+    }
+
+    /// Stops a member where another tool runs it, and starts it here. If this is cut off, it is done again from its
+    /// beginning.
+    pub(super) async fn take_over(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let origin = held(&self.notes).origin(key).cloned();
+        let Some(origin) = origin else {
+            return Ok(Ensure::NotNeeded);
+        };
+        let root = self.root.get_or_try_init(|| self.find_root()).await?;
+        // From here on a failure leaves a cluster that must stand in the state.
+        self.write_down(key, Note::Bootstrapped, self.request(Vec::new()))
+            .await?;
+        self.ask_to_take_over(key, &origin, true).await?;
+        let mut items = cluster::prepared(self.desired, key, root);
+        items.extend(cluster::written(self.desired, key, Phase::Existing));
+        let mut request = self.request(items);
+        request.claims_ports = true;
+        request.ports = self.desired.ports().into_iter().map(u32::from).collect();
+        self.write_down(key, Note::Nothing, request).await?;
+        self.start(key).await?;
+        Ok(Ensure::Updated)
+    }
+
+    async fn ask_to_take_over(
+        &self,
+        key: &NodeKey,
+        origin: &Origin,
+        stops: bool,
+    ) -> Result<Ensure, HostError> {
+        let name = &self.desired.name;
+        let copies = cluster::kept_copies(self.desired, key, origin).into_iter();
+        let copies = copies.map(|(from, to, mode)| CopiedFile {
+            from,
+            to,
+            user: self.desired.user.clone(),
+            group: names::GROUP.to_owned(),
+            mode,
+        });
+        let request = TakeOverRequest {
+            owner: self.owner(),
+            id: self.desired.id.clone(),
+            unit: origin.unit.clone(),
+            from: origin.data.clone(),
+            to: names::data(name, key),
+            copies: copies.collect(),
+            replaced: vec![names::configuration(name, key)],
+            stops,
+        };
+        let response = self
+            .hosts
+            .call(key, "TakeOver", |mut client| async move {
+                client.take_over(request).await
+            })
+            .await?;
+        Ok(ensured(response.outcome()))
+    }
+
+    /// Reads files on the host of a node.
+    async fn texts(&self, key: &NodeKey, paths: &[String]) -> Result<Vec<String>, HostError> {
+        let files = paths.iter().map(|path| FileQuery {
+            path: path.clone(),
+            content: true,
+        });
+        let request = ObserveRequest {
+            files: files.collect(),
+            ..ObserveRequest::default()
+        };
+        let response = self.hosts.observe(key, request).await?;
+        let text = |file: host::proto::FileFact| {
+            let path = file.path;
+            file.content.ok_or_else(|| HostError::Refused {
+                why: format!("{path}, which its member trusts, is no file that can be read"),
+                hint: format!(
+                    "if it is a link, put a copy of what it leads to at {path}, and apply again."
+                ),
+            })
+        };
+        response.files.into_iter().map(text).collect()
+    }
+}

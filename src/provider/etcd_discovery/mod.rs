@@ -1,0 +1,241 @@
+//! `etcd_discovery`: what runs on hosts, and the configuration that takes it over.
+
+mod configuration;
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use async_trait::async_trait;
+use host::{Bastion, Identity, Profile};
+use planner::node::NodeConfig;
+use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
+
+use self::configuration::{Body, quoted};
+use crate::{
+    common::{text, texts},
+    etcd_status::{Reach, Survey, survey},
+    life::ready,
+    provider::Shared,
+    recorded::Recorded,
+};
+
+/// Looks at hosts, and at those that what is found there also runs on. Resources come after those that they refer to.
+pub(crate) async fn discover(reach: &Reach, hosts: &[NodeConfig]) -> Survey {
+    let mut asked: BTreeSet<String> = hosts.iter().map(|node| node.host.clone()).collect();
+    let mut found = survey(reach, hosts).await;
+    loop {
+        let others = found.recorded.iter().flat_map(Recorded::neighbours);
+        let others: BTreeSet<String> = others.filter(|host| !asked.contains(host)).collect();
+        if others.is_empty() {
+            break;
+        }
+        asked.extend(others.iter().cloned());
+        let others: Vec<NodeConfig> = others.into_iter().map(named).collect();
+        let more = survey(reach, &others).await;
+        found.recorded.extend(more.recorded);
+        found.strangers.extend(more.strangers);
+        found.jobs.extend(more.jobs);
+        found.problems.extend(more.problems);
+    }
+    let order = |one: &Recorded| match one.kind.as_str() {
+        "etcd_step_ca" => 0,
+        "etcd_cluster" => 1,
+        _ => 2,
+    };
+    let place = |one: &Recorded| {
+        (
+            order(one),
+            one.kind.clone(),
+            one.name.clone(),
+            one.id.clone(),
+        )
+    };
+    found.recorded.sort_by_key(place);
+    found.recorded.dedup_by_key(|one| place(one));
+    found
+}
+
+/// A host without a login of its own.
+pub(crate) fn named(host: String) -> NodeConfig {
+    NodeConfig {
+        host,
+        ..NodeConfig::default()
+    }
+}
+
+impl Survey {
+    /// Resources and import blocks. What could not be asked, and what others made, stands in comments in front.
+    pub(crate) fn configuration(&self) -> String {
+        let mut lines: Vec<String> = self
+            .problems
+            .iter()
+            .map(|one| one.sentence.clone())
+            .collect();
+        for (host, stranger) in &self.strangers {
+            lines.push(stranger.sentence(host));
+            lines.extend(stranger.way());
+        }
+        lines.extend(
+            self.jobs
+                .iter()
+                .map(|job| format!("another tool runs by cron on {job}")),
+        );
+        // Any user of a host chooses what its processes are called: a line must not end early.
+        let comments = lines
+            .iter()
+            .map(|line| format!("# {}\n", in_one_line(line)));
+        let comments: String = comments.collect();
+        let resources = configuration::configuration(&self.recorded);
+        let gap = if comments.is_empty() || resources.is_empty() {
+            ""
+        } else {
+            "\n"
+        };
+        format!("{comments}{gap}{resources}")
+    }
+}
+
+fn in_one_line(text: &str) -> String {
+    let shown = |letter: char| if letter.is_control() { ' ' } else { letter };
+    text.chars().map(shown).collect()
+}
+
+/// The head of a configuration that logs in like this.
+pub(crate) fn head(profile: &Profile, user: &str) -> String {
+    let mut ssh = Body::default();
+    ssh.attribute("user", quoted(user));
+    login(&profile.identities, &mut ssh);
+    if let Some(host::KnownHosts::File(path)) = profile.known_hosts.first() {
+        ssh.attribute("known_hosts_file", quoted(&path.display().to_string()));
+    }
+    if let Some(Bastion {
+        host,
+        port,
+        user,
+        identities,
+        ..
+    }) = &profile.bastion
+    {
+        let mut bastion = Body::default();
+        bastion.attribute("host", quoted(host));
+        bastion.attribute("port", port.to_string());
+        bastion.attribute("user", quoted(user));
+        login(identities, &mut bastion);
+        ssh.block("bastion", &bastion);
+    }
+    format!(
+        "terraform {{\n  required_providers {{\n    etcd = {{\n      source = \"etcd-fleet/etcd\"\n    }}\n  }}\n}}\n\n\
+         provider \"etcd\" {{\n  ssh {{\n{}  }}\n}}\n\n",
+        ssh.text(2)
+    )
+}
+
+/// The first key, if it is in a file; an agent is found without a word.
+fn login(identities: &[Identity], body: &mut Body) {
+    if let Some(Identity::KeyFile { path, .. }) = identities.first() {
+        body.attribute("private_key_file", quoted(&path.display().to_string()));
+    }
+}
+
+/// The data source.
+pub(crate) struct EtcdDiscovery(pub(crate) Arc<Shared>);
+
+fn resource() -> Type {
+    Type::object([
+        ("type", Type::String),
+        ("name", Type::String),
+        ("id", Type::String),
+        ("hosts", Type::list(Type::String)),
+        ("import_id", Type::String),
+    ])
+}
+
+#[async_trait]
+impl DataSource for EtcdDiscovery {
+    fn type_name(&self) -> &'static str {
+        "etcd_discovery"
+    }
+
+    fn schema(&self) -> Schema {
+        let computed = |name, ty, description: &str| Attribute::computed(name, ty, description);
+        Schema {
+            version: 0,
+            block: Block {
+                description: "What this provider made on hosts, whichever state it stands in, and the configuration that \
+                              imports it. `terraform-provider-etcd discover HOST...` prints the same."
+                    .to_owned(),
+                attributes: vec![
+                    Attribute::required(
+                        "hosts",
+                        Type::list(Type::String),
+                        "Names or addresses of hosts. Others that a cluster or its CA also run on are asked too.",
+                    ),
+                    Attribute::optional(
+                        "ssh_profile",
+                        Type::String,
+                        "Name of an `ssh_profile` block of the provider, for all of them.",
+                    ),
+                    computed(
+                        "resources",
+                        Type::list(resource()),
+                        "What was found: type, name, id, hosts, and what an import takes.",
+                    ),
+                    computed(
+                        "configuration",
+                        Type::String,
+                        "Resources with import blocks, to be written to a file.",
+                    ),
+                    computed(
+                        "others",
+                        Type::list(Type::String),
+                        "Each etcd that another tool made, with that tool.",
+                    ),
+                    computed(
+                        "problems",
+                        Type::list(Type::String),
+                        "Hosts that could not be asked, and why.",
+                    ),
+                ],
+                blocks: Vec::new(),
+            },
+        }
+    }
+
+    async fn read(&self, config: Value) -> (Value, Diagnostics) {
+        let mut state = config.clone();
+        let context = match ready(&self.0.get()) {
+            Ok(context) => context,
+            Err(diagnostics) => return (state, diagnostics),
+        };
+        let profile = text(&config, "ssh_profile");
+        let node = |host| NodeConfig {
+            ssh_profile: profile.clone(),
+            ..named(host)
+        };
+        let hosts: Vec<NodeConfig> = texts(&config, "hosts").into_iter().map(node).collect();
+        let found = discover(&Reach::of(&context), &hosts).await;
+        let resource = |one: &Recorded| {
+            Value::object([
+                ("type", Value::string(&one.kind)),
+                ("name", Value::string(&one.name)),
+                ("id", Value::string(&one.id)),
+                (
+                    "hosts",
+                    Value::strings(one.hosts.iter().map(String::as_str)),
+                ),
+                ("import_id", Value::string(one.import_id())),
+            ])
+        };
+        let resources = found.recorded.iter().map(resource);
+        state.set("resources", Value::List(resources.collect()));
+        state.set("configuration", Value::string(found.configuration()));
+        let others = found.strangers.iter();
+        let others = others.map(|(host, one)| host::shown(&one.sentence(host)));
+        state.set("others", Value::strings(others));
+        let problems = found
+            .problems
+            .iter()
+            .map(|problem| problem.sentence.as_str());
+        state.set("problems", Value::strings(problems));
+        (state, Diagnostics::new())
+    }
+}

@@ -1,0 +1,78 @@
+//! Resources as their hosts wrote them down.
+
+use std::collections::BTreeSet;
+
+use host::proto::OwnerFact;
+use planner::{
+    etcd_backup_schedule, etcd_client_certificate, etcd_cluster, etcd_step_ca, name::Name,
+    on_hosts::OnHosts as _,
+};
+use tf_plugin::{Diagnostics, Schema, Value};
+
+use crate::{
+    etcd_backup_schedule::EtcdBackupSchedule, etcd_client_certificate::EtcdClientCertificate,
+    etcd_cluster::EtcdCluster, etcd_step_ca::EtcdStepCa, import, nodes, on_hosts::Kind as _,
+};
+
+/// A resource with what a person wrote and what its creation made.
+#[derive(Clone, Debug)]
+pub(crate) struct Recorded {
+    /// Its type.
+    pub(crate) kind: String,
+    pub(crate) name: String,
+    pub(crate) id: String,
+    /// In the order of its node keys.
+    pub(crate) hosts: Vec<String>,
+    pub(crate) values: Value,
+}
+
+/// The schema of a resource on hosts.
+pub(crate) fn schema(kind: &str) -> Option<Schema> {
+    match kind {
+        etcd_cluster::Desired::KIND => Some(EtcdCluster::schema()),
+        etcd_step_ca::Desired::KIND => Some(EtcdStepCa::schema()),
+        etcd_backup_schedule::Desired::KIND => Some(EtcdBackupSchedule::schema()),
+        etcd_client_certificate::Desired::KIND => Some(EtcdClientCertificate::schema()),
+        _ => None,
+    }
+}
+
+impl Recorded {
+    /// Reads an entry of a ledger; `None` if it is of another kind, or of a newer provider.
+    pub(crate) fn read(fact: &OwnerFact) -> Option<Self> {
+        let (kind, name) = fact.owner.split_once('/')?;
+        // It becomes a part of a configuration.
+        let name = Name::parse(name).ok()?;
+        let values = import::recorded(&schema(kind)?, &fact.id, &fact.manifest)?;
+        let nodes = nodes::read(values.get("nodes"), &mut Diagnostics::new());
+        let hosts = nodes.entries.into_values().map(|node| node.host);
+        Some(Self {
+            kind: kind.to_owned(),
+            name: name.to_string(),
+            id: fact.id.clone(),
+            hosts: hosts.collect(),
+            values,
+        })
+    }
+
+    /// What an import takes.
+    pub(crate) fn import_id(&self) -> String {
+        format!("{}@{}", self.name, self.hosts.join(","))
+    }
+
+    /// All hosts that it speaks of: its own, those of its CA, and those of its cluster.
+    pub(crate) fn neighbours(&self) -> BTreeSet<String> {
+        let mut hosts = BTreeSet::new();
+        collect(&self.values, &mut hosts);
+        hosts
+    }
+}
+
+fn collect(value: &Value, hosts: &mut BTreeSet<String>) {
+    hosts.extend(value.get("host").as_str().map(str::to_owned));
+    match value.plain() {
+        Value::List(elements) => elements.iter().for_each(|one| collect(one, hosts)),
+        Value::Map(members) => members.values().for_each(|one| collect(one, hosts)),
+        _ => {}
+    }
+}
