@@ -13,24 +13,15 @@ const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9a
 #[test]
 fn an_input_that_no_module_has_is_refused() -> Outcome {
     let tree = Tree::new()?;
-    for (unit, file, from, to) in [
-        (
-            "etcd/ca",
-            "terragrunt.hcl",
-            "{\n  name ",
-            "{\n  prot = 9100\n  name ",
-        ),
-        (
-            "etcd/k8s",
-            "cluster.hcl",
-            "{\n",
-            "{\n  metric_port = 2381\n",
-        ),
+    for (unit, file, before, input) in [
+        ("etcd/ca", "terragrunt.hcl", "  name ", "prot"),
+        ("etcd/k8s", "cluster.hcl", "  client_port ", "metric_port"),
     ] {
-        tree.edit(&format!("{unit}/{file}"), from, to)?;
+        let with_input = format!("  {input} = 2381\n{before}");
+        tree.edit(&format!("{unit}/{file}"), before, &with_input)?;
         let plan = tree.terragrunt(unit, &["plan"])?;
         assert_ne!(plan.code, 0, "{plan}");
-        plan.expect_says(to.split_whitespace().nth(1).unwrap_or_default());
+        plan.expect_says(input);
         plan.expect_says("The module has no input named");
     }
     Ok(())
@@ -73,6 +64,8 @@ fn a_ca_and_three_clusters_come_up_and_go() -> Outcome {
     let first = &site.hosts()[0];
 
     tree.set("ETCD_BACKUP_RECIPIENTS", RECIPIENT);
+    let second = &site.hosts()[1];
+    tree.set("ETCD_API_SERVERS", &second.address().to_string());
 
     let plan = tree.all("etcd", &["plan", "-no-color"])?;
     plan.expect_ok();
@@ -89,6 +82,7 @@ fn a_ca_and_three_clusters_come_up_and_go() -> Outcome {
             cluster,
             key: "1",
             port,
+            other_port: None,
         };
         let health = member.etcdctl(&["endpoint", "health", "--cluster"])?;
         assert_eq!(
@@ -113,13 +107,14 @@ fn a_ca_and_three_clusters_come_up_and_go() -> Outcome {
     let servers = servers.map(|host| format!("https://{}:2379", host.address()));
     let servers: Vec<_> = servers.collect();
     assert_eq!(flags[0], format!("--etcd-servers={}", servers.join(",")));
-    // An API server on the first host finds what its flags name.
+    // An API server on its host finds what its flags name.
     for flag in flags.as_array().into_iter().flatten().skip(1) {
         let (_, file) = flag
             .as_str()
             .and_then(|flag| flag.split_once('='))
             .ok_or("a flag with a file")?;
-        first.root_text(&["test", "-r", file])?;
+        assert!(file.starts_with("/etc/etcd-client/ssl/"), "{flags}");
+        second.root_text(&["test", "-r", file])?;
     }
 
     let night = tree.shell("etcd", "../nightly.sh 2>&1")?;
@@ -131,10 +126,7 @@ fn a_ca_and_three_clusters_come_up_and_go() -> Outcome {
     let refused = tree.terragrunt("etcd/ca", &["destroy", "-auto-approve", "-no-color"])?;
     assert_ne!(refused.code, 0, "{refused}");
     refused.expect_says("still serves");
-    let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color"])?;
-    plan.expect_says("apply the unit of the CA main first");
-    tree.terragrunt("etcd/ca", &["apply", "-auto-approve", "-no-color"])?
-        .expect_ok();
+    // Refused at plan, it has not even taken the outputs away that the clusters read.
     let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color", "-detailed-exitcode"])?;
     assert_eq!(plan.code, 0, "{plan}");
 
@@ -221,6 +213,7 @@ fn a_host_that_is_off_keeps_no_unit_from_its_work() -> Outcome {
         cluster: "k8s",
         key: "3",
         port: 2379,
+        other_port: None,
     };
     member.etcdctl(&["endpoint", "health"])?;
 

@@ -10,14 +10,11 @@ use std::{
 
 use lab::{
     Home, Host,
+    bucket::{self, Bucket},
     provider::{Cli, Provider},
 };
 use serde_json::{Value as Json, json};
-use tests::{
-    Run,
-    bucket::{self, Bucket},
-    desk,
-};
+use tests::{Run, desk};
 
 /// Variables of the person who runs the tests that would reach Terragrunt, OpenTofu or a provider.
 const FOREIGN: [&str; 7] = ["TG_", "TF_", "PROXMOX_", "TALOS_", "ETCD_", "AWS_", "SSH_"];

@@ -11,6 +11,7 @@ resource "etcd_step_ca" "this" {
   name                = var.name
   nodes               = var.nodes
   active_node         = var.active_node
+  standbys_renew      = var.standbys_renew
   port                = var.port
   instance            = var.instance
   provisioner_name    = var.provisioner_name

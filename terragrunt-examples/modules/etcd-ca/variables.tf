@@ -16,6 +16,12 @@ variable "active_node" {
   default     = "1"
 }
 
+variable "standbys_renew" {
+  description = "Let step-ca run on the other nodes too, so that certificates renew while the active one is away."
+  type        = bool
+  default     = null
+}
+
 variable "port" {
   description = "Port of the CA."
   type        = number

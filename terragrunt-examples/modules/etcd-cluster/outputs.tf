@@ -14,13 +14,13 @@ output "members" {
 }
 
 output "apiserver_flags" {
-  description = "What kube-apiserver is started with, to keep its objects in this cluster."
-  value = [
+  description = "What kube-apiserver is started with on the hosts of api_servers, or without any on the first member's."
+  value = coalescelist(flatten(etcd_client_certificate.api_servers[*].apiserver_flags), [
     "--etcd-servers=${etcd_cluster.this.endpoints_joined}",
     "--etcd-cafile=${etcd_cluster.this.client_certificate.ca_file}",
     "--etcd-certfile=${etcd_cluster.this.client_certificate.certificate_file}",
     "--etcd-keyfile=${etcd_cluster.this.client_certificate.key_file}",
-  ]
+  ])
 }
 
 output "status" {

@@ -18,9 +18,22 @@ variable "issuer" {
   })
 }
 
+variable "issuer_password" {
+  description = "Password of the provisioner, if the issuer is a step-ca of your own."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
 variable "nodes" {
   description = "The members' hosts by node key, each an object with host and what the resource takes beside it."
   type        = any
+}
+
+variable "api_servers" {
+  description = "Hosts of API servers that get a client certificate, in the form of nodes."
+  type        = any
+  default     = {}
 }
 
 variable "etcd_version" {
@@ -53,14 +66,38 @@ variable "metrics_address" {
   default     = null
 }
 
+variable "defragmentation_hour" {
+  description = "Hour of the day (UTC) at which databases are defragmented, if they are."
+  type        = number
+  default     = null
+}
+
 variable "server_sans" {
   description = "More names and addresses for server certificates."
   type        = list(string)
   default     = null
 }
 
+variable "take_over" {
+  description = "Take over the members that another tool runs on these hosts."
+  type        = bool
+  default     = null
+}
+
 variable "certificate_lifetime" {
   description = "Lifetime of certificates."
+  type        = string
+  default     = null
+}
+
+variable "renewal_timers" {
+  description = "Whether timers on the hosts renew certificates."
+  type        = bool
+  default     = null
+}
+
+variable "renew_trigger" {
+  description = "Any text: another one has all certificates issued anew."
   type        = string
   default     = null
 }

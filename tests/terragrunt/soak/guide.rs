@@ -8,7 +8,7 @@ use tests::{Outcome, page};
 
 use super::artifacts::Works;
 use crate::tree::{Tree, files};
-use tests::bucket::Bucket;
+use lab::bucket::Bucket;
 
 const GUIDE: &str = "docs/guides/talos-clusters.md";
 

@@ -5,7 +5,7 @@ use std::fs;
 use tests::Outcome;
 
 use crate::tree::{Tree, copy, files};
-use tests::bucket::Bucket;
+use lab::bucket::Bucket;
 
 const UNIT: &str = "clusters/cluster-103/config";
 

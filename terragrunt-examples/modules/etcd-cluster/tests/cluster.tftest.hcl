@@ -1,4 +1,9 @@
 mock_provider "etcd" {
+  mock_resource "etcd_client_certificate" {
+    defaults = {
+      apiserver_flags = ["--etcd-certfile=/etc/etcd-client/ssl/etcd-k8s-client.crt"]
+    }
+  }
   mock_resource "etcd_cluster" {
     defaults = {
       status           = "ready"
@@ -28,12 +33,22 @@ variables {
 
 run "an_api_server_gets_its_flags" {
   assert {
-    condition = output.apiserver_flags == [
+    condition = output.apiserver_flags == tolist([
       "--etcd-servers=https://10.0.1.10:2379,https://10.0.1.11:2379",
       "--etcd-cafile=/etc/etcd/ssl/main-root_ca.crt",
       "--etcd-certfile=/etc/etcd/ssl/etcd-k8s-1-client.crt",
       "--etcd-keyfile=/etc/etcd/ssl/etcd-k8s-1-client.key",
-    ]
+    ])
+    error_message = join(" ", output.apiserver_flags)
+  }
+}
+
+run "hosts_without_a_member_get_a_certificate_of_their_own" {
+  variables {
+    api_servers = { "1" = { host = "10.0.1.21" } }
+  }
+  assert {
+    condition     = output.apiserver_flags == tolist(["--etcd-certfile=/etc/etcd-client/ssl/etcd-k8s-client.crt"])
     error_message = join(" ", output.apiserver_flags)
   }
 }

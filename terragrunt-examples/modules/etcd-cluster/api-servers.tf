@@ -1,0 +1,11 @@
+# Hosts without a member get a client certificate of their own.
+resource "etcd_client_certificate" "api_servers" {
+  count = length(var.api_servers) > 0 ? 1 : 0
+
+  name                = "${var.name}-api-servers"
+  cluster             = etcd_cluster.this.cluster
+  nodes               = var.api_servers
+  deletion_protection = var.deletion_protection
+  delete_data         = var.delete_data
+  forget_unreachable  = var.forget_unreachable
+}
