@@ -2,6 +2,7 @@
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+use lab::bench::Part;
 use lab::spec::DEFAULT_LAB;
 use lab::{Access, HostSpec, Release};
 
@@ -30,6 +31,9 @@ pub(crate) enum Action {
         /// How often everything is measured.
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
         runs: u8,
+        /// What is measured; with less than everything, nothing is written.
+        #[arg(value_enum)]
+        parts: Vec<Part>,
     },
     /// Builds and installs the provider; prints where as JSON.
     Provider,

@@ -11,6 +11,7 @@ pub mod archive;
 pub mod base;
 pub mod bench;
 pub mod bridge;
+pub mod bucket;
 pub mod build_host;
 pub mod cgroup;
 pub mod command;

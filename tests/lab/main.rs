@@ -13,7 +13,7 @@ use std::io::Write;
 use std::os::unix::process::CommandExt;
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{Parser, ValueEnum as _};
 
 use arguments::{Action, Arguments, Up};
 use lab::program::Program;
@@ -60,10 +60,15 @@ fn run(action: Action) -> Outcome {
     match action {
         Action::Demo { destroy: true } => done(demo::destroy(&home)),
         Action::Demo { destroy: false } => show_demo(&home),
-        Action::Bench { runs } => {
-            let text = bench::markdown(&bench::run(&home, runs.into())?);
+        Action::Bench { runs, parts } => {
+            let all = bench::Part::value_variants();
+            let is_whole = parts.is_empty();
+            let parts = if is_whole { all } else { &parts };
+            let text = bench::run(&home, runs.into(), parts)?.markdown();
             say!("{text}");
-            std::fs::write(repository::root().join("docs/performance.md"), text)?;
+            if is_whole {
+                std::fs::write(repository::root().join("docs/performance.md"), text)?;
+            }
             Ok(ExitCode::SUCCESS)
         }
         Action::Provider => {

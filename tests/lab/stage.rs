@@ -160,7 +160,8 @@ impl Stage {
                 let root = workshop.root()?;
                 let clippy = |what: &[&str]| {
                     let mut cargo = workspace::cargo()?;
-                    cargo.args(["clippy", "--release", "--quiet", "--workspace"]);
+                    cargo.args(["clippy", "--profile", workspace::PROFILE]);
+                    cargo.args(["--quiet", "--workspace"]);
                     cargo.args(what).args(["--", "-D", "warnings"]);
                     let argv = command::shown(&cargo);
                     Ok::<_, Error>(suite::check(findings, argv, root.inside(&cargo))?)

@@ -17,6 +17,8 @@ const EMBED_VARIABLE: &str = "ETCD_NODE_EMBED";
 pub(crate) const HELPER: &str = "etcd-node";
 /// Static: the helper runs on hosts with an older glibc, the provider in images without one.
 const FLAGS: &str = "-C target-feature=+crt-static";
+/// The profile of Cargo.toml in which the lab compiles all but what it gives to users.
+pub(crate) const PROFILE: &str = "lab";
 /// An example that is built with every single program. Cargo takes the features that tests want into account only where
 /// a test or an example is built: without it, a quarter of all crates would be compiled twice.
 const ONE_FEATURE_SET: [&str; 2] = ["--example", "sample_helper"];
@@ -101,11 +103,14 @@ pub(crate) fn helper() -> Result<PathBuf, Error> {
 
 /// A program of the workspace, built with the helper that the provider carries.
 pub(crate) fn binary(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
-    program(binary, artifacts(binary, build_one(binary, helper)?)?)
+    program(
+        binary,
+        artifacts(binary, build_one(PROFILE, binary, helper)?)?,
+    )
 }
 
-/// The same program without this machine's paths in it, which panics and errors of the crypto library name. It shares
-/// nothing with other builds.
+/// The same program as users get it: optimised, and without this machine's paths, which panics and errors of the crypto
+/// library name. It shares nothing with other builds.
 pub(crate) fn released(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
     let paths = [(cargo_home(), "/cargo"), (repository::root(), "/build")];
     let renamed = |flag| {
@@ -114,7 +119,7 @@ pub(crate) fn released(binary: &'static str, helper: Option<&Path>) -> Result<Pa
             .map(|(path, name)| format!("{flag}={}={name}", path.display()))
             .join(" ")
     };
-    let mut cargo = build_one(binary, helper)?;
+    let mut cargo = build_one("release", binary, helper)?;
     cargo
         .env(
             "RUSTFLAGS",
@@ -127,7 +132,7 @@ pub(crate) fn released(binary: &'static str, helper: Option<&Path>) -> Result<Pa
 /// Compiles everything in the root; gives the programs with tests.
 pub(crate) fn everything(root: &Pristine) -> Result<Vec<TestProgram>, Error> {
     let compile = |arguments: &[&str], helper: Option<&Path>| {
-        let cargo = build(arguments, helper)?;
+        let cargo = build(PROFILE, arguments, helper)?;
         artifacts(&arguments.join(" "), root.inside(&cargo))
     };
     let [example, sample] = ONE_FEATURE_SET;
@@ -173,16 +178,17 @@ struct Package {
     targets: Vec<Target>,
 }
 
-fn build_one(binary: &str, helper: Option<&Path>) -> Result<Command, Error> {
-    let mut cargo = build(&["build", "--bin", binary], helper)?;
+fn build_one(profile: &str, binary: &str, helper: Option<&Path>) -> Result<Command, Error> {
+    let mut cargo = build(profile, &["build", "--bin", binary], helper)?;
     cargo.args(ONE_FEATURE_SET);
     Ok(cargo)
 }
 
-fn build(arguments: &[&str], helper: Option<&Path>) -> Result<Command, Error> {
+fn build(profile: &str, arguments: &[&str], helper: Option<&Path>) -> Result<Command, Error> {
     let mut cargo = cargo()?;
     cargo.args(arguments).args([
-        "--release",
+        "--profile",
+        profile,
         "--workspace",
         "--message-format=json-render-diagnostics",
     ]);

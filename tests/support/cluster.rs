@@ -21,23 +21,27 @@ pub struct Member<'a> {
     pub key: &'a str,
     /// Client port.
     pub port: u16,
+    /// Another port at which it may be, as clients know it while members get other ports.
+    pub other_port: Option<u16>,
 }
 
 impl Member<'_> {
     /// Runs `etcdctl` on the host, over TLS with the client certificate of `of`.
     pub fn etcdctl_as(&self, of: &str, arguments: &[&str]) -> Result<String, Box<dyn Error>> {
         let stem = format!("/etc/etcd/ssl/etcd-{of}-{}-client", self.key);
-        let endpoint = match self.host.address() {
-            std::net::IpAddr::V4(address) => format!("https://{address}:{}", self.port),
-            std::net::IpAddr::V6(address) => format!("https://[{address}]:{}", self.port),
-        };
+        let ports = std::iter::once(self.port).chain(self.other_port);
+        let endpoints = ports.map(|port| match self.host.address() {
+            std::net::IpAddr::V4(address) => format!("https://{address}:{port}"),
+            std::net::IpAddr::V6(address) => format!("https://[{address}]:{port}"),
+        });
+        let endpoints = endpoints.collect::<Vec<_>>().join(",");
         let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
         let mut argv = vec![
             "env",
             "ETCDCTL_API=3",
             "/opt/bin/etcdctl",
             "--endpoints",
-            &endpoint,
+            &endpoints,
             "--cacert",
             "/etc/etcd/ssl/main-root_ca.crt",
             "--cert",

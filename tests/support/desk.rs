@@ -205,7 +205,7 @@ impl Desk {
     pub fn start(&self, arguments: &[&str], log: &Path) -> Result<Child, Box<dyn Error>> {
         let mut command = self.command(arguments)?;
         command
-            .env("TF_LOG_PROVIDER", "info")
+            .env("TF_LOG_PROVIDER", "debug")
             .env("TF_LOG_PATH", log);
         Ok(command
             .stdout(Stdio::piped())

@@ -1,7 +1,6 @@
 //! What tests share: a site of real hosts, a working directory in which a CLI runs with the built provider, and a
 //! Core of our own that speaks to a provider without any CLI.
 
-pub mod bucket;
 pub mod client;
 pub mod cluster;
 pub mod desk;

@@ -113,6 +113,7 @@ impl Site {
             cluster: "demo",
             key: KEYS[number - 1],
             port: 2379,
+            other_port: None,
         }
     }
 

@@ -1,125 +1,70 @@
-//! Backups of a small store and of a large one, to a real S3 server on this machine.
+//! Backups of a small store and of a large one, and the way back from them.
 
-use std::fs;
-use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Command;
 use std::thread;
-use std::time::{Duration, Instant};
 
-use super::{Error, memory, timed};
+use serde_json::json;
+
+use super::{Error, Figures, memory, place, timed};
 use crate::bridge::Family;
-use crate::command::{self, command};
-use crate::home::{self, Home};
+use crate::bucket::{self, Bucket};
+use crate::command;
+use crate::home::Home;
 use crate::host::Host;
-use crate::lab::Lab;
 use crate::program::Program;
-use crate::provider::{Cli, Provider};
-use crate::repository;
+use crate::provider::Provider;
 
-/// Names the server's access key.
-const KEY: &str = "bench";
-/// Its secret part, for a server that lives as long as the measurement.
-const SECRET: &str = "bench-of-this-machine";
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
-const LISTENS_WITHIN: Duration = Duration::from_secs(30);
+/// Members of the cluster. As many hosts more are there for the way back.
+const MEMBERS: usize = 3;
 /// The helper as a person calls it.
 const HELPER: &str = "/opt/etcd-node/current/etcd-node";
-/// Gives the first cluster 512 values of 1 MB.
+/// Gives the cluster 2000 values of 1 MB.
 const FILL: &str = "head -c 1000000 /dev/urandom > /root/value
-for number in $(seq 512); do etcdctl put \"large/$number\" < /root/value > /dev/null; done";
+seq 2000 | xargs -P 4 -I{} sh -c 'etcdctl put large/{} < /root/value > /dev/null'";
 /// What a person would do without the provider, and without encryption.
-const PLAIN: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1 && sha256sum /root/plain.db > /root/plain.sum
-curl --fail --silent --user \"$KEY:$SECRET\" --aws-sigv4 aws:amz:us-east-1:s3 --upload-file /root/plain.db \"$URL/bench/plain.db\"";
+const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
+sha256sum /root/plain.db > /root/plain.sum
+$CURL --upload-file /root/plain.db $URL/plain.db
+rm /root/plain.db";
+/// The way back by the same means.
+const FETCH: &str = "$CURL --output /root/plain.db $URL/plain.db
+etcdutl snapshot restore /root/plain.db --data-dir /root/restored > /dev/null 2>&1
+rm -r /root/plain.db /root/restored";
+/// How long 200 writes take, each in ms on a line.
+const WRITE: &str = "for number in $(seq 200); do
+  begun=$(date +%s%N); etcdctl put small \"$number\" > /dev/null; echo $((($(date +%s%N) - begun) / 1000000))
+done";
 
-/// What was measured.
-pub(super) struct Values {
-    /// Seconds for a store with hardly anything in it.
-    pub(super) small: f64,
-    /// Seconds for half a gigabyte.
-    pub(super) large: f64,
-    /// Seconds of the same by etcdctl, sha256sum and curl.
-    pub(super) plain: f64,
-    /// MiB of the helper with the large one.
-    pub(super) peak: f64,
-}
-
-/// An S3 server; it is killed when this is dropped.
-struct Server {
-    child: Child,
-    address: SocketAddr,
-}
-
-impl Server {
-    fn start(home: &Home, lab: &Lab, directory: &Path) -> Result<Self, Error> {
-        let binary = Program::newest("versitygw")?
-            .ensure(home)?
-            .join("versitygw");
-        home::make_directory(&directory.join("bench"))?;
-        let failed = |source| Error::File {
-            path: binary.clone(),
-            source,
-        };
-        let gateway = lab.network().map(|network| network.gateway(Family::V4));
-        let gateway = gateway.expect("hosts of a lab have a network");
-        let free = TcpListener::bind((gateway, 0)).map_err(failed)?;
-        let address = free.local_addr().map_err(failed)?;
-        drop(free);
-        let child = command(&[&binary])
-            .args(["--quiet", "--port", &address.to_string(), "posix"])
-            .arg(directory)
-            .env("ROOT_ACCESS_KEY_ID", KEY)
-            .env("ROOT_SECRET_ACCESS_KEY", SECRET)
-            .stdout(Stdio::null())
-            .spawn()
-            .map_err(failed)?;
-        let server = Self { child, address };
-        let end = Instant::now() + LISTENS_WITHIN;
-        while TcpStream::connect(address).is_err() {
-            if Instant::now() > end {
-                return Err(Error::TooLong {
-                    what: "the start of an S3 server",
-                    deadline: LISTENS_WITHIN,
-                });
-            }
-            thread::sleep(LOOK_AGAIN);
-        }
-        Ok(server)
-    }
-
-    fn url(&self) -> String {
-        format!("http://{}", self.address)
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-/// Measures backups of the cluster `first`, whose configuration is in `directory`.
+/// Measures on hosts of its own.
 pub(super) fn measure(
     home: &Home,
     provider: &Provider,
-    lab: &Lab,
-    directory: &Path,
-) -> Result<Values, Error> {
-    let server = Server::start(home, lab, &lab.directory().join("objects"))?;
-    let from = repository::root().join("tests/lab/bench/backup.tf");
-    fs::copy(&from, directory.join("backup.tf"))
-        .map_err(|source| Error::File { path: from, source })?;
-    let mut apply = provider.command(home, Cli::Tofu, directory)?;
-    apply
-        .args(["apply", "-input=false", "-auto-approve", "-var=second=true"])
-        .env("TF_VAR_endpoint", server.url())
-        .env("TF_VAR_access_key_id", KEY)
-        .env("TF_VAR_secret_access_key", SECRET);
-    let what = "a backup schedule";
-    command::output(&mut apply).map_err(|source| Error::Measure { what, source })?;
-    let host = &lab.hosts()[1];
+    archives: &Path,
+    figures: &mut Figures,
+) -> Result<(), Error> {
+    let lab = place::lab(home, 2 * MEMBERS)?;
+    let network = lab.network().expect("hosts of a lab have a network");
+    let bucket = Bucket::start_at(network.gateway(Family::V4))?;
+    let (hosts, others) = lab.hosts().split_at(MEMBERS);
+    let [identity, recipient] = key(home)?;
+    let place = |name: &str, hosts: &[Host]| {
+        let mut variables = place::variables(hosts, archives);
+        variables["bucket"] = json!({
+            "name": bucket.name(),
+            "endpoint": bucket.endpoint(),
+            "access_key_id": bucket::KEY,
+            "secret_access_key": bucket::SECRET,
+            "identity": identity,
+            "recipient": recipient,
+        });
+        let directory = lab.directory().join(name);
+        place::Place::new(home, provider, directory, "clusters.tf", &variables)
+    };
+    let cluster = place("clusters", hosts)?;
+    cluster.apply("a cluster with backups", &[])?;
+    let shell = |host: &Host, commands: &str| shell(host, &bucket, commands);
+    let host = &hosts[1];
     let take = || {
         timed(|| {
             Ok(host
@@ -127,16 +72,74 @@ pub(super) fn measure(
                 .map(drop)?)
         })
     };
+
     let small = take()?;
-    shell(host, &server, FILL)?;
-    let plain = timed(|| shell(host, &server, PLAIN))?;
+    let what = "Backup of a small cluster, until the store has confirmed it";
+    figures.seconds(what, "1 s", small, None);
+    let away = place("again", others)?;
+    let seconds = away.apply("a cluster from a backup", &["-var=restore=new hosts"])?;
+    let what = "A CA and 3 members on new hosts, with the data of that backup";
+    figures.seconds(what, "15 s", seconds, None);
+
+    shell(host, FILL)?;
+    let plain = timed(|| shell(host, SAVE).map(drop))?;
     let (large, peak) = memory::watched(&helper(host)?, take);
-    Ok(Values {
-        small,
-        large: large?,
+    let floor = ("etcdctl, sha256sum and curl, not encrypted", plain);
+    let what = "Backup of 2 GB, encrypted";
+    figures.seconds(what, "1.25 times the floor", large?, Some(floor));
+    let what = "Resident memory of the helper meanwhile";
+    figures.add((what, "MiB", peak), "64 MiB", None);
+
+    let alone = times(&shell(host, WRITE)?);
+    let beside = thread::scope(|scope| {
+        let backup = scope.spawn(take);
+        let beside = shell(host, WRITE);
+        backup.join().expect("a backup does not panic").and(beside)
+    })?;
+    let beside = times(&beside);
+    for (what, floor, share) in [
+        ("A write by etcdctl meanwhile", "without a backup", 50),
+        ("The slowest of 200 such writes", "without a backup", 100),
+    ] {
+        let [beside, alone] = [&beside, &alone].map(|times| times[(times.len() - 1) * share / 100]);
+        figures.add((what, "ms", beside), "", Some((floor, alone)));
+    }
+
+    let plain = timed(|| {
+        thread::scope(|scope| {
+            let fetch = |host| scope.spawn(move || shell(host, FETCH).map(drop));
+            let fetched: Vec<_> = hosts.iter().map(fetch).collect();
+            let mut fetched = fetched.into_iter();
+            fetched.try_for_each(|fetched| fetched.join().expect("a shell does not panic"))
+        })
+    })?;
+    let seconds = cluster.apply("a restore", &["-var=restore=in place"])?;
+    let floor = (
+        "curl and etcdutl on the 3 hosts at once, with no member started",
         plain,
-        peak,
-    })
+    );
+    let what = "Restore of 2 GB in place";
+    figures.seconds(what, "", seconds, Some(floor));
+    Ok(lab.down()?)
+}
+
+/// A new identity of `age`, and its recipient.
+fn key(home: &Home) -> Result<[String; 2], Error> {
+    let program = Program::newest("age")?.ensure(home)?.join("age-keygen");
+    let what = "a key for backups";
+    let identity = command::output(&mut Command::new(program));
+    let identity = identity.map_err(|source| Error::Measure { what, source })?;
+    let mut lines = identity.lines();
+    let recipient = lines.find_map(|line| line.strip_prefix("# public key: "));
+    let recipient = recipient.unwrap_or_default().to_owned();
+    Ok([identity, recipient])
+}
+
+/// Milliseconds, the shortest first.
+fn times(text: &str) -> Vec<f64> {
+    let mut times: Vec<f64> = text.lines().filter_map(|line| line.parse().ok()).collect();
+    times.sort_by(f64::total_cmp);
+    times
 }
 
 /// Where the helper of a host lies, as its processes see it.
@@ -145,15 +148,18 @@ fn helper(host: &Host) -> Result<PathBuf, Error> {
     Ok(PathBuf::from(path))
 }
 
-/// Runs commands on the host of the second member, with etcd's client set up.
-fn shell(host: &Host, server: &Server, commands: &str) -> Result<(), Error> {
+/// Runs commands on a host, with the clients of etcd and S3 set up.
+fn shell(host: &Host, bucket: &Bucket, commands: &str) -> Result<String, Error> {
     let text = format!(
-        "set -e\nexport PATH=$PATH:/opt/bin KEY={KEY} SECRET={SECRET} URL={}\n\
+        "set -e\nexport PATH=$PATH:/opt/bin:$(echo /opt/etcd/3*) URL={}/{}\n\
+         export CURL=\"curl --fail --silent --user {}:{} --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD\"\n\
          export ETCDCTL_ENDPOINTS=https://127.0.0.1:2379 ETCDCTL_CACERT=/etc/etcd/ssl/main-root_ca.crt\n\
-         export ETCDCTL_CERT=/etc/etcd/ssl/etcd-first-2-client.crt ETCDCTL_KEY=/etc/etcd/ssl/etcd-first-2-client.key\n\
+         export ETCDCTL_CERT=$(echo /etc/etcd/ssl/*-client.crt) ETCDCTL_KEY=$(echo /etc/etcd/ssl/*-client.key)\n\
          {commands}",
-        server.url()
+        bucket.endpoint(),
+        bucket.name(),
+        bucket::KEY,
+        bucket::SECRET,
     );
-    host.root_text(&["sh", "-c", &text])?;
-    Ok(())
+    Ok(host.root_text(&["sh", "-c", &text])?)
 }

@@ -140,9 +140,13 @@ pub(super) fn etcd_alone(home: &Home, lab: &Lab) -> Result<f64, Error> {
 }
 
 /// Seconds of a plan of an empty configuration.
-pub(super) fn plan_of_nothing(home: &Home, provider: &Provider, lab: &Lab) -> Result<f64, Error> {
+pub(super) fn plan_of_nothing(
+    home: &Home,
+    provider: &Provider,
+    directory: &Path,
+) -> Result<f64, Error> {
     let what = "a plan of nothing";
-    let directory = lab.directory().join("nothing");
+    let directory = directory.join("nothing");
     home::make_directory(&directory)?;
     let path = directory.join("main.tf");
     fs::write(&path, "").map_err(|source| Error::File { path, source })?;

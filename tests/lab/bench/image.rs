@@ -9,16 +9,18 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 
-use super::{Error, memory, timed};
+use super::place::Place;
+use super::{Error, Figures, floor, memory, timed};
 use crate::command::{self, command};
 use crate::home::{self, Home};
 use crate::program::Program;
-use crate::provider::{Cli, Provider};
-use crate::repository;
+use crate::provider::Provider;
 use crate::workspace;
 
 /// Size of the image, in bytes.
 const SIZE: u64 = 1 << 30;
+/// `/tmp` may be memory.
+const LARGE_FILES: &str = "/var/tmp";
 /// Id of a schematic without anything in it.
 const ID: &str = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
@@ -47,20 +49,6 @@ impl Servers {
             factory: workspace::binary("factory-server", None)?,
         })
     }
-}
-
-/// What one run measured.
-pub(super) struct Values {
-    /// Seconds of the apply.
-    pub(super) apply: f64,
-    /// Seconds of the same by curl.
-    pub(super) curl: f64,
-    /// MiB of the provider in the apply.
-    pub(super) peak: f64,
-    /// Seconds of a plan without change.
-    pub(super) plan: f64,
-    /// Builds and uploads for a second consumer of the same image.
-    pub(super) second: f64,
 }
 
 /// A server that runs; it is killed when this is dropped.
@@ -148,62 +136,58 @@ impl Drop for Server {
     }
 }
 
-/// Measures in `directory`, which holds several copies of the image for a while.
+/// Measures in a directory that holds several copies of the image for a while.
 pub(super) fn measure(
     home: &Home,
     provider: &Provider,
-    servers: &Servers,
-    directory: &Path,
-) -> Result<Values, Error> {
+    figures: &mut Figures,
+) -> Result<(), Error> {
+    let servers = Servers::ensure(home)?;
+    let temporary = tempfile::tempdir_in(LARGE_FILES).map_err(|source| Error::File {
+        path: LARGE_FILES.into(),
+        source,
+    })?;
+    let directory = temporary.path();
     let storages = directory.join("storages").display().to_string();
     home::make_directory(Path::new(&storages))?;
     let mut proxmox = Server::start(home, &servers.proxmox, &["0", &storages], false)?;
     let mut factory = Server::start(home, &servers.factory, &[&SIZE.to_string()], true)?;
-
+    let nothing = floor::plan_of_nothing(home, provider, directory)?;
     let curl = by_curl(&proxmox.about, &factory.about, directory)?;
     let sent_before = sent(&proxmox.ask()?);
 
-    let first = configuration(&proxmox.about, &factory.about, &directory.join("first"))?;
-    let tofu = |what: &'static str, place: &Path, arguments: &[&str]| {
-        let mut tofu = provider.command(home, Cli::Tofu, place)?;
-        tofu.args(arguments)
-            .env("XDG_CACHE_HOME", directory.join("cache"));
-        timed(|| {
-            command::output(&mut tofu)
-                .map(drop)
-                .map_err(|source| Error::Measure { what, source })
-        })
+    let variables = variables(&proxmox.about, &factory.about);
+    let place = |name| {
+        Place::new(
+            home,
+            provider,
+            directory.join(name),
+            "images.tf",
+            &variables,
+        )
     };
-    let apply = ["apply", "-input=false", "-auto-approve"];
-    tofu("init", &first, &["init", "-input=false"])?;
-    let (seconds, peak) = memory::watched(&provider.binary, || {
-        tofu("an image for three storages", &first, &apply)
+    let first = place("first")?;
+    let (apply, peak) = memory::watched(&provider.binary, || {
+        first.apply("an image for three storages", &[])
     });
-    let seconds = seconds?;
-    let plan = tofu(
-        "a plan of an image",
-        &first,
-        &["plan", "-input=false", "-detailed-exitcode"],
-    )?;
+    let apply = apply?;
+    let plan = first.plan("a plan of an image", &[])?;
 
     let before = builds(&factory.ask()?) + sent(&proxmox.ask()?);
     assert!(before > sent_before, "the apply has sent something");
-    let second = configuration(&proxmox.about, &factory.about, &directory.join("second"))?;
-    tofu("init", &second, &["init", "-input=false"])?;
-    tofu("the image of a second cluster", &second, &apply)?;
+    place("second")?.apply("the image of a second cluster", &[])?;
     let after = builds(&factory.ask()?) + sent(&proxmox.ask()?);
-    drop((proxmox, factory));
-    fs::remove_dir_all(directory).map_err(|source| Error::File {
-        path: directory.to_owned(),
-        source,
-    })?;
-    Ok(Values {
-        apply: seconds,
-        curl,
-        peak,
-        plan,
-        second: f64::from(after - before),
-    })
+
+    let floor = ("tofu plan of nothing", nothing);
+    let what = "Plan without change of an image on 3 nodes";
+    figures.seconds(what, "0.5 s", plan, Some(floor));
+    let floor = "curl and sha256sum: fetch it, send it to 3 nodes at once";
+    let what = "An image of 1 GiB from the factory to 3 storages";
+    figures.seconds(what, "1.25 times the floor", apply, Some((floor, curl)));
+    figures.add(("Resident memory of that", "MiB", peak), "64 MiB", None);
+    let what = "Builds and uploads for a second cluster on that image";
+    figures.add((what, "", f64::from(after - before)), "0", None);
+    Ok(())
 }
 
 fn sent(said: &Json) -> u32 {
@@ -226,26 +210,19 @@ fn nodes(proxmox: &Json) -> Vec<&Json> {
     proxmox["nodes"].as_array().into_iter().flatten().collect()
 }
 
-/// A directory with the configuration and its variables.
-fn configuration(proxmox: &Json, factory: &Json, directory: &Path) -> Result<PathBuf, Error> {
-    home::make_directory(directory)?;
-    let from = repository::root().join("tests/lab/bench/image.tf");
-    fs::copy(&from, directory.join("main.tf"))
-        .map_err(|source| Error::File { path: from, source })?;
+/// What `images.tf` needs to know of the servers.
+fn variables(proxmox: &Json, factory: &Json) -> Json {
     let nodes = nodes(proxmox);
     let endpoints = nodes
         .iter()
         .map(|node| (text(node, "node").to_owned(), node["endpoint"].clone()));
-    let variables = json!({
+    json!({
         "endpoint": nodes[0]["endpoint"],
         "node_endpoints": endpoints.collect::<serde_json::Map<_, _>>(),
         "fingerprints": nodes.iter().map(|node| &node["fingerprint"]).collect::<Vec<_>>(),
         "api_token": proxmox["api_token"],
         "factory": factory["url"],
-    });
-    let path = directory.join("terraform.tfvars.json");
-    fs::write(&path, format!("{variables:#}\n")).map_err(|source| Error::File { path, source })?;
-    Ok(directory.to_owned())
+    })
 }
 
 /// Seconds of what anybody would do by hand: fetch the image, compute its checksum, send it to all nodes at once, and wait

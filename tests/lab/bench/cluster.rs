@@ -1,0 +1,77 @@
+//! A CA and clusters on clean hosts.
+
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Instant;
+
+use super::{Error, Figures, floor, memory, place};
+use crate::command::command;
+use crate::home::Home;
+use crate::provider::Provider;
+
+/// Hosts, and so members of each cluster.
+const HOSTS: usize = 3;
+/// What go-plugin tells a provider to show that it was started by a CLI (`Handshake` in both CLIs' `plugin/serve.go`).
+const COOKIE: (&str, &str) = (
+    "TF_PLUGIN_MAGIC_COOKIE",
+    "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
+);
+
+pub(super) fn measure(
+    home: &Home,
+    provider: &Provider,
+    archives: &Path,
+    figures: &mut Figures,
+) -> Result<(), Error> {
+    let lab = place::lab(home, HOSTS)?;
+    let login = floor::login(&lab)?;
+    let copy = floor::copy(&lab, archives)?;
+    let alone = floor::etcd_alone(home, &lab)?;
+    let nothing = floor::plan_of_nothing(home, provider, lab.directory())?;
+
+    let directory = lab.directory().join("clusters");
+    let variables = place::variables(lab.hosts(), archives);
+    let place = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
+    let (create, peak) = memory::watched(&provider.binary, || place.apply("create", &[]));
+    let create = create?;
+    let second = place.apply("second cluster", &["-var=second=true"])?;
+    let plan = place.plan("plan", &["-var=second=true"])?;
+    let handshake = handshake(&provider.binary)?;
+    lab.down()?;
+
+    let etcd = Some(("etcd alone: start of 3 members to healthy", alone));
+    let what = "Create a CA and 3 members from clean hosts";
+    figures.seconds(what, "10 s", create, etcd);
+    figures.seconds("Second cluster on the same hosts", "6 s", second, etcd);
+    let floor = ("tofu plan of nothing and one SSH login", nothing + login);
+    figures.seconds("Plan without change", "1 s", plan, Some(floor));
+    let what = "Start of the provider to its handshake";
+    figures.add((what, "ms", handshake * 1000.0), "50 ms", None);
+    figures.add(("Resident memory in apply", "MiB", peak), "60 MiB", None);
+    let what = "What the first costs more: a CA, programs on the hosts";
+    let floor = ("scp of the same archives", copy);
+    figures.seconds(what, "", create - second, Some(floor));
+    Ok(())
+}
+
+/// Seconds from the provider's start until it says where it listens.
+fn handshake(binary: &Path) -> Result<f64, Error> {
+    let failed = |source| Error::File {
+        path: binary.to_owned(),
+        source,
+    };
+    let mut provider = command(&[binary]);
+    provider
+        .env(COOKIE.0, COOKIE.1)
+        .env("PLUGIN_PROTOCOL_VERSIONS", "5");
+    provider.stdout(Stdio::piped()).stderr(Stdio::null());
+    let begun = Instant::now();
+    let mut child = provider.spawn().map_err(failed)?;
+    let stdout = child.stdout.take().expect("the provider's output is piped");
+    let read = BufReader::new(stdout).read_line(&mut String::new());
+    let seconds = begun.elapsed().as_secs_f64();
+    child.kill().and_then(|()| child.wait()).map_err(failed)?;
+    read.map_err(failed)?;
+    Ok(seconds)
+}

@@ -1,0 +1,131 @@
+# What `cargo lab bench` measures: a CA and a cluster, with backups or without, and a second cluster on the same hosts.
+
+terraform {
+  required_providers {
+    etcd = {
+      source = "etcd-fleet/etcd"
+    }
+  }
+}
+
+variable "hosts" {
+  type = list(string)
+}
+
+variable "private_key_file" {
+  type = string
+}
+
+variable "known_hosts_file" {
+  type = string
+}
+
+variable "download_mirror" {
+  type = string
+}
+
+variable "second" {
+  type    = bool
+  default = false
+}
+
+variable "bucket" {
+  type = object({
+    name              = string
+    endpoint          = string
+    access_key_id     = string
+    secret_access_key = string
+    identity          = string
+    recipient         = string
+  })
+  default = null
+}
+
+variable "restore" {
+  description = "Any text: the first cluster gets the data of its latest backup."
+  type        = string
+  default     = null
+}
+
+provider "etcd" {
+  ssh {
+    user             = "root"
+    private_key_file = var.private_key_file
+    known_hosts_file = var.known_hosts_file
+  }
+  download {
+    mirror = var.download_mirror
+  }
+}
+
+locals {
+  nodes = { for i, host in var.hosts : tostring(i + 1) => { host = host } }
+}
+
+resource "etcd_step_ca" "main" {
+  name        = "main"
+  nodes       = { "1" = local.nodes["1"] }
+  active_node = "1"
+}
+
+resource "etcd_cluster" "first" {
+  name                = "first"
+  issuer              = etcd_step_ca.main.issuer
+  nodes               = local.nodes
+  quota_backend_bytes = 4294967296
+
+  dynamic "restore" {
+    for_each = var.restore[*]
+    content {
+      from     = "latest"
+      trigger  = restore.value
+      identity = var.bucket.identity
+
+      s3 {
+        bucket            = var.bucket.name
+        endpoint          = var.bucket.endpoint
+        access_key_id     = var.bucket.access_key_id
+        secret_access_key = var.bucket.secret_access_key
+      }
+    }
+  }
+
+  lifecycle {
+    postcondition {
+      condition     = self.status == "ready"
+      error_message = "etcd cluster ${self.name}: ${self.status}"
+    }
+  }
+}
+
+resource "etcd_cluster" "second" {
+  count       = var.second ? 1 : 0
+  name        = "second"
+  issuer      = etcd_step_ca.main.issuer
+  nodes       = local.nodes
+  client_port = 2479
+  peer_port   = 2480
+
+  lifecycle {
+    postcondition {
+      condition     = self.status == "ready"
+      error_message = "etcd cluster ${self.name}: ${self.status}"
+    }
+  }
+}
+
+resource "etcd_backup_schedule" "first" {
+  count           = var.bucket == null || var.restore != null ? 0 : 1
+  name            = "first"
+  cluster         = etcd_cluster.first.cluster
+  schedule        = "daily"
+  recipients      = [var.bucket.recipient]
+  secrets_version = 1
+
+  s3 {
+    bucket            = var.bucket.name
+    endpoint          = var.bucket.endpoint
+    access_key_id     = var.bucket.access_key_id
+    secret_access_key = var.bucket.secret_access_key
+  }
+}

@@ -1,0 +1,126 @@
+//! The table of what was measured, each figure beside its floor.
+
+/// One figure of all runs.
+#[derive(Debug)]
+struct Figure {
+    what: &'static str,
+    unit: &'static str,
+    /// One value a run.
+    values: Vec<f64>,
+}
+
+impl Figure {
+    /// The middle value; of an even number the lower of the two in the middle.
+    fn median(&self) -> Option<f64> {
+        let mut values = self.values.clone();
+        values.sort_by(f64::total_cmp);
+        values.get(values.len().checked_sub(1)? / 2).copied()
+    }
+
+    fn shown(&self) -> String {
+        let median = self.median();
+        median.map_or_else(String::new, |value| format!("{value:.1} {}", self.unit))
+    }
+}
+
+#[derive(Debug)]
+struct Row {
+    figure: Figure,
+    /// What is to be reached, as text with its unit.
+    goal: &'static str,
+    floor: Option<Figure>,
+}
+
+/// What was measured, in the order in which it was first told.
+#[derive(Debug, Default)]
+pub struct Figures(Vec<Row>);
+
+impl Figures {
+    /// One more value of a figure, in seconds, and of what nothing can go below.
+    pub(super) fn seconds(
+        &mut self,
+        what: &'static str,
+        goal: &'static str,
+        value: f64,
+        floor: Option<(&'static str, f64)>,
+    ) {
+        self.add((what, "s", value), goal, floor);
+    }
+
+    /// The same of a figure in another unit, as `(what, unit, value)`.
+    pub(super) fn add(
+        &mut self,
+        (what, unit, value): (&'static str, &'static str, f64),
+        goal: &'static str,
+        floor: Option<(&'static str, f64)>,
+    ) {
+        let new = |what| Figure {
+            what,
+            unit,
+            values: Vec::new(),
+        };
+        let place = self.0.iter().position(|row| row.figure.what == what);
+        let place = place.unwrap_or_else(|| {
+            self.0.push(Row {
+                figure: new(what),
+                goal,
+                floor: floor.map(|(what, _)| new(what)),
+            });
+            self.0.len() - 1
+        });
+        let row = &mut self.0[place];
+        row.figure.values.push(value);
+        if let (Some(figure), Some((_, value))) = (&mut row.floor, floor) {
+            figure.values.push(value);
+        }
+    }
+
+    /// The table as Markdown, with what it was measured on.
+    pub fn markdown(&self) -> String {
+        let cores = std::thread::available_parallelism().map_or(0, std::num::NonZero::get);
+        let runs = self.0.iter().map(|row| row.figure.values.len()).max();
+        let head = format!(
+            "# Performance\n\nWritten by `cargo lab bench`: medians of {} runs on {cores} cores, Debian 12 hosts, OpenTofu, \
+             the release build of the provider.\nThe floor is what nothing on the same machine can go below.\n\n\
+             | What | Measured | Goal | Floor | The floor is |\n|---|---|---|---|---|\n",
+            runs.unwrap_or_default()
+        );
+        head + &self.0.iter().map(line).collect::<String>()
+    }
+}
+
+fn line(row: &Row) -> String {
+    let floor = row.floor.as_ref();
+    format!(
+        "| {} | {} | {} | {} | {} |\n",
+        row.figure.what,
+        row.figure.shown(),
+        row.goal,
+        floor.map(Figure::shown).unwrap_or_default(),
+        floor.map_or("", |floor| floor.what),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_has_the_medians_of_all_runs() {
+        let mut figures = Figures::default();
+        for (value, floor) in [(3.0, 1.0), (1.0, 0.5), (2.0, 0.7)] {
+            figures.seconds("A plan", "1 s", value, Some(("a login", floor)));
+        }
+        figures.add(("Memory", "MiB", 4.0), "", None);
+        figures.add(("Memory", "MiB", 1.0), "", None);
+        let text = figures.markdown();
+        let lines: Vec<&str> = text.lines().skip(7).collect();
+        assert_eq!(
+            lines,
+            [
+                "| A plan | 2.0 s | 1 s | 0.7 s | a login |",
+                "| Memory | 1.0 MiB |  |  |  |"
+            ]
+        );
+    }
+}

@@ -1,0 +1,90 @@
+//! Hosts that have never seen the provider, and directories in which OpenTofu applies configurations to them.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value as Json, json};
+
+use super::{Error, timed};
+use crate::base::Release;
+use crate::command;
+use crate::home::{self, Home};
+use crate::host::Host;
+use crate::lab::Lab;
+use crate::provider::{Cli, Provider};
+use crate::repository;
+use crate::spec::{HostSpec, Spec};
+
+/// A lab of new hosts.
+pub(super) fn lab(home: &Home, hosts: usize) -> Result<Lab, Error> {
+    let name = format!("bench-{}", std::process::id());
+    let hosts = vec![HostSpec::new(Release::Bookworm); hosts];
+    Ok(Lab::up(home, &Spec::ephemeral(&name, hosts))?)
+}
+
+/// What `clusters.tf` needs to know of hosts.
+pub(super) fn variables(hosts: &[Host], archives: &Path) -> Json {
+    json!({
+        "hosts": hosts.iter().map(|host| host.address().to_string()).collect::<Vec<_>>(),
+        "private_key_file": hosts[0].private_key_file(),
+        "known_hosts_file": hosts[0].known_hosts_file(),
+        "download_mirror": archives,
+    })
+}
+
+/// A configuration in a directory of its own.
+pub(super) struct Place<'a> {
+    home: &'a Home,
+    provider: &'a Provider,
+    directory: PathBuf,
+}
+
+impl<'a> Place<'a> {
+    /// `file` is one of this directory's configurations.
+    pub(super) fn new(
+        home: &'a Home,
+        provider: &'a Provider,
+        directory: PathBuf,
+        file: &str,
+        variables: &Json,
+    ) -> Result<Self, Error> {
+        home::make_directory(&directory)?;
+        let from = repository::root().join("tests/lab/bench").join(file);
+        fs::copy(&from, directory.join("main.tf"))
+            .map_err(|source| Error::File { path: from, source })?;
+        let path = directory.join("terraform.tfvars.json");
+        fs::write(&path, format!("{variables:#}\n"))
+            .map_err(|source| Error::File { path, source })?;
+        let place = Self {
+            home,
+            provider,
+            directory,
+        };
+        place.tofu("init", &["init"])?;
+        Ok(place)
+    }
+
+    /// Seconds of an apply.
+    pub(super) fn apply(&self, what: &'static str, variables: &[&str]) -> Result<f64, Error> {
+        self.tofu(what, &[&["apply", "-auto-approve"], variables].concat())
+    }
+
+    /// Seconds of a plan without change; one with a change fails.
+    pub(super) fn plan(&self, what: &'static str, variables: &[&str]) -> Result<f64, Error> {
+        self.tofu(what, &[&["plan", "-detailed-exitcode"], variables].concat())
+    }
+
+    fn tofu(&self, what: &'static str, arguments: &[&str]) -> Result<f64, Error> {
+        let mut tofu = self
+            .provider
+            .command(self.home, Cli::Tofu, &self.directory)?;
+        tofu.args(arguments)
+            .env("TF_INPUT", "0")
+            .env("XDG_CACHE_HOME", self.directory.with_file_name("cache"));
+        timed(|| {
+            command::output(&mut tofu)
+                .map(drop)
+                .map_err(|source| Error::Measure { what, source })
+        })
+    }
+}

@@ -1,0 +1,158 @@
+//! A real S3 server with one bucket, for states and backups.
+
+use std::fs;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use tempfile::TempDir;
+
+use crate::command::command;
+use crate::home::{self, Home};
+use crate::program::{self, Program};
+
+/// Its access key.
+pub const KEY: &str = "ops";
+/// The secret part of it, for a server that lives as long as what uses it.
+pub const SECRET: &str = "correct-horse-battery";
+const BUCKET: &str = "states";
+/// Where objects lie: they may be large, and `/tmp` may be memory.
+const LARGE_FILES: &str = "/var/tmp";
+/// Tries to find a port that nobody else takes before the server does.
+const TRIES: usize = 10;
+const LISTENS_WITHIN: Duration = Duration::from_secs(30);
+const LOOK_AGAIN: Duration = Duration::from_millis(20);
+
+/// The server could not be started.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The lab's home.
+    #[error(transparent)]
+    Home(#[from] home::Error),
+    /// The program.
+    #[error(transparent)]
+    Program(#[from] program::Error),
+    /// Files, ports and processes of this machine.
+    #[error("start an S3 server")]
+    Machine(#[from] io::Error),
+    /// It ended at once, or never listened.
+    #[error("the S3 server did not listen within {} s", LISTENS_WITHIN.as_secs())]
+    Silent,
+}
+
+/// A server; it ends when this is dropped, and its objects are gone.
+#[derive(Debug)]
+pub struct Bucket {
+    child: Child,
+    address: SocketAddr,
+    directory: TempDir,
+}
+
+impl Bucket {
+    /// A server with an empty bucket. The bucket keeps no versions: with them, this server takes an object that was
+    /// removed for one that is there, and a lock could be taken once only.
+    pub fn start() -> Result<Self, Error> {
+        Self::start_at(Ipv4Addr::LOCALHOST.into())
+    }
+
+    /// The same at an address of this machine that hosts of the lab reach.
+    pub fn start_at(address: IpAddr) -> Result<Self, Error> {
+        let bucket = Self::bare(address, false)?;
+        fs::create_dir(bucket.path(""))?;
+        Ok(bucket)
+    }
+
+    /// A server without any bucket, which would keep versions.
+    pub fn absent() -> Result<Self, Error> {
+        Self::bare(Ipv4Addr::LOCALHOST.into(), true)
+    }
+
+    fn bare(ip: IpAddr, keeps_versions: bool) -> Result<Self, Error> {
+        let program = Program::newest("versitygw")?;
+        let binary = program.ensure(&Home::open()?)?.join("versitygw");
+        let directory = tempfile::tempdir_in(LARGE_FILES)?;
+        for name in ["objects", "versions"] {
+            fs::create_dir(directory.path().join(name))?;
+        }
+        for _ in 0..TRIES {
+            let address = TcpListener::bind((ip, 0))?.local_addr()?;
+            let mut child = spawn(&binary, address, directory.path(), keeps_versions)?;
+            if listens(&mut child, address)? {
+                return Ok(Self {
+                    child,
+                    address,
+                    directory,
+                });
+            }
+        }
+        Err(Error::Silent)
+    }
+
+    /// Its name.
+    pub fn name(&self) -> &'static str {
+        BUCKET
+    }
+
+    /// URL of the server.
+    pub fn endpoint(&self) -> String {
+        format!("http://{}", self.address)
+    }
+
+    /// Where an object of the bucket lies.
+    pub fn path(&self, key: &str) -> PathBuf {
+        self.directory.path().join("objects").join(BUCKET).join(key)
+    }
+}
+
+impl Drop for Bucket {
+    fn drop(&mut self) {
+        // It may have ended by itself; either way it is gone.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+fn spawn(
+    binary: &Path,
+    address: SocketAddr,
+    directory: &Path,
+    keeps_versions: bool,
+) -> io::Result<Child> {
+    let mut server = command(&[binary]);
+    server.args(["--quiet", "--port", &address.to_string(), "posix"]);
+    if keeps_versions {
+        server
+            .arg("--versioning-dir")
+            .arg(directory.join("versions"));
+    }
+    server
+        .arg(directory.join("objects"))
+        .env_clear()
+        .env("ROOT_ACCESS_KEY_ID", KEY)
+        .env("ROOT_SECRET_ACCESS_KEY", SECRET)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .spawn()
+}
+
+/// Waits until somebody listens; false if the server ended instead, because another program took its port.
+fn listens(child: &mut Child, address: SocketAddr) -> Result<bool, Error> {
+    let end = Instant::now() + LISTENS_WITHIN;
+    while !has_ended(child) && TcpStream::connect(address).is_err() {
+        if Instant::now() > end {
+            child.kill()?;
+            child.wait()?;
+            return Err(Error::Silent);
+        }
+        thread::sleep(LOOK_AGAIN);
+    }
+    // The other program may be who listens.
+    Ok(!has_ended(child))
+}
+
+fn has_ended(child: &mut Child) -> bool {
+    !matches!(child.try_wait(), Ok(None))
+}
