@@ -1,5 +1,6 @@
 //! The life of a CA beside its clusters: its host is lost, its port is closed, a creation under it fails.
 
+use lab::{HostSpec, Release};
 use tests::{Outcome, Site, cluster::until};
 
 const CA: &str = "etcd_step_ca.main";
@@ -20,6 +21,63 @@ userdel etcd-demo
 userdel step-ca
 tr -d - < /proc/sys/kernel/random/uuid > /etc/machine-id
 ";
+
+/// An intermediate of the same root that ends soon, as one that somebody brought along.
+const ENDING: &str = "
+cd /etc/step-ca
+/opt/bin/step certificate create 'Short CA' /run/crt /run/key --profile intermediate-ca --not-after 720h \
+  --ca certs/root_ca.crt --ca-key secrets/root_ca_key --ca-password-file secrets/root_password \
+  --password-file secrets/intermediate_password --kty EC --curve P-256 --force > /dev/null 2>&1
+cat /run/crt > certs/intermediate_ca.crt
+cat /run/key > secrets/intermediate_ca_key
+rm /run/crt /run/key
+systemctl restart step-ca
+";
+
+#[test]
+fn an_intermediate_that_ends_gets_a_successor_and_no_member_restarts() -> Outcome {
+    let site = Site::new("ending", vec![HostSpec::new(Release::Bookworm)])?;
+    let host = &site.hosts()[0];
+    let address = host.address();
+    let configuration = format!(
+        r#"{}
+resource "etcd_step_ca" "main" {{
+  name        = "main"
+  nodes       = {{ "1" = {{ host = "{address}" }} }}
+  active_node = "1"
+}}
+resource "etcd_cluster" "demo" {{
+  name   = "demo"
+  issuer = etcd_step_ca.main.issuer
+  nodes  = {{ "1" = {{ host = "{address}" }} }}
+}}
+"#,
+        site.head()
+    );
+    site.write("main.tf", &configuration)?;
+    site.init()?;
+    site.apply()?.expect_ok();
+    let process = || host.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-1"]);
+    let started = process()?;
+    host.root_text(&["sh", "-ec", ENDING])?;
+    let plan = site.plan()?;
+    plan.expect_says("its intermediate ends before the longest certificates that it signs");
+    site.apply()?.expect_ok();
+    site.expect_no_change()?;
+    let stem = "/etc/etcd/ssl/etcd-demo-1-server";
+    let renew = format!(
+        "/opt/etcd-node/current/etcd-node renew --force --certificate {stem}.crt --key {stem}.key \
+         --issuer /etc/etcd/issuers/main.json"
+    );
+    host.root_text(&["sh", "-ec", &renew])?;
+    let verify = format!(
+        "/opt/bin/step certificate verify {stem}.crt --roots /etc/step-ca/certs/root_ca.crt"
+    );
+    host.root_text(&["sh", "-ec", &verify])?;
+    assert_eq!(process()?, started, "the member was not restarted");
+    site.expect_no_change()?;
+    site.down()
+}
 
 #[test]
 fn a_lost_ca_is_never_made_anew_in_silence_and_can_be_put_back_or_destroyed() -> Outcome {
@@ -97,6 +155,13 @@ fn a_closed_port_of_the_ca_is_told_and_what_it_stopped_goes_with_the_ca() -> Out
     let plan = site.plan()?;
     assert_eq!(plan.code, 0, "no apply opens a port: {plan}");
     plan.expect_says(&says);
+    // The timer tries each day what it will need one day, and this is no news after an hour.
+    let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
+    assert!(timer.is_err(), "its trial fails");
+    third.root_text(&["sh", "-ec", "sed -i 's/\"fails_since_ms\": [0-9]*/\"fails_since_ms\": 1/' /var/lib/etcd-node/renew/*peer*.proof.json"])?;
+    let plan = site.plan()?;
+    assert_eq!(plan.code, 2, "{plan}");
+    plan.expect_says("the peer certificate could not be renewed since 1970-01-01");
     port("del")?;
     let plan = site.plan()?;
     assert!(!plan.text.contains("cannot reach the CA"), "{plan}");

@@ -8,26 +8,26 @@ use std::{
 };
 
 use cloud::Cloud;
-use lab::{Home, Host, HostSpec, Release, program::Program};
-use tests::{
-    Outcome, Site,
+use lab::{
+    Home, Host, HostSpec, Release,
     bucket::{self, Bucket},
-    cluster::until,
-    page::code,
+    program::Program,
+    repository,
 };
+use tests::{Outcome, Site, cluster::until, page::code};
 
 const GUIDE: &str = "docs/guides/backup-and-restore.md";
 const SCHEDULE: &str = "etcd_backup_schedule.demo";
 const SERVICE: &str = "etcd-backup-demo.service";
 
 /// The stock `age`, with an identity of its own.
-struct Age {
-    programs: PathBuf,
-    recipient: String,
+pub(crate) struct Age {
+    pub(crate) programs: PathBuf,
+    pub(crate) recipient: String,
 }
 
 impl Age {
-    fn new(directory: &Path) -> Result<Self, Box<dyn Error>> {
+    pub(crate) fn new(directory: &Path) -> Result<Self, Box<dyn Error>> {
         let programs = Program::newest("age")?.ensure(&Home::open()?)?;
         let identity = directory.join("identity.txt");
         let made = Command::new(programs.join("age-keygen"))
@@ -43,6 +43,19 @@ impl Age {
             recipient: recipient.ok_or("a recipient")?.to_owned(),
             programs,
         })
+    }
+
+    /// A file that was encrypted for somebody else.
+    fn sealed_for_another(&self, directory: &Path) -> Result<Vec<u8>, Box<dyn Error>> {
+        let directory = directory.join("another");
+        fs::create_dir_all(&directory)?;
+        let other = Self::new(&directory)?;
+        let mut age = Command::new(self.programs.join("age"));
+        let sealed = age
+            .args(["-r", &other.recipient])
+            .arg(directory.join("identity.txt"))
+            .output()?;
+        Ok(sealed.stdout)
     }
 
     /// Restores a backup as the guide says for a day without the provider.
@@ -92,7 +105,8 @@ fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Er
 }
 
 fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
-    let lines = "\n  secrets_version     = 1\n  deletion_protection = false\n\n  s3 {";
+    // No timer interferes, whenever the test runs.
+    let lines = "\n  schedule = \"monthly\"\n  secrets_version     = 1\n  deletion_protection = false\n\n  s3 {";
     Ok(guide("## 3. Back up", bucket, age)?.replace("\n\n  s3 {", lines))
 }
 
@@ -124,16 +138,76 @@ fn run_service(host: &Host) -> bool {
 
 #[test]
 fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
-    let site = Site::prepared("backup", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let host = HostSpec::new(Release::Bookworm);
+    let watched = host
+        .clone()
+        .with_packages(&["prometheus", "prometheus-node-exporter"]);
+    let site = Site::prepared("backup", vec![watched, host.clone(), host])?;
     let network = site.lab.network().ok_or("a network")?;
     let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;
     let age = Age::new(site.directory())?;
     let cluster = fs::read_to_string(site.directory().join("main.tf"))?;
-    site.write("main.tf", &(cluster.clone() + &schedule(&bucket, &age)?))?;
+    let rehearsal = code(GUIDE, "## 4. See that they can be restored", "terraform")?.concat();
+    let rehearsal = rehearsal.replace("secrets_version = 1", "");
+    let schedule =
+        schedule(&bucket, &age)?.replace("\n\n  s3 {", &format!("\n\n{rehearsal}\n  s3 {{"));
+    site.write("main.tf", &(cluster.clone() + &schedule))?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
     assert_eq!(site.state(SCHEDULE)?["status"], "ready");
     let hosts = site.hosts();
+
+    // The apply has restored the first backup as well. One flipped bit is found by the next rehearsal.
+    let rehearsed = backups(&bucket, ".rehearsed");
+    assert_eq!(rehearsed.len(), 1);
+    assert!(fs::read_to_string(&rehearsed[0])?.contains("a member served its data"));
+    let only = |ending| backups(&bucket, ending).pop().ok_or("a backup");
+    let (backup, manifest) = (only(".db.age")?, only(".json")?);
+    let (sealed, said) = (fs::read(&backup)?, fs::read_to_string(&manifest)?);
+    let mut flipped = sealed.clone();
+    flipped[sealed.len() / 2] ^= 1;
+    let id = site.state("etcd_cluster.demo")?["id"].clone();
+    let of_another = said.replace(id.as_str().ok_or("an id")?, "fedcba9876543210");
+    let rehearse = ["/opt/etcd-node/current/etcd-node", "rehearse", "demo"];
+    let good = (sealed.as_slice(), said.as_str());
+    for ((sealed, said), why) in [
+        ((flipped.as_slice(), good.1), "decrypt"),
+        ((&sealed[..sealed.len() / 2], good.1), ""),
+        (
+            (age.sealed_for_another(site.directory())?.as_slice(), good.1),
+            "not made for this identity",
+        ),
+        ((good.0, of_another.as_str()), "it is of another cluster"),
+    ] {
+        fs::write(&backup, sealed)?;
+        fs::write(&manifest, said)?;
+        assert!(hosts[0].root_text(&rehearse).is_err());
+        let plan = site.plan()?;
+        plan.expect_says("the newest backup cannot be restored: ");
+        plan.expect_says(why);
+    }
+    fs::write(&backup, good.0)?;
+    fs::write(&manifest, good.1)?;
+    hosts[0].root_text(&rehearse)?;
+    site.expect_no_change()?;
+
+    // Prometheus takes the rules, and finds on the host what they ask for.
+    let watched = &hosts[0];
+    fs::copy(
+        repository::root().join("docs/monitoring/alerts.yaml"),
+        watched.root_directory().join("root/alerts.yaml"),
+    )?;
+    watched.root_text(&["promtool", "check", "rules", "/root/alerts.yaml"])?;
+    let link = code("docs/guides/see-your-clusters.md", "## 8.", "shell")?.concat();
+    let link = link.replace("sudo ", "").replace("k8s", "demo");
+    watched.root_text(&["sh", "-ec", &link])?;
+    let read = ["curl", "--silent", "http://127.0.0.1:9100/metrics"];
+    until("the exporter tells of the rehearsal", || {
+        let restored =
+            "etcd_backup_rehearsal_timestamp_seconds{cluster=\"demo\",schedule=\"demo\"}";
+        let read = watched.root_text(&read);
+        read.is_ok_and(|text| text.contains(restored))
+    })?;
 
     // The first backup came with the apply. It holds what the cluster held, and nobody but us can read it.
     site.member(1).etcdctl(&["put", "color", "green"])?;
@@ -232,7 +306,7 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
     member.etcdctl(&["put", "color", "red"])?;
     member.etcdctl(&["put", "later", "yes"])?;
 
-    let restore = guide("## 4. Restore", &bucket, &age)?;
+    let restore = guide("## 5. Restore", &bucket, &age)?;
 
     // In place: the plan says what it costs, and nothing is done before all hosts have the snapshot.
     site.write("main.tf", &site.with(&restore)?)?;
@@ -311,6 +385,21 @@ fn snapshots_are_taken_on_demand_and_before_the_end() -> Outcome {
     site.write("main.tf", &(former.clone() + &snapshot("tuesday")))?;
     site.apply()?.expect_ok();
     assert_ne!(site.state("etcd_snapshot.now")?["path"], first);
+
+    // One that stays on a host needs no rights to anything.
+    let on_host = format!(
+        "resource \"etcd_snapshot\" \"here\" {{\n cluster = etcd_cluster.demo.cluster\n node = \"1\"\n recipients = [\"{}\"]\n}}\n",
+        age.recipient
+    );
+    site.write("main.tf", &(former.clone() + &on_host))?;
+    site.apply()?.expect_ok();
+    let path = site.state("etcd_snapshot.here")?["path"].clone();
+    let path = format!(
+        "/var/lib/etcd/backups/demo/{}",
+        path.as_str().ok_or("a path")?
+    );
+    let facts = site.hosts()[0].root_text(&["stat", "-c", "%U %a", &path])?;
+    assert_eq!(facts, "root 600");
 
     // A key of KMS opens it, and no identity is given.
     let restore = format!(

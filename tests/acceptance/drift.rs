@@ -513,19 +513,11 @@ fn changes_that_need_what_is_not_there_yet_are_refused_at_plan() -> Outcome {
         let key = format!("key{number}");
         site.member(1).etcdctl(&["put", &key, &value])?;
     }
-    for (line, says) in [
-        ("client_port = 4379", "Ports cannot change yet"),
-        (
-            "quota_backend_bytes = 1048576",
-            "The database is larger than that",
-        ),
-    ] {
-        site.write("main.tf", &site.with(line)?)?;
-        let plan = site.plan()?;
-        assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(says);
-        site.write("main.tf", &text)?;
-    }
+    site.write("main.tf", &site.with("quota_backend_bytes = 1048576")?)?;
+    let plan = site.plan()?;
+    assert_eq!(plan.code, 1, "{plan}");
+    plan.expect_says("The database is larger than that");
+    site.write("main.tf", &text)?;
     let mut variables = site.quickstart();
     let hosts = variables["hosts"].clone();
     variables["hosts"] = json!([hosts[0], hosts[2], hosts[1]]);

@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use base64::Engine as _;
 use lab::{HostSpec, Release};
 use tests::{
     Outcome, Site,
@@ -19,28 +20,46 @@ use tests::{
 /// Steps of the whole creation are fewer.
 const MOST_KILLS: usize = 60;
 
-/// Steps that a log of the provider says were done.
-fn steps(log: &Path) -> BTreeSet<String> {
-    let text = fs::read_to_string(log).unwrap_or_default();
-    let step = |line: &str| {
-        let (_, rest) = line.split_once("step done")?;
-        Some(rest.split_once("step=\"")?.1.split_once('"')?.0.to_owned())
-    };
-    text.lines().filter_map(step).collect()
+/// When a provider is killed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Kill {
+    /// After each step.
+    Steps,
+    /// In the middle of each kind of call to a host.
+    Calls,
 }
 
-/// Runs an apply and kills the provider as soon as it did a step that is not in `known`. Gives
-/// whether it was killed.
+/// What of that kind a log of the provider says.
+fn events(log: &Path, kill: Kill) -> BTreeSet<String> {
+    let text = fs::read_to_string(log).unwrap_or_default();
+    let (mark, field) = match kill {
+        Kill::Steps => ("step done", "step="),
+        Kill::Calls => ("calling", "call="),
+    };
+    let event = |line: &str| {
+        let (_, rest) = line.split_once(mark)?;
+        let value = rest.split_once(field)?.1;
+        let value = match value.strip_prefix('"') {
+            Some(quoted) => quoted.split('"').next(),
+            None => value.split_whitespace().next(),
+        };
+        value.map(str::to_owned)
+    };
+    text.lines().filter_map(event).collect()
+}
+
+/// Runs an apply and kills the provider as soon as it did what is not in `known`. Gives whether it was killed.
 fn apply_and_kill(
     site: &Site,
     log: &Path,
+    kill: Kill,
     known: &mut BTreeSet<String>,
 ) -> Result<bool, Box<dyn std::error::Error>> {
     let _ = fs::remove_file(log);
     let mut child: Child = site.start(&["apply", "-auto-approve", "-no-color"], log)?;
     let end = Instant::now() + Duration::from_mins(5);
     loop {
-        let done = steps(log);
+        let done = events(log, kill);
         if let Some(new) = done.difference(known).next().cloned() {
             known.insert(new);
             // It may have come to its end meanwhile.
@@ -64,17 +83,25 @@ fn apply_and_kill(
     }
 }
 
-#[test]
-fn a_creation_that_is_killed_after_every_step_is_completed() -> Outcome {
-    let site = Site::prepared("killed", vec![HostSpec::new(Release::Bookworm); 3])?;
+/// Applies until everything is done, and kills the provider again and again. Gives how often.
+pub(crate) fn apply_with_kills(
+    site: &Site,
+    kill: Kill,
+) -> Result<usize, Box<dyn std::error::Error>> {
     let log = site.directory().join("provider.log");
-    let mut known = BTreeSet::new();
-    let mut kills = 0;
-    while apply_and_kill(&site, &log, &mut known)? {
+    let (mut known, mut kills) = (BTreeSet::new(), 0);
+    while apply_and_kill(site, &log, kill, &mut known)? {
         kills += 1;
         assert!(kills < MOST_KILLS, "it does not come to an end: {known:?}");
     }
-    assert!(kills > 8, "it was killed {kills} times: {known:?}");
+    Ok(kills)
+}
+
+#[test]
+fn a_creation_that_is_killed_after_every_step_is_completed() -> Outcome {
+    let site = Site::prepared("killed", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let kills = apply_with_kills(&site, Kill::Steps)?;
+    assert!(kills > 8, "it was killed {kills} times");
     let health = site
         .member(1)
         .etcdctl(&["endpoint", "health", "--cluster"])?;
@@ -91,7 +118,9 @@ fn a_cli_that_is_killed_takes_provider_and_helper_with_it() -> Outcome {
     let host = &site.hosts()[0];
     let log = site.directory().join("provider.log");
     let mut cli = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
-    until("the creation has begun", || !steps(&log).is_empty())?;
+    until("the creation has begun", || {
+        !events(&log, Kill::Steps).is_empty()
+    })?;
     let started = providers(&cli);
     assert!(!started.is_empty(), "the CLI runs a provider");
     cli.kill()?;
@@ -158,4 +187,29 @@ fn a_removal_that_is_killed_is_completed_or_undone_by_a_creation() -> Outcome {
         host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
     }
     site.down()
+}
+
+/// The simulation cuts each change off at every call, and `test` kills a creation on hosts: the others take minutes.
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_restore_that_is_killed_at_every_call_is_completed() -> Outcome {
+        let site = Site::running("saved-anew")?;
+        let (member, host) = (site.member(1), &site.hosts()[0]);
+        member.etcdctl(&["put", "color", "green"])?;
+        member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
+        let snapshot = host.root_text(&["base64", "-w0", "/root/snapshot.db"])?;
+        let snapshot = base64::engine::general_purpose::STANDARD.decode(snapshot)?;
+        fs::write(site.directory().join("snapshot.db"), snapshot)?;
+        member.etcdctl(&["put", "color", "red"])?;
+        let restore = "restore {\n from = \"./snapshot.db\"\n trigger = \"now\"\n }";
+        site.write("main.tf", &site.with(restore)?)?;
+        let kills = apply_with_kills(&site, Kill::Calls)?;
+        assert!(kills >= 8, "it was killed {kills} times");
+        assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
+        assert_eq!(member.etcdctl(&["member", "list"])?.lines().count(), 3);
+        site.expect_no_change()?;
+        site.down()
+    }
 }

@@ -1,14 +1,18 @@
 //! Members come and go while clients write.
 
+use std::fs;
+
 use lab::{HostSpec, Release};
 use serde_json::json;
 use tests::{
     Outcome, Site,
-    cluster::{until, while_writing},
+    cluster::{Member, until, while_writing},
 };
 
+use crate::killed::{Kill, apply_with_kills};
+
 /// Puts the members of the quickstart on these hosts, counted from 1.
-fn on(site: &Site, hosts: &[usize]) -> Outcome {
+pub(crate) fn on(site: &Site, hosts: &[usize]) -> Outcome {
     let address = |number: &usize| site.hosts()[number - 1].address().to_string();
     let mut variables = site.quickstart();
     variables["hosts"] = json!(hosts.iter().map(address).collect::<Vec<_>>());
@@ -76,6 +80,65 @@ fn members_are_replaced_removed_and_added() -> Outcome {
         Ok(())
     })?;
     assert_eq!(voters(&site)?, 3);
+    site.expect_no_change()?;
+    site.down()
+}
+
+#[test]
+fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
+    let site = Site::prepared("moves", vec![HostSpec::new(Release::Bookworm); 6])?;
+    let ca = format!("{{ host = \"{}\" }}", site.hosts()[0].address());
+    let machines = "resource \"terraform_data\" \"vm\" {\n  for_each         = toset(var.hosts)\n  triggers_replace = \"image 1\"\n}\n";
+    let text = fs::read_to_string(site.directory().join("main.tf"))?
+        .replace(
+            "{ host = host }",
+            "{ host = host, machine = terraform_data.vm[host].id }",
+        )
+        .replace("local.nodes[\"1\"]", &ca);
+    let text = text + machines;
+    site.write("main.tf", &text)?;
+    on(&site, &[1, 2, 3])?;
+    site.apply()?.expect_ok();
+    site.member(1).etcdctl(&["put", "color", "green"])?;
+
+    // Another image for all machines would take all of them away at once.
+    site.write("main.tf", &text.replace("image 1", "image 2"))?;
+    let plan = site.plan()?;
+    assert_eq!(plan.code, 1, "{plan}");
+    plan.expect_says("Cluster demo could lose its data by this run");
+    plan.expect_says("of 3 members it can lose 1");
+
+    // To machines that are there the members go one after the other.
+    site.write("main.tf", &text)?;
+    on(&site, &[4, 5, 3])?;
+    let machines = [
+        "apply",
+        "-auto-approve",
+        "-no-color",
+        "-target=terraform_data.vm",
+    ];
+    site.run(&machines)?.expect_ok();
+    let plan = site.plan()?;
+    assert_eq!(plan.code, 2, "{plan}");
+    for key in ["1", "2"] {
+        plan.expect_says(&format!("add {key} as a learner"));
+    }
+    // Cut off when one has moved, it goes on with the other.
+    let kills = apply_with_kills(&site, Kill::Steps)?;
+    assert!(kills > 8, "it was killed {kills} times");
+    on(&site, &[4, 5, 6])?;
+    site.run(&machines)?.expect_ok();
+    site.apply()?.expect_ok();
+    let moved = Member {
+        host: &site.hosts()[3],
+        ..site.member(1)
+    };
+    assert!(moved.etcdctl(&["get", "color"])?.ends_with("green"));
+    let list = moved.etcdctl(&["member", "list"])?;
+    assert_eq!(
+        list.lines().filter(|line| line.contains("started")).count(),
+        3
+    );
     site.expect_no_change()?;
     site.down()
 }

@@ -358,6 +358,7 @@ resource "etcd_cluster" "second" {{
         cluster: "second",
         key: "1",
         port: 12379,
+        other_port: None,
     };
     until("all members come up again", || {
         member

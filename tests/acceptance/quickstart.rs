@@ -30,6 +30,7 @@ fn life(site: &Site) -> Outcome {
         cluster: "demo",
         key: "1",
         port: 2379,
+        other_port: None,
     };
     let health = member.etcdctl(&["endpoint", "health", "--cluster"])?;
     assert_eq!(health.matches("is healthy").count(), 3, "{health}");

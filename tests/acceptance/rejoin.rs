@@ -140,9 +140,9 @@ fn a_cluster_is_saved_from_its_last_member() -> Outcome {
     }
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("see \"A majority is lost\" in the guide \"On call\"");
+    apply.expect_says("see \"A majority is lost\" in the guide \"When hosts die\"");
     let restore = code(
-        "docs/guides/on-call.md",
+        "docs/guides/when-hosts-die.md",
         "## A majority is lost",
         "terraform",
     )?

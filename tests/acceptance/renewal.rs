@@ -97,6 +97,90 @@ fn under_load(
     })
 }
 
+/// Signs the same names for the same key once more, with an end in the past.
+const EXPIRE: &str = r#"
+ca=/etc/step-ca
+umask 077
+printf '%s' "$2" > /run/key
+set -- "$1" $3
+name=$1
+shift
+for san in "$@"; do sans="$sans --san $san"; done
+/opt/bin/step certificate create "$name" /run/leaf --key /run/key $sans --not-before=-48h --not-after=-1h \
+  --ca $ca/certs/intermediate_ca.crt --ca-key $ca/secrets/intermediate_ca_key \
+  --ca-password-file $ca/secrets/intermediate_password --force > /dev/null 2>&1
+cat /run/leaf $ca/certs/intermediate_ca.crt
+rm -f /run/key /run/leaf
+"#;
+
+/// Lets all certificates of a member end, as on a machine that was off for years.
+pub(crate) fn expire(site: &Site, number: usize) -> Outcome {
+    let host = &site.hosts()[number - 1];
+    for role in ["peer", "server", "client"] {
+        let stem = format!("/etc/etcd/ssl/etcd-demo-{number}-{role}");
+        let path = format!("{stem}.crt");
+        let inspect = [
+            "/opt/bin/step",
+            "certificate",
+            "inspect",
+            "--format",
+            "json",
+            &path,
+        ];
+        let found: serde_json::Value = serde_json::from_str(&host.root_text(&inspect)?)?;
+        let names = &found["extensions"]["subject_alt_name"];
+        let sans = [&names["dns_names"], &names["ip_addresses"]];
+        let sans = sans
+            .into_iter()
+            .filter_map(|list| list.as_array())
+            .flatten();
+        let sans: Vec<&str> = sans.filter_map(|name| name.as_str()).collect();
+        let name = found["subject"]["common_name"][0]
+            .as_str()
+            .ok_or("a name")?;
+        let key = host.root_text(&["cat", &format!("{stem}.key")])?;
+        let script = ["sh", "-ec", EXPIRE, "sh", name, &key, &sans.join(" ")];
+        let chain = site.hosts()[0].root_text(&script)?;
+        host.root_text(&[
+            "sh",
+            "-ec",
+            "printf '%s\n' \"$1\" > $2",
+            "sh",
+            &chain,
+            &path,
+        ])?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_cluster_whose_certificates_have_all_expired_comes_back_in_one_apply() -> Outcome {
+    let site = Site::running("expired")?;
+    let member = site.member(2);
+    member.etcdctl(&["put", "key", "kept"])?;
+    for number in [1, 2, 3] {
+        expire(&site, number)?;
+    }
+    for (number, host) in (1..).zip(site.hosts()) {
+        host.root_text(&[
+            "systemctl",
+            "restart",
+            "--no-block",
+            &format!("etcd-demo-{number}"),
+        ])?;
+    }
+    until("nobody is let in any more", || {
+        member.etcdctl(&["get", "key"]).is_err()
+    })?;
+    let plan = site.plan()?;
+    assert_eq!(plan.code, 2, "{plan}");
+    plan.expect_says("the peer certificate has expired, and nobody trusts it");
+    site.apply()?.expect_ok();
+    assert!(member.etcdctl(&["get", "key"])?.contains("kept"));
+    site.expect_no_change()?;
+    site.down()
+}
+
 #[test]
 fn certificates_are_renewed_under_load_without_a_restart() -> Outcome {
     let site = Site::running("renewal")?;
@@ -168,5 +252,23 @@ fn certificates_are_renewed_under_load_without_a_restart() -> Outcome {
         !plan.text.contains("the last renewal of the peer"),
         "{plan}"
     );
+
+    // On request all are issued anew, and the timers rest.
+    let (before, started) = (of_all()?, processes()?);
+    let anew = site.with("renew_trigger = \"a key was seen\"\n  renewal_timers = false")?;
+    site.write("main.tf", &anew)?;
+    under_load(&members, || {
+        let apply = site.apply()?;
+        apply.expect_ok();
+        apply.expect_says("see that every member shows its new certificates");
+        Ok(())
+    })?;
+    let now = of_all()?;
+    let mut pairs = now.iter().flatten().zip(before.iter().flatten());
+    assert!(pairs.all(|(now, before)| now != before), "{now:?}");
+    assert_eq!(processes()?, started, "nobody was restarted");
+    let timer = "step-renew-demo-peer.timer";
+    assert!(third.root_text(&["systemctl", "is-active", timer]).is_err());
+    site.expect_no_change()?;
     site.down()
 }

@@ -86,6 +86,7 @@ fn three_clusters_live_side_by_side_and_refuse_each_other() -> Outcome {
                 cluster,
                 key: "1",
                 port,
+                other_port: None,
             },
             version,
         )

@@ -127,6 +127,15 @@ fn every_option_of_etcd_has_its_line() {
 }
 
 #[test]
+fn alerts_and_dashboard_are_files() {
+    check("monitoring/alerts.yaml", &planner::monitoring::alerts());
+    check(
+        "monitoring/dashboard.json",
+        &planner::monitoring::dashboard(),
+    );
+}
+
+#[test]
 fn every_schema_is_valid_and_described() {
     let mut schemas: Vec<(String, Schema)> = resources()
         .iter()

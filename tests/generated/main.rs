@@ -30,6 +30,8 @@ fn check(protos: &[&str], files: &[(&str, &str)], server: bool, client: bool, co
         .bytes(".etcd_node.v1.StageSnapshotRequest")
         .bytes(".etcd_node.v1.ReadSnapshotResponse")
         .bytes(".etcd_node.v1.BuildImageEvent")
+        .bytes(".etcd_node.v1.SealCaResponse")
+        .bytes(".etcd_node.v1.PlaceCaRequest")
         .codec_path(codec)
         .out_dir(directory.path())
         .compile_protos(&protos, &[root.join("proto")])

@@ -6,8 +6,9 @@ use std::{collections::BTreeSet, fmt::Write as _};
 
 /// Fields that are compared or parsed, not shown: they stay as they were sent. Whatever the provider quotes
 /// from them goes through `host::shown`.
-const CONTENTS: [(&str, &str); 8] = [
+const CONTENTS: [(&str, &str); 9] = [
     ("FileFact", "content"),
+    ("EtcdProcess", "configuration"),
     ("CaFact", "root_pem"),
     ("Consumer", "record"),
     ("OwnerFact", "manifest"),

@@ -61,6 +61,34 @@ async fn it_names_its_commands_to_whoever_asks_for_another() -> Outcome {
 }
 
 #[tokio::test]
+async fn shells_complete_its_words() -> Outcome {
+    let home = tempfile::tempdir()?;
+    for shell in ["bash", "zsh", "fish"] {
+        let (code, [script, errors]) =
+            run(&program()?, &["completion", shell], home.path()).await?;
+        assert_eq!(code, Some(0), "{errors}");
+        assert!(script.contains("doctor"), "{script}");
+        fs::write(home.path().join(shell), script)?;
+    }
+    let complete = |words: &str| {
+        format!(
+            "source ./bash; COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); _terraform_provider_etcd; \
+             echo ${{COMPREPLY[@]}}"
+        )
+    };
+    for (words, completed) in [("x stat", "status"), ("x status --js", "--json")] {
+        let told = run(
+            Path::new("/bin/bash"),
+            &["-c", &complete(words)],
+            home.path(),
+        )
+        .await?;
+        assert_eq!(told.1[0].trim(), completed, "{told:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn it_fills_a_mirror_that_serves_as_one() -> Outcome {
     let home = tempfile::tempdir()?;
     let lab = lab::Home::open()?;

@@ -43,6 +43,11 @@ fn a_cluster_survives_whatever_happens() {
     all(300, cluster::live);
 }
 
+#[test]
+fn changes_are_completed_wherever_they_were_cut_off() {
+    all(10, cluster::live_cut_off);
+}
+
 mod soak {
     use super::{all, cluster};
 

@@ -1,3 +1,4 @@
-//! Stories that need what takes minutes to build: `cargo lab soak` tells them.
+//! Stories that take long, or need what takes minutes to build: `cargo lab soak` tells them.
 
 mod api_servers;
+mod changes;

@@ -1,9 +1,9 @@
-//! What people change in a configuration of a cluster that runs: its version and its nodes.
+//! What people change in a configuration of a cluster that runs: its version, its nodes, and where they listen.
 
-use planner::name::NodeKey;
+use planner::{etcd_cluster::Desired, name::NodeKey};
 use semver::Version;
 
-use super::world::{Host, World};
+use super::world::{Host, World, addresses};
 
 /// Versions that a cluster goes to.
 const VERSIONS: [Version; 3] = [
@@ -15,7 +15,7 @@ const VERSIONS: [Version; 3] = [
 impl World {
     pub(super) fn another_version(&mut self) -> &'static str {
         // Two members can never be restarted.
-        if self.desired.nodes.len() == 2 {
+        if self.desired.nodes.len() == 2 || self.has_other_places() {
             return "the same version";
         }
         self.desired.version = self.random.pick(&VERSIONS);
@@ -24,7 +24,7 @@ impl World {
 
     /// Nodes that come, go, or are on another machine from now on.
     pub(super) fn other_nodes(&mut self) -> &'static str {
-        if !self.has_applied_nodes {
+        if !self.has_applied_nodes || self.has_other_places() || self.gets_other_data() {
             return "the nodes were changed already";
         }
         let keys: Vec<NodeKey> = self.desired.nodes.keys().cloned().collect();
@@ -53,6 +53,46 @@ impl World {
         };
         self.has_applied_nodes = false;
         what
+    }
+
+    /// Whether members are still to get other ports or addresses: until then nothing else changes that restarts them all.
+    pub(super) fn has_other_places(&self) -> bool {
+        self.applied.as_ref().is_some_and(|applied| {
+            let mut nodes = applied.nodes.iter().filter_map(|(key, was)| {
+                let now = self.desired.nodes.get(key)?;
+                (now.host == was.host).then_some((was, now))
+            });
+            applied.ports() != self.desired.ports()
+                || nodes.any(|(was, now)| was.address != now.address)
+        })
+    }
+
+    /// Other ports, or other addresses of the same machines.
+    pub(super) fn other_places(&mut self) -> &'static str {
+        let is_alone = self.applied.as_ref().is_some_and(|applied| {
+            let hosts = |desired: &Desired| {
+                let nodes = desired.nodes.iter();
+                let hosts = nodes.map(|(key, node)| (key.clone(), node.host.clone()));
+                hosts.collect::<Vec<_>>()
+            };
+            applied.version == self.desired.version
+                && applied.restore == self.desired.restore
+                && hosts(applied) == hosts(&self.desired)
+        });
+        // Two members can never be restarted.
+        if !is_alone || self.desired.nodes.len() == 2 {
+            return "the same ports";
+        }
+        self.desired.client_port = self.random.pick(&[2379, 2479]);
+        self.desired.peer_port = self.random.pick(&[2380, 2480]);
+        let which = self.random.below(2);
+        for node in self.desired.nodes.values_mut() {
+            let address = addresses(node)[which].clone();
+            node.address = address.parse().expect("an address");
+            node.advertise = address;
+        }
+        self.nodes.extend(self.desired.nodes.clone());
+        "perhaps other ports and addresses"
     }
 
     /// A node under the next free number.

@@ -91,7 +91,12 @@ fn errors(diagnostics: &Diagnostics) -> Result<(), Ended> {
 /// What a person wrote.
 fn configuration(world: &World, resource: &dyn Resource) -> Value {
     let desired = &world.desired;
-    let node = |node: &planner::node::Node| Value::object([("host", Value::string(&node.host))]);
+    let node = |node: &planner::node::Node| {
+        Value::object([
+            ("host", Value::string(&node.host)),
+            ("address", Value::string(node.address.to_string())),
+        ])
+    };
     let nodes = desired.nodes.iter();
     let issuer = &desired.issuer;
     let ca = Value::object([
@@ -103,6 +108,16 @@ fn configuration(world: &World, resource: &dyn Resource) -> Value {
         ("host_key", Value::Null),
     ]);
     let snapshots = i64::try_from(desired.options.number("snapshot-count")).unwrap_or_default();
+    let restore = desired.restore.as_ref().map_or(Value::Null, |restore| {
+        let named = ["gone_nodes", "cluster", "identity", "kms_endpoint", "s3"];
+        let mut block = Value::object(named.map(|name| (name, Value::Null)));
+        block.set("from", Value::string(&restore.from));
+        block.set(
+            "trigger",
+            Value::optional_string(restore.trigger.as_deref()),
+        );
+        block
+    });
     let given = [
         ("name", Value::string(desired.name.as_str())),
         ("version", Value::string(desired.version.to_string())),
@@ -125,7 +140,10 @@ fn configuration(world: &World, resource: &dyn Resource) -> Value {
                 ("nodes", Value::List(vec![ca])),
             ]),
         ),
+        ("client_port", Value::integer(desired.client_port)),
+        ("peer_port", Value::integer(desired.peer_port)),
         ("snapshot_count", Value::integer(snapshots)),
+        ("restore", restore),
         (
             "user",
             if world.chooses_user {
@@ -207,7 +225,11 @@ impl Core {
 
     /// The plan for what is wanted now, which may be killed after `life`.
     async fn plan(&self, resource: &dyn Resource) -> Result<Change, Ended> {
-        let config = configuration(&held(&self.world), resource);
+        let config = {
+            let mut world = held(&self.world);
+            world.planned = Some(world.desired.clone());
+            configuration(&world, resource)
+        };
         let change = Change {
             prior: self.state.clone(),
             planned: proposed(resource, &self.state, &config),
@@ -245,12 +267,10 @@ impl Core {
         if change.planned == self.state {
             return Ok(());
         }
-        let steps = change
-            .planned
-            .get("change_plan")
-            .as_list()
-            .map(<[Value]>::len);
-        held(&self.world).note(format!("apply: {steps:?} steps"));
+        let steps = change.planned.get("change_plan").as_list();
+        let steps = steps.into_iter().flatten().filter_map(Value::as_str);
+        let steps = steps.collect::<Vec<_>>().join("; ");
+        held(&self.world).note(format!("apply: {steps}"));
         let (planned, is_new) = (change.planned.clone(), self.state.is_null());
         let work = async {
             if is_new {
@@ -271,6 +291,7 @@ impl Core {
         }
         let mut world = held(&self.world);
         world.has_applied_nodes = true;
+        world.applied = world.planned.take();
         if let Some(id) = self.state.get("id").as_str() {
             id.clone_into(&mut world.desired.id);
         }

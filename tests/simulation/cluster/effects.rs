@@ -118,7 +118,7 @@ impl World {
     fn must_spare(&mut self, key: &NodeKey, what: &str) -> Done {
         let id = self.hosts[key].data.map(|data| data.member_id);
         let votes = id.is_some_and(|id| self.votes(id));
-        if !votes || self.is_excused() {
+        if !votes || self.is_excused() || self.gets_other_data() {
             return Ok(());
         }
         if self.voters() > 1 && !self.can_spare(key) {
@@ -281,6 +281,38 @@ impl World {
         Ok(true)
     }
 
+    /// Gives a member another peer URL. Whoever is connected to it stays so until it is restarted.
+    pub(super) fn update_member(&mut self, via: &NodeKey, id: u64, url: &str) -> Done<bool> {
+        self.must_serve(via)?;
+        if self
+            .list
+            .iter()
+            .any(|member| member.id != id && member.peer_url == url)
+        {
+            return failed(Kind::Etcd, "etcdserver: Peer URLs already exists");
+        }
+        let Some(member) = self.list.iter_mut().find(|member| member.id == id) else {
+            return failed(Kind::NotFound, "no member has this id");
+        };
+        if member.is_learner {
+            return broken("etcd forgets that a member is a learner");
+        }
+        if member.peer_url == url {
+            return Ok(false);
+        }
+        let connected = self.voting();
+        for key in connected {
+            if let Some(process) = &mut self.unit(&key).process {
+                process.is_held |= process.member_id == id;
+            }
+        }
+        let mut members = self.list.iter_mut();
+        let member = members.find(|member| member.id == id).expect("it is there");
+        url.clone_into(&mut member.peer_url);
+        self.change_list()?;
+        Ok(true)
+    }
+
     pub(super) fn move_leader(&mut self, from: &NodeKey, id: u64) -> Done<bool> {
         self.must_serve(from)?;
         let keys = self.keys();
@@ -312,6 +344,7 @@ impl World {
         if let Some(Data { member_id, .. }) = self.hosts[key].data
             && self.list.iter().any(|member| member.id == member_id)
             && !self.is_excused()
+            && !self.gets_other_data()
         {
             return broken(format!("the data of member {member_id:x} is set aside"));
         }

@@ -10,7 +10,10 @@ use planner::{
 
 use semver::Version;
 
-use super::world::{Data, Done, Member, Process, World, broken, quorum};
+use super::{
+    restore::FORGETS_OTHERS,
+    world::{Data, Done, Member, NOWHERE, OtherData, Process, World, broken, quorum},
+};
 
 /// Options of a configuration file, those of blocks with the block's name in front.
 fn parse(text: &str) -> BTreeMap<String, String> {
@@ -33,7 +36,7 @@ fn parse(text: &str) -> BTreeMap<String, String> {
 
 /// Without what only a first start reads.
 fn lasting(mut options: BTreeMap<String, String>) -> BTreeMap<String, String> {
-    options.retain(|name, _| !name.starts_with("initial-cluster"));
+    options.retain(|name, _| !name.starts_with("initial-cluster") && name != FORGETS_OTHERS);
     options
 }
 
@@ -71,12 +74,8 @@ impl World {
 
     /// Whether the running member has read what somebody edited.
     pub(crate) fn has_read_an_edit(&self, key: &NodeKey) -> bool {
-        let edits = ["heartbeat-interval", "listen-peer-urls"];
-        let url = format!("\"{}\"", self.peer_url(key));
-        let ours = ["250".to_owned(), url];
         self.process(key).is_some_and(|process| {
-            let mut pairs = edits.iter().zip(&ours);
-            pairs.any(|(name, ours)| process.options.get(*name) != Some(ours))
+            process.options["heartbeat-interval"] != "250" || process.peer_url() == NOWHERE
         })
     }
 
@@ -90,6 +89,12 @@ impl World {
             .any(|member| member.id == id && !member.is_learner)
     }
 
+    /// Whether the data of a member is that of the cluster of now.
+    fn is_of_now(&self, key: &NodeKey) -> bool {
+        let data = self.hosts[key].data;
+        data.is_some_and(|data| data.cluster_id == self.cluster_id)
+    }
+
     fn is_listed(&self, id: u64) -> bool {
         self.list.iter().any(|member| member.id == id)
     }
@@ -98,12 +103,24 @@ impl World {
     fn connected(&self) -> Vec<NodeKey> {
         let is_connected = |key: &&NodeKey| {
             self.process(key).is_some_and(|process| {
-                let listens = process.options.get("listen-peer-urls");
-                let wanted = format!("\"{}\"", self.peer_url(key));
-                process.delay == 0 && listens == Some(&wanted) && self.is_listed(process.member_id)
+                let mut list = self.list.iter();
+                let member = list.find(|member| member.id == process.member_id);
+                let is_found = member
+                    .is_some_and(|member| process.is_held || member.peer_url == process.peer_url());
+                process.delay == 0 && is_found && self.is_named(key, process.peer_url())
             })
         };
         self.hosts.keys().filter(is_connected).cloned().collect()
+    }
+
+    /// Whether the peer certificate of a member is for the address at which the others find it.
+    fn is_named(&self, key: &NodeKey, url: &str) -> bool {
+        let stem = names::certificate_stem(&self.desired.name, key, Role::Peer.as_str());
+        let certificate = self.hosts[key].certificates.get(&format!("{stem}.crt"));
+        certificate.is_some_and(|fact| {
+            let mut addresses = fact.ip_addresses.iter();
+            addresses.any(|address| url.contains(&format!("//{address}:")))
+        })
     }
 
     fn member_id(&self, key: &NodeKey) -> u64 {
@@ -151,6 +168,7 @@ impl World {
             }
             self.elect()?;
         }
+        self.must_be_one_cluster()?;
         self.agree_on_version();
         let now_ms = self.now_ms;
         for key in self.keys() {
@@ -273,9 +291,10 @@ impl World {
     /// systemd starts what should be up; a removed member ends.
     fn keep_up(&mut self, key: &NodeKey) -> Done {
         let is_powered = self.hosts[key].is_powered;
-        let removed = self
-            .process(key)
-            .is_some_and(|process| self.has_quorum() && !self.is_listed(process.member_id));
+        let removed = self.process(key).is_some_and(|process| {
+            let is_of_now = self.is_of_now(key);
+            is_of_now && self.has_quorum() && !self.is_listed(process.member_id)
+        });
         if !is_powered || removed {
             self.unit(key).process = None;
         }
@@ -327,7 +346,11 @@ impl World {
         let options = parse(&configuration.content);
         let program = sha256(program.content.as_bytes());
         let member_id = match host.data {
-            Some(data) if self.is_listed(data.member_id) || !self.has_quorum() => data.member_id,
+            Some(data)
+                if self.is_listed(data.member_id) || !self.has_quorum() || !self.is_of_now(key) =>
+            {
+                data.member_id
+            }
             // It was removed, and hears so.
             Some(_) => return Ok(()),
             None => match self.begin(key, &options)? {
@@ -335,6 +358,11 @@ impl World {
                 None => return Ok(()),
             },
         };
+        if let Some(data) = self.hosts[key].data
+            && options.contains_key(FORGETS_OTHERS)
+        {
+            self.go_on_alone(key, data)?;
+        }
         self.must_read(key, &version)?;
         let delay = self.random.pick(&[0, 0, 1, 3]);
         self.unit(key).process = Some(Process {
@@ -345,6 +373,7 @@ impl World {
             version,
             user,
             since_ms: 0,
+            is_held: false,
         });
         Ok(())
     }
@@ -369,11 +398,14 @@ impl World {
                 });
             }
         }
-        if !is_new && (!self.has_quorum() || initial.len() != self.list.len()) {
-            // "member count is unequal", or nobody to ask.
+        let is_known =
+            |(_, url): &(&str, &str)| self.list.iter().any(|member| member.peer_url == *url);
+        let is_same = initial.len() == self.list.len() && initial.iter().all(is_known);
+        if !is_new && (!self.has_quorum() || !is_same) {
+            // "member count is unequal", "unmatched member", or nobody to ask.
             return Ok(None);
         }
-        let url = self.peer_url(key);
+        let url = options["initial-advertise-peer-urls"].trim_matches('"');
         let Some(member) = self.list.iter().find(|member| member.peer_url == url) else {
             return Ok(None);
         };
@@ -388,6 +420,7 @@ impl World {
             ));
         }
         self.host(key).data = Some(Data {
+            cluster_id: self.cluster_id,
             member_id: id,
             index: 0,
             log_minor: u64::MAX,
@@ -495,6 +528,9 @@ impl World {
         }
         self.acknowledged = index;
         self.write_logs_anew();
+        if self.other_data == OtherData::Given {
+            self.other_data = OtherData::Unwanted;
+        }
         true
     }
 }

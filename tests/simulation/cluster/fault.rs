@@ -7,7 +7,7 @@ use planner::{
 
 use tokio::sync::watch;
 
-use super::world::{Host, Kind, Process, World, quorum};
+use super::world::{Host, Kind, NOWHERE, Process, World, quorum};
 
 /// Things that can be undone by an apply at any time.
 const SMALL: usize = 12;
@@ -24,17 +24,11 @@ impl World {
 
     /// Whether a restart would leave the member alone with its file, or it is alone by now.
     fn is_isolated(&self, key: &NodeKey) -> bool {
-        let url = self.peer_url(key);
         let path = names::configuration(&self.desired.name, key);
         let file = self.hosts[key].files.get(&path);
-        let says = file.is_some_and(|file| {
-            !file
-                .content
-                .contains(&format!("listen-peer-urls: \"{url}\""))
-        });
-        let runs = self.process(key).is_some_and(|process| {
-            process.options.get("listen-peer-urls") != Some(&format!("\"{url}\""))
-        });
+        let says = file.is_some_and(|file| file.content.contains(NOWHERE));
+        let process = self.process(key);
+        let runs = process.is_some_and(|process| process.peer_url() == NOWHERE);
         says || runs
     }
 
@@ -43,7 +37,7 @@ impl World {
     pub(crate) fn fault(&mut self, is_made: bool) {
         let keys = self.keys();
         let key = self.random.pick(&keys);
-        let kind = self.random.below(if is_made { SMALL + 10 } else { SMALL });
+        let kind = self.random.below(if is_made { SMALL + 13 } else { SMALL });
         if self.disrupted.as_ref() == Some(&key) {
             self.disrupted = None;
         }
@@ -84,6 +78,9 @@ impl World {
             18 => self.mute(),
             19 => self.another_version(),
             20 => self.other_nodes(),
+            21 => self.ask_for_backup(),
+            22 => self.lose_quorum(),
+            23 => self.other_places(),
             _ => self.retune(),
         };
         self.host(&key).rewire();
@@ -234,7 +231,6 @@ impl World {
         self.now_ms += 1000;
         let now_ms = self.now_ms;
         let path = names::configuration(&self.desired.name, key);
-        let url = self.peer_url(key);
         if self.has_read_an_edit(key) {
             return "an edit was read already";
         }
@@ -242,9 +238,11 @@ impl World {
             return "no configuration to edit";
         };
         let (from, to) = if is_harmful {
+            let mut lines = file.content.lines();
+            let line = lines.find(|line| line.starts_with("listen-peer-urls: "));
             (
-                format!("listen-peer-urls: \"{url}\""),
-                "listen-peer-urls: \"https://10.9.9.9:2380\"".to_owned(),
+                line.unwrap_or("listen-peer-urls: ").to_owned(),
+                format!("listen-peer-urls: \"{NOWHERE}\""),
             )
         } else {
             (
@@ -285,12 +283,17 @@ impl World {
         if (!is_spare && self.spare() == 0) || owners.count() < 2 {
             return "nobody can be spared";
         }
+        self.clear(key);
+        "wiped"
+    }
+
+    /// The machine is installed anew.
+    pub(super) fn clear(&mut self, key: &NodeKey) {
         let host = self.host(key);
         host.line.send_replace(false);
         let calls = host.calls;
         *host = Host::bare();
         host.calls = calls;
-        "wiped"
     }
 
     fn remove_by_hand(&mut self, key: &NodeKey) -> &'static str {

@@ -384,6 +384,18 @@ impl Node for Helper {
         .await
     }
 
+    async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
+        Err(Status::unimplemented("the CA has one host"))
+    }
+
+    async fn seal_ca(&self, _: Request<wire::SealCaRequest>) -> Answer<wire::SealCaResponse> {
+        Err(Status::unimplemented("the CA has one host"))
+    }
+
+    async fn place_ca(&self, _: Request<wire::PlaceCaRequest>) -> Answer<wire::PlaceCaResponse> {
+        Err(Status::unimplemented("the CA has one host"))
+    }
+
     async fn forget_consumer(
         &self,
         request: Request<wire::ForgetConsumerRequest>,
@@ -504,6 +516,20 @@ impl Node for Helper {
         .await
     }
 
+    async fn update_member(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        let request = request.into_inner();
+        self.on_member(move |world, via| {
+            let is_changed = world.update_member(via, request.member_id, &request.peer_urls[0])?;
+            Ok(wire::MemberResponse {
+                outcome: outcome(is_changed),
+            })
+        })
+        .await
+    }
+
     async fn maintain(
         &self,
         request: Request<wire::MaintainRequest>,
@@ -538,6 +564,10 @@ impl Node for Helper {
         .await
     }
 
+    async fn take_over(&self, _: Request<wire::TakeOverRequest>) -> Answer<wire::TakeOverResponse> {
+        Err(Status::unimplemented("no other tool runs members"))
+    }
+
     async fn renew_certificate(
         &self,
         _: Request<wire::RenewCertificateRequest>,
@@ -558,7 +588,11 @@ impl Node for Helper {
         &self,
         _: Request<wire::ReadSnapshotRequest>,
     ) -> Answer<Self::ReadSnapshotStream> {
-        Err(Status::unimplemented("there are no backups"))
+        Err(Status::unimplemented("nobody takes backups"))
+    }
+
+    async fn back_up(&self, _: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
+        Err(Status::unimplemented("nobody takes backups"))
     }
 
     async fn keep_snapshot(
@@ -589,16 +623,37 @@ impl Node for Helper {
 
     async fn stage_snapshot(
         &self,
-        _: Request<Streaming<wire::StageSnapshotRequest>>,
+        request: Request<Streaming<wire::StageSnapshotRequest>>,
     ) -> Answer<wire::StageSnapshotResponse> {
-        Err(Status::unimplemented("there are no backups"))
+        use wire::stage_snapshot_request::Part;
+        let (mut parts, mut path, mut snapshot) = (request.into_inner(), None, Vec::new());
+        while let Some(part) = parts.message().await? {
+            match part.part {
+                Some(Part::Header(header)) => path = Some(header.path),
+                Some(Part::Chunk(chunk)) => snapshot.extend_from_slice(&chunk),
+                None => {}
+            }
+        }
+        let path = path.ok_or_else(|| Status::invalid_argument("no header"))?;
+        self.on_member(move |world, key| {
+            Ok(wire::StageSnapshotResponse {
+                outcome: outcome(world.stage(key, &path, &snapshot)),
+            })
+        })
+        .await
     }
 
     async fn restore_data(
         &self,
-        _: Request<wire::RestoreDataRequest>,
+        request: Request<wire::RestoreDataRequest>,
     ) -> Answer<wire::RestoreDataResponse> {
-        Err(Status::unimplemented("there are no backups"))
+        let request = request.into_inner();
+        self.on_member(move |world, key| {
+            Ok(wire::RestoreDataResponse {
+                outcome: outcome(world.restore(key, &request)?),
+            })
+        })
+        .await
     }
 
     async fn probe_engine(

@@ -39,6 +39,54 @@ pub(crate) async fn live(core: &mut Core) -> Result<(), String> {
     end(core).await
 }
 
+/// All kinds of changes, one after the other. Each apply is killed some seconds later than the one before.
+pub(crate) async fn live_cut_off(core: &mut Core) -> Result<(), String> {
+    apply_cut_off(core).await?;
+    let changes = [
+        World::other_nodes,
+        World::another_version,
+        World::other_places,
+        World::ask_for_backup,
+        World::other_nodes,
+        World::other_places,
+        World::lose_quorum,
+        World::other_nodes,
+    ];
+    for change in changes {
+        with(core, |world| {
+            let what = change(world);
+            world.note(what);
+            for host in world.hosts.values_mut() {
+                host.rewire();
+                host.is_news = true;
+            }
+        });
+        apply_cut_off(core).await?;
+    }
+    end(core).await
+}
+
+async fn apply_cut_off(core: &mut Core) -> Result<(), String> {
+    let mut life = 0;
+    loop {
+        life += 1 + draw(core, 2 + life / 2);
+        let ended = core.apply(Some(Duration::from_secs(life as u64))).await;
+        with(core, |world| {
+            world.disrupted = None;
+            world.note(format!("after {life} s: {ended:?}"));
+        });
+        is_whole(core)?;
+        match ended {
+            Ok(()) => return Ok(()),
+            Err(Ended::Refused(why)) if !why.contains(CHANGED) => return Err(why),
+            Err(_) => {}
+        }
+        if life > 10_000 {
+            return Err("it does not come to an end".to_owned());
+        }
+    }
+}
+
 fn with<T>(core: &Core, work: impl FnOnce(&mut World) -> T) -> T {
     work(&mut held(&core.world))
 }

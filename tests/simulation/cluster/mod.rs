@@ -9,6 +9,7 @@ mod helper;
 mod life;
 mod network;
 mod observe;
+mod restore;
 mod world;
 
 use std::sync::{Arc, Mutex};
@@ -18,6 +19,15 @@ use world::{World, held};
 
 /// One life; what was broken in it, with what led to it.
 pub(crate) fn live(seed: u64) -> Result<(), String> {
+    tell(seed, &async |core| life::live(core).await)
+}
+
+/// A life in which nothing goes wrong but that each apply is killed, a little later each time.
+pub(crate) fn live_cut_off(seed: u64) -> Result<(), String> {
+    tell(seed, &async |core| life::live_cut_off(core).await)
+}
+
+fn tell(seed: u64, live: &impl AsyncFn(&mut Core) -> Result<(), String>) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .start_paused(true)
@@ -26,7 +36,7 @@ pub(crate) fn live(seed: u64) -> Result<(), String> {
     runtime.block_on(async {
         let world = Arc::new(Mutex::new(World::new(seed)));
         let mut core = Core::new(&world);
-        life::live(&mut core).await.map_err(|why| {
+        live(&mut core).await.map_err(|why| {
             let world = held(&world);
             let trail = format!("{}\n{}", world.trail.join("\n"), world.members());
             format!(

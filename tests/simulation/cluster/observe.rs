@@ -1,9 +1,9 @@
 //! What a look at a host answers.
 
 use node::proto::{
-    CaFact, CertificateFact, CertificateQuery, EtcdFact, EtcdMember, FileFact, FileQuery,
-    Host as Machine, IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, PortFact, SpaceFact,
-    UnitFact, UserFact, file_fact,
+    CaFact, CertificateFact, CertificateQuery, EtcdFact, EtcdMember, EtcdQuery, FileFact,
+    FileQuery, Host as Machine, IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, PortFact,
+    SpaceFact, UnitFact, UserFact, file_fact,
 };
 use planner::{
     etcd_cluster::{Role, names},
@@ -11,7 +11,7 @@ use planner::{
     rendered::sha256,
 };
 
-use super::world::{Host, Kind, Member, ROOT, World};
+use super::world::{Host, Kind, Member, ROOT, World, addresses};
 
 /// Who has a number that no user has any more.
 const NOBODY: &str = "998";
@@ -24,7 +24,8 @@ impl World {
         }
         let host = &self.hosts[key];
         let owner = names::owner(&self.desired.name);
-        let address = self.nodes[key].address.to_string();
+        let node = &self.nodes[key];
+        let address = node.host.clone();
         let is_asked = |of: &str| request.owners.iter().any(|owner| owner == of);
         let owners = host.owner.iter().filter(|_| is_asked(&owner));
         let journal = host.journal.iter();
@@ -35,7 +36,7 @@ impl World {
                 init: "systemd".to_owned(),
                 systemd_version: 252,
                 now_ms: self.now_ms,
-                addresses: vec![address.clone()],
+                addresses: addresses(node).to_vec(),
                 ..Machine::default()
             }),
             files: request
@@ -52,7 +53,7 @@ impl World {
             etcd: request
                 .etcd
                 .iter()
-                .map(|query| self.ask(key, &query.endpoint))
+                .map(|query| self.ask(key, query))
                 .collect(),
             ports: request
                 .ports
@@ -227,13 +228,27 @@ impl World {
     }
 
     /// What a member tells the helper on the host of `from`: its own one, or one that leaves.
-    fn ask(&self, from: &NodeKey, endpoint: &str) -> EtcdFact {
-        let mut others = self.nodes.iter().filter(|(key, _)| *key != from);
-        let other = others.find(|(_, node)| self.desired.client_url(node) == endpoint);
-        let key = other.map_or(from, |(key, _)| key);
+    fn ask(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
+        let endpoint = &query.endpoint;
+        let is_local = endpoint.contains("//127.0.0.1:");
+        let is_there = |key: &&NodeKey| {
+            let urls = self
+                .process(key)
+                .map(|process| &process.options["listen-client-urls"]);
+            urls.is_some_and(|urls| urls.contains(endpoint))
+        };
+        let other = self.nodes.keys().find(|key| !is_local && is_there(key));
+        let key = other.unwrap_or(from);
         let asks = self.has_certificates(from, &[Role::Client])
             && self.has_certificates(key, &[Role::Server]);
-        let process = self.process(key).filter(|process| process.since_ms != 0);
+        let process = self.process(key).filter(|process| {
+            let listens = &process.options["listen-client-urls"];
+            let file = self.hosts[key].files.get(&query.configuration_path);
+            let is_written = file.is_some_and(|file| file.content.contains(listens));
+            let is_former =
+                !query.former_endpoint.is_empty() && listens.contains(&query.former_endpoint);
+            process.since_ms != 0 && (listens.contains(endpoint) || is_written || is_former)
+        });
         let Some(process) = process.filter(|_| asks) else {
             return EtcdFact {
                 endpoint: endpoint.to_owned(),
@@ -247,7 +262,7 @@ impl World {
         let mut fact = EtcdFact {
             endpoint: endpoint.to_owned(),
             reachable: true,
-            cluster_id: 7,
+            cluster_id: self.hosts[key].data.map_or(0, |data| data.cluster_id),
             member_id: process.member_id,
             leader_id: self.leader.filter(|_| serves).unwrap_or_default(),
             version: process.version.to_string(),

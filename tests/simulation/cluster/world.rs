@@ -8,7 +8,7 @@ use std::{
 
 use node::proto::{CertificateFact, JournalEntry};
 use planner::{
-    etcd_cluster::{Config, Desired, names},
+    etcd_cluster::{Config, Desired, Restore, names},
     issuer::Issuer,
     name::{Name, NodeKey},
     node::{Node, NodeConfig},
@@ -18,6 +18,7 @@ use planner::{
 use semver::Version;
 use tokio::{sync::watch, time::Instant};
 
+use super::restore::backup;
 use crate::random::Random;
 
 /// Host of the CA.
@@ -68,6 +69,8 @@ pub(crate) struct File {
 /// What a member has on its disk.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Data {
+    /// Members of different clusters do not talk to each other.
+    pub(crate) cluster_id: u64,
     pub(crate) member_id: u64,
     /// The last entry of its log.
     pub(crate) index: u64,
@@ -88,7 +91,19 @@ pub(crate) struct Process {
     pub(crate) user: String,
     /// When it told systemd that it serves; 0 before.
     pub(crate) since_ms: i64,
+    /// The others had connections to it when the list got another URL for it, and keep them.
+    pub(crate) is_held: bool,
 }
+
+impl Process {
+    /// Where it listens for the others.
+    pub(crate) fn peer_url(&self) -> &str {
+        self.options["listen-peer-urls"].trim_matches('"')
+    }
+}
+
+/// Where nobody finds a member whose file somebody has edited.
+pub(crate) const NOWHERE: &str = "https://10.9.9.9:2380";
 
 /// The member's unit, or a timer.
 #[derive(Clone, Debug, Default)]
@@ -227,6 +242,9 @@ pub(crate) struct World {
     pub(crate) machines: u8,
     /// Nodes are changed again only when the last change was applied.
     pub(crate) has_applied_nodes: bool,
+    /// The configuration that was planned last, and the one that was applied last.
+    pub(crate) planned: Option<Desired>,
+    pub(crate) applied: Option<Desired>,
     /// The configuration names the user of the members.
     pub(crate) chooses_user: bool,
     pub(crate) hosts: BTreeMap<NodeKey, Host>,
@@ -235,6 +253,11 @@ pub(crate) struct World {
     pub(crate) ended: BTreeSet<u64>,
     /// The member list that a quorum agrees on; empty before the first start.
     pub(crate) list: Vec<Member>,
+    /// The cluster of that list.
+    pub(crate) cluster_id: u64,
+    /// Those that a backup has taken the place of.
+    pub(crate) former: Vec<Former>,
+    pub(crate) other_data: OtherData,
     pub(crate) leader: Option<u64>,
     /// The minor version that all members have agreed on.
     pub(crate) settled_minor: u64,
@@ -261,6 +284,22 @@ pub(crate) struct Member {
     pub(crate) is_learner: bool,
 }
 
+/// Whether the cluster gets the data of a backup, or of one member: all may be stopped for it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OtherData {
+    Unwanted,
+    Wanted,
+    /// Some member has it, and nothing was written since.
+    Given,
+}
+
+/// A cluster whose data was replaced.
+#[derive(Clone, Debug)]
+pub(crate) struct Former {
+    pub(crate) cluster_id: u64,
+    pub(crate) voters: BTreeSet<u64>,
+}
+
 /// The world as helpers, Core and misfortune share it.
 pub(crate) type Shared = Arc<Mutex<World>>;
 
@@ -271,6 +310,11 @@ pub(crate) fn held(world: &Shared) -> MutexGuard<'_, World> {
 /// Votes needed to commit an entry.
 pub(crate) fn quorum(voters: usize) -> usize {
     voters / 2 + 1
+}
+
+/// The addresses that the machine of a node has.
+pub(crate) fn addresses(node: &Node) -> [String; 2] {
+    [node.host.clone(), node.host.replacen("10.0.", "10.1.", 1)]
 }
 
 impl World {
@@ -300,7 +344,13 @@ impl World {
         };
         let mut problems = Problems::default();
         let desired = Desired::read(&config, issuer, &mut problems);
-        let desired = desired.expect("the config is good");
+        let mut desired = desired.expect("the config is good");
+        if random.once_in(6) {
+            desired.restore = Some(Restore {
+                from: backup(100),
+                ..Restore::default()
+            });
+        }
         let hosts = desired.nodes.keys().map(|key| (key.clone(), Host::bare()));
         Self {
             seed,
@@ -315,6 +365,8 @@ impl World {
             settled_minor: desired.version.minor,
             downgrades_to: None,
             desired,
+            planned: None,
+            applied: None,
             chooses_user: false,
             ca: Ca {
                 is_reachable: true,
@@ -324,6 +376,9 @@ impl World {
             },
             ended: BTreeSet::new(),
             list: Vec::new(),
+            cluster_id: 7,
+            former: Vec::new(),
+            other_data: OtherData::Unwanted,
             leader: None,
             acknowledged: 0,
             promised: BTreeSet::new(),
@@ -377,8 +432,18 @@ impl World {
         unit.process.as_ref().filter(|_| host.is_powered)
     }
 
+    /// The peer URL of a node, as the member list has it if it has one.
     pub(crate) fn peer_url(&self, key: &NodeKey) -> String {
-        self.desired.peer_url(&self.nodes[key])
+        let node = &self.nodes[key];
+        let is_there = |member: &&Member| {
+            let mut addresses = addresses(node).into_iter();
+            addresses.any(|address| member.peer_url.contains(&format!("//{address}:")))
+        };
+        let listed = self.list.iter().find(is_there);
+        listed.map_or_else(
+            || self.desired.peer_url(node),
+            |member| member.peer_url.clone(),
+        )
     }
 
     pub(crate) fn note(&mut self, text: impl Into<String>) {

@@ -1,0 +1,41 @@
+//! A KMS key with which hosts write backups that they cannot read.
+
+use cloud::Cloud;
+use lab::Home;
+use tests::{Desk, Outcome};
+
+#[test]
+fn a_backup_key_is_made_mended_and_given_back() -> Outcome {
+    let mut site = Desk::new(Home::open()?)?;
+    for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
+        site.environment.push((name, "test".into()));
+    }
+    let kms = Cloud::start();
+    let key = |more: &str| {
+        format!(
+            "terraform {{\n required_providers {{\n etcd = {{ source = \"etcd-fleet/etcd\" }}\n }}\n}}\nresource \
+             \"etcd_backup_key\" \"main\" {{\n alias = \"etcd-backup\"\n endpoint = \"{}\"\n region = \"eu-central-1\"\n \
+             encrypters = [\"arn:aws:iam::111122223333:role/hosts\"]\n decrypters = \
+             [\"arn:aws:iam::111122223333:role/ci\"]\n {more}\n}}\n",
+            kms.endpoint()
+        )
+    };
+    site.write("main.tf", &key(""))?;
+    site.init()?;
+    site.apply()?.expect_ok();
+    site.expect_no_change()?;
+    assert_eq!(site.state("etcd_backup_key.main")?["arn"], cloud::KEY);
+
+    let refused = site.destroy()?;
+    assert!(!refused.is_ok());
+    refused.expect_says("protected from deletion");
+    site.write(
+        "main.tf",
+        &key("deletion_protection = false\n deletion_days = 7"),
+    )?;
+    site.apply()?.expect_ok();
+    let gone = site.destroy()?;
+    gone.expect_ok();
+    gone.expect_says("The key etcd-backup ends in 7 days");
+    Ok(())
+}

@@ -1,0 +1,85 @@
+//! A cluster under a step-ca that its own CLI has set up.
+
+use lab::{HostSpec, Release};
+use tests::{Outcome, Site, page::code};
+
+const GUIDE: &str = "docs/guides/your-own-ca.md";
+
+/// Sets up a CA at an address, and prints the fingerprint of its root.
+const SET_UP: &str = "
+umask 077
+export STEPPATH=/root/corp PATH=/opt/bin:$PATH
+printf s3cret > /root/password
+step ca init --name Corp --dns \"$1\" --address :8443 --provisioner admin --password-file /root/password \
+  --provisioner-password-file /root/password --deployment-type standalone > /dev/null 2>&1
+systemd-run --quiet --unit corp-ca /opt/bin/step-ca --password-file /root/password /root/corp/config/ca.json
+step certificate fingerprint /root/corp/certs/root_ca.crt
+";
+
+#[test]
+fn a_cluster_has_certificates_from_a_ca_that_others_run() -> Outcome {
+    let site = Site::new("own-ca", vec![HostSpec::new(Release::Bookworm); 2])?;
+    let [first, second] = site.hosts() else {
+        return Err("two hosts".into());
+    };
+    // It brings the programs.
+    let ca = format!(
+        r#"{}
+resource "etcd_step_ca" "other" {{
+  name        = "other"
+  nodes       = {{ "1" = {{ host = "{}" }} }}
+  active_node = "1"
+}}
+"#,
+        site.head(),
+        first.address()
+    );
+    site.write("main.tf", &ca)?;
+    site.init()?;
+    site.apply()?.expect_ok();
+    let address = first.address().to_string();
+    let root = first.root_text(&["sh", "-ec", SET_UP, "sh", &address])?;
+
+    // As the guide says.
+    let cluster = code(GUIDE, "## Name it as the issuer", "terraform")?.concat();
+    let (before, rest) = cluster
+        .split_once("root_fingerprint = \"")
+        .ok_or("a root")?;
+    let (_, after) = rest.split_once('"').ok_or("its end")?;
+    let cluster = format!("{before}root_fingerprint = \"{}\"{after}", root.trim());
+    let cluster = cluster.replace("ca.example", &address);
+    let cluster = cluster.replace("10.0.1.11", &second.address().to_string());
+    site.write("main.tf", &format!("{ca}{cluster}"))?;
+    let apply = |password: &str| {
+        let password = format!("provisioner_password={password}");
+        site.run(&["apply", "-auto-approve", "-no-color", "-var", &password])
+    };
+    let refused = apply("wrong")?;
+    assert_eq!(refused.code, 1, "{refused}");
+    refused.expect_says("the password does not open it");
+    apply("s3cret")?.expect_ok();
+    let stem = "/etc/etcd/ssl/etcd-k8s-1-client";
+    let health = format!(
+        "/opt/bin/etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/etcd/ssl/root_ca.crt --cert {stem}.crt \
+         --key {stem}.key endpoint health"
+    );
+    let renew = format!(
+        "/opt/etcd-node/current/etcd-node renew --force --certificate {stem}.crt --key {stem}.key \
+         --issuer /etc/etcd/issuers/corp.json"
+    );
+    for command in [&health, &renew, &health] {
+        second.root_text(&["sh", "-ec", command])?;
+    }
+    let plan = [
+        "plan",
+        "-detailed-exitcode",
+        "-no-color",
+        "-var",
+        "provisioner_password=",
+    ];
+    let plan = site.run(&plan)?;
+    assert_eq!(plan.code, 0, "{plan}");
+    let state = std::fs::read_to_string(site.directory().join("terraform.tfstate"))?;
+    assert!(!state.contains("s3cret"));
+    site.down()
+}

@@ -1,0 +1,86 @@
+//! Somebody on call sees all clusters at a glance, and finds them again without a state.
+
+use std::{fs, io::Write as _, time::Instant};
+
+use lab::{HostSpec, Release};
+use serde_json::Value as Json;
+use tests::{Outcome, Run, Site, newcomer::Newcomer, page::code};
+
+use crate::installation::get_started;
+
+const SEE: &str = "docs/guides/see-your-clusters.md";
+const TAKE_OVER: &str = "docs/guides/take-over-an-existing-cluster.md";
+
+/// Types the commands of a page where the shell finds the program.
+fn follow(newcomer: &Newcomer<'_>, commands: &str) -> Result<Run, Box<dyn std::error::Error>> {
+    newcomer.follow(&format!("export PATH=$PATH:$HOME/.local/bin\n{commands}"))
+}
+
+#[test]
+fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
+    let site = Site::new("sight", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let newcomer = Newcomer::new(&site)?;
+    get_started(&newcomer, |text| text)?;
+    let commands = |section: &str| code(SEE, section, "shell");
+
+    follow(&newcomer, &commands("## 1.")?[0])?.expect_ok();
+    let started = Instant::now();
+    let all = follow(&newcomer, &commands("## 2.")?[0])?;
+    let _ = writeln!(
+        std::io::stderr(),
+        "status took {} ms",
+        started.elapsed().as_millis()
+    );
+    all.expect_ok();
+    for words in ["ready k8s 3 of 3", "ready main", "none none"] {
+        all.expect_says(words);
+    }
+    follow(&newcomer, &commands("## 3.")?[0])?.expect_says("follower");
+    let anywhere = follow(&newcomer, &commands("## 5.")?[0])?;
+    anywhere.expect_ok();
+    assert_eq!(anywhere.text.matches("3 of 3").count(), 3, "{anywhere}");
+
+    // What needs somebody is said, and scripts hear it.
+    let host = &site.hosts()[1];
+    host.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
+    let stopped = follow(&newcomer, &commands("## 2.")?[0])?;
+    assert_eq!(stopped.code, 1, "{stopped}");
+    stopped.expect_says("unit etcd-k8s-2.service is stopped");
+    let doctor = follow(&newcomer, &code(SEE, "## 4.", "shell")?[0])?;
+    assert_eq!(doctor.code, 1, "{doctor}");
+    doctor.expect_says("unit etcd-k8s-2.service is stopped tofu plan tofu apply");
+    host.root_text(&["systemctl", "start", "etcd-k8s-2"])?;
+    follow(&newcomer, &commands("## 6.")?[0])?.expect_ok();
+    let json: Json = serde_json::from_slice(&fs::read(newcomer.home().join("etcd.json"))?)?;
+    assert_eq!(json["clusters"][0]["healthy_members"], 3, "{json}");
+    let page = fs::read_to_string(newcomer.home().join("etcd.html"))?;
+    assert!(page.contains("All is well"), "{page}");
+
+    // The same in a configuration.
+    let check = newcomer.read(&code(SEE, "## 7.", "terraform")?.concat());
+    fs::write(newcomer.home().join("check.tf"), check)?;
+    let plan = newcomer.follow("tofu plan -detailed-exitcode")?;
+    plan.expect_ok();
+    assert!(!plan.text.contains("Warning"), "{plan}");
+
+    // The state is lost, and so is the configuration.
+    newcomer.follow("rm terraform.tfstate* *.tf")?.expect_ok();
+    // Somebody else's etcd is none of ours.
+    let other = "systemd-run --unit=other /opt/bin/etcd-3.5.35 --name=theirs --data-dir=/run/theirs \
+                 --listen-client-urls=http://127.0.0.1:12379 --advertise-client-urls=http://127.0.0.1:12379 \
+                 --listen-peer-urls=http://127.0.0.1:12380";
+    host.root_text(&["sh", "-c", other])?;
+    let commands = code(TAKE_OVER, "## 1.", "shell")?;
+    follow(&newcomer, &commands[0])?.expect_ok();
+    newcomer.follow("tofu fmt -check -diff")?.expect_ok();
+    let found = fs::read_to_string(newcomer.home().join("main.tf"))?;
+    assert!(
+        found.contains("# etcd theirs on") && found.contains("(other.service) was made by hand"),
+        "{found}"
+    );
+    let taken = newcomer.follow(&commands[1])?;
+    taken.expect_ok();
+    taken.expect_says("2 to import, 0 to add, 0 to change, 0 to destroy");
+    newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
+    site.down()
+}

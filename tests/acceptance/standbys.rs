@@ -1,0 +1,142 @@
+//! A CA with a node that stands by: the keys get there unseen, and it takes over while no cluster notices.
+
+use std::{
+    fs,
+    io::{self, Write as _},
+    time::Instant,
+};
+
+use lab::{Host, HostSpec, Release};
+use tests::{Outcome, Site, cluster::until};
+
+const CA: &str = "etcd_step_ca.main";
+
+/// A CA on the hosts with these numbers, of which `active` signs, and a cluster on the third host.
+fn configuration(site: &Site, nodes: &[usize], active: usize) -> String {
+    let node = |number: &usize| {
+        let host = site.hosts()[number - 1].address();
+        format!("\"{number}\" = {{ host = \"{host}\" }}")
+    };
+    let nodes: Vec<String> = nodes.iter().map(node).collect();
+    format!(
+        r#"{}
+resource "etcd_step_ca" "main" {{
+  name                = "main"
+  nodes               = {{ {} }}
+  active_node         = "{active}"
+  deletion_protection = false
+  delete_data         = true
+}}
+resource "etcd_cluster" "demo" {{
+  name                = "demo"
+  issuer              = etcd_step_ca.main.issuer
+  nodes               = {{ {} }}
+  deletion_protection = false
+  delete_data         = true
+}}
+"#,
+        site.head(),
+        nodes.join(", "),
+        node(&3)
+    )
+}
+
+/// Renews as the timer does when it is time.
+fn renew(host: &Host) -> Result<String, Box<dyn std::error::Error>> {
+    let stem = "/etc/etcd/ssl/etcd-demo-3-client";
+    let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
+    Ok(host.root_text(&[
+        "/opt/etcd-node/current/etcd-node",
+        "renew",
+        "--force",
+        "--issuer",
+        "/etc/etcd/issuers/main.json",
+        "--certificate",
+        &certificate,
+        "--key",
+        &key,
+    ])?)
+}
+
+#[test]
+fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
+    let site = Site::new("standby", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let [first, second, third] = site.hosts() else {
+        return Err("three hosts".into());
+    };
+    site.write("main.tf", &configuration(&site, &[1], 1))?;
+    site.init()?;
+    site.apply()?.expect_ok();
+
+    // A second node gets the keys, and nothing on the way can read them.
+    site.write("main.tf", &configuration(&site, &[1, 2], 1))?;
+    let log = site.directory().join("trace.log");
+    let added = site
+        .command(&["apply", "-auto-approve", "-no-color"])?
+        .env("TF_LOG", "trace")
+        .env("TF_LOG_PATH", &log)
+        .output()?;
+    assert!(
+        added.status.success(),
+        "{}",
+        String::from_utf8_lossy(&added.stderr)
+    );
+    let key = "/etc/step-ca/secrets/intermediate_ca_key";
+    let content = first.root_text(&["cat", key])?;
+    assert_eq!(second.root_text(&["cat", key])?, content);
+    let substance = content.lines().nth(4).ok_or("a key")?;
+    for place in [log, site.directory().join("terraform.tfstate")] {
+        assert!(
+            !fs::read_to_string(&place)?.contains(substance),
+            "{}",
+            place.display()
+        );
+    }
+    assert!(
+        second
+            .root_text(&["systemctl", "is-active", "step-ca"])
+            .is_err()
+    );
+    site.expect_no_change()?;
+
+    // The host with the CA is lost.
+    let started = third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"])?;
+    let cluster = site.state("etcd_cluster.demo")?;
+    first.kill()?;
+    assert!(renew(third).is_err(), "nobody signs");
+    site.write("main.tf", &configuration(&site, &[1, 2], 2))?;
+    let begun = Instant::now();
+    site.apply()?.expect_ok();
+    // 13 s on a quiet machine, of which 10 are spent on a host that does not answer.
+    let _ = writeln!(io::stderr(), "another CA signs after {:?}", begun.elapsed());
+    renew(third)?;
+    assert_eq!(site.state("etcd_cluster.demo")?, cluster);
+    let now = third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"])?;
+    assert_eq!(now, started);
+
+    // It comes back, and does not know that another one signs.
+    first.boot()?;
+    until("step-ca is up again", || {
+        first
+            .root_text(&["systemctl", "is-active", "step-ca"])
+            .is_ok()
+    })?;
+    let plan = site.plan()?;
+    assert_eq!(plan.code, 2, "{plan}");
+    plan.expect_says("it signs, although 2");
+    site.apply()?.expect_ok();
+    assert!(
+        first
+            .root_text(&["systemctl", "is-active", "step-ca"])
+            .is_err()
+    );
+    site.expect_no_change()?;
+
+    // Without its host, the CA lives on where its keys are.
+    site.write("main.tf", &configuration(&site, &[2], 2))?;
+    site.apply()?.expect_ok();
+    first.root_text(&["test", "!", "-e", "/etc/step-ca"])?;
+    assert_eq!(site.state(CA)?["status"], "ready");
+    site.expect_no_change()?;
+    site.down()
+}
