@@ -131,6 +131,8 @@ async fn plan_change<K: Kind>(
     if let Some(before) = &before {
         guard(before, &known, &change.config, prior, diagnostics);
     }
+    // Also while inputs are unknown: Core plans again within the apply, and compares.
+    planned.set("drift", Value::List(Vec::new()));
     let Some(desired) = &read.desired else {
         common::unknown(planned, K::DERIVED);
         common::unknown(planned, &["change_plan", "status"]);
@@ -171,7 +173,6 @@ async fn plan_change<K: Kind>(
     let problems = K::Desired::check(Stage::PlanChange, &view);
     diagnostics.extend(report::problems(problems));
     K::set_derived(planned, desired);
-    planned.set("drift", Value::List(Vec::new()));
     let moves = view.before.as_ref().map(|before| {
         let moves = before.moves(&view.wanted);
         (before, moves)
