@@ -8,6 +8,7 @@ use std::{
 use crate::{
     check::Stage,
     creation::{forgotten, unfinished},
+    facts::Fact,
     name::{Name, NodeKey},
     node::Node,
     observed::Observed,
@@ -226,6 +227,28 @@ pub(crate) fn refuse_another<D: OnHosts>(view: &View<D>, problems: &mut Problems
                 desired.id()
             ),
         );
+    }
+}
+
+/// Refuses to give up a host while a new one does not answer: a mistyped address must not cost a node that works.
+pub(crate) fn refuse_unseen_successors<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    let Some(before) = &view.before else { return };
+    let leaving = before.leaving(&view.wanted);
+    let Some(leaving) = leaving.first() else {
+        return;
+    };
+    for key in &view.joining {
+        if let Some(Fact::Unknown(why)) = view.seen.hosts.get(key) {
+            problems.error(
+                &["nodes", key.as_str(), "host"],
+                format!("The new host of node {} does not answer", view.wanted.called(key)),
+                format!(
+                    "Node {} stays until it does: {why}. Nothing was changed.\nHint: Check the address and the host key, \
+                     or wait until the machine has booted. Then apply again.",
+                    before.called(leaving)
+                ),
+            );
+        }
     }
 }
 

@@ -22,8 +22,10 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 const ALL_WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::Change];
 
-const CHECKS: [Check<View>; 6] = [
+const CHECKS: [Check<View>; 7] = [
     row(&[Stage::PlanChange], refuse),
+    // Not at plan: the same apply may make the new machine.
+    row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
     row(CREATIONS, |view, problems| {
         let (name, config) = (&view.wanted.name, view.wanted.creation_fingerprint());

@@ -21,8 +21,10 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 const ALL_WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::Change];
 
-const CHECKS: [Check<View>; 8] = [
+const CHECKS: [Check<View>; 9] = [
     row(&[Stage::PlanChange], refuse),
+    // Not at plan: the same apply may make the new machine.
+    row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
     row(CREATIONS, is_free),
     row(CREATIONS, |view, problems| {

@@ -7,7 +7,7 @@ use super::{
     desired::Desired,
     earlier::{leftovers, settle},
     forgotten::{clearing, forgotten, orphaned},
-    leave::joining,
+    leave::{is_saved, joining},
     names,
     not_applied::check_seen,
     observed::Observed,
@@ -51,7 +51,7 @@ const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
 const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 
-const CHECKS: [Check<View>; 26] = [
+const CHECKS: [Check<View>; 27] = [
     // The apply of a plan that was refused for these never comes.
     row(PLANS, |view, problems| {
         check_settings(view.before.as_ref(), &view.wanted, problems);
@@ -82,6 +82,13 @@ const CHECKS: [Check<View>; 26] = [
             }
         },
     ),
+    // Not at plan: the same apply may make the new machine. A last survivor has no working node to lose.
+    row(&[Stage::Change], |view, problems| {
+        let before = view.before.as_ref();
+        if before.is_some_and(|before| !is_saved(before, &view.wanted)) {
+            on_hosts::refuse_unseen_successors(view, problems);
+        }
+    }),
     // As for a new cluster, on the hosts that it did not have.
     row(CHANGES, |view, problems| {
         let Some(before) = &view.before else { return };

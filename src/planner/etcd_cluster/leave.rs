@@ -218,12 +218,14 @@ pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
 mod tests {
     use super::*;
     use crate::{
+        check::Stage,
         etcd_cluster::{
             fixture::{config, desired, host_mut, key, lose_data, observed, read, silence, unlist},
             plan::plan,
             restored::Restore,
         },
         facts::{Fact, HostFacts},
+        on_hosts::View,
     };
 
     fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
@@ -413,5 +415,26 @@ mod tests {
         });
         assert_eq!(renamed.as_deref(), Some("Node \"3\" cannot be renamed"));
         assert_eq!(check(&|wanted| drop(wanted.nodes.remove(&key("2")))), None);
+    }
+
+    #[test]
+    fn a_mistyped_host_costs_no_member() {
+        let (wanted, mut seen) = changed(|wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("2"), node);
+        });
+        seen.hosts
+            .insert(key("2"), Fact::Unknown("timed out".to_owned()));
+        let view = View {
+            before: Some(desired(3)),
+            joining: [key("2")].into(),
+            ..View::of(wanted, seen)
+        };
+        let problems = Desired::check(Stage::Change, &view);
+        assert!(problems.has_errors());
+        assert_eq!(
+            problems.0[0].summary,
+            "The new host of node 2 (10.0.1.14) does not answer"
+        );
     }
 }
