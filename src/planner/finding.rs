@@ -6,7 +6,7 @@ use crate::{
     facts::{Fact, HostFacts},
     name::NodeKey,
     observed::Observed,
-    on_hosts::OnHosts,
+    on_hosts::{OnHosts, View},
     rendered::{RenderedFile, sha256},
 };
 
@@ -40,6 +40,20 @@ pub(crate) fn plan<D: OnHosts, S: PartialEq>(
         }
     }
     (steps, blocked)
+}
+
+/// What a plan takes the hosts for: that of a new node was not refreshed, and has nothing yet.
+pub(crate) fn with_new_hosts<D: OnHosts>(view: &View<D>) -> Observed {
+    let mut seen = view.seen.clone();
+    for key in view
+        .before
+        .iter()
+        .flat_map(|before| view.wanted.joining(before))
+    {
+        let bare = || Fact::Known(HostFacts::default());
+        seen.hosts.entry(key).or_insert_with(bare);
+    }
+    seen
 }
 
 /// What differs on hosts that were seen, sorted, one fact each.

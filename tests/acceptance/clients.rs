@@ -103,6 +103,24 @@ fn a_host_that_only_uses_a_cluster_keeps_a_certificate_for_it() -> Outcome {
     site.apply()?.expect_ok();
     site.expect_no_change()?;
 
+    // Drift, an input that is known only after apply, another group, and no more reloads: all in one apply.
+    client.root_text(&["sh", "-c", spoil])?;
+    let changed = configuration(&site).replace(
+        "reload_unit         = \"metrics.service\"",
+        "group = terraform_data.group.output",
+    );
+    let group = "resource \"terraform_data\" \"group\" {\n input = \"users\"\n}\n";
+    site.write("main.tf", &(changed + group))?;
+    site.apply()?.expect_ok();
+    assert_eq!(
+        client.root_text(&["stat", "-c", "%G", "/etc/metrics/client.key"])?,
+        "users"
+    );
+    assert_eq!(
+        client.root_text(&["find", "/etc/systemd", "-name", "*-metrics-reload.*"])?,
+        ""
+    );
+
     site.run(&["state", "rm", CERTIFICATE])?.expect_ok();
     let plan = site.plan()?;
     plan.expect_says("exists already on");

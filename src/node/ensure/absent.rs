@@ -60,6 +60,7 @@ pub(super) fn remove(
         // Without its file it would go on until the next boot.
         if item.is_some_and(|item| item.kind == ItemKind::Unit) {
             let name = path.rsplit('/').next().unwrap_or_default();
+            unit::order(name, Verb::Disable, false, STOP)?;
             unit::order(name, Verb::Stop, false, STOP)?;
         }
     }

@@ -10,6 +10,7 @@ use super::{
 use crate::{
     backup::record_file,
     check::Stage,
+    finding::with_new_hosts,
     name::{Name, NodeKey},
     node::Node,
     observed::Observed,
@@ -67,7 +68,7 @@ impl OnHosts for Desired {
     }
 
     fn outlook(view: &View) -> Outlook {
-        let (steps, blocked) = plan(&view.wanted, &view.seen);
+        let (steps, blocked) = plan(&view.wanted, &with_new_hosts(view));
         Outlook::of(&steps, blocked)
     }
 

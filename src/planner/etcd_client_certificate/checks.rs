@@ -26,12 +26,12 @@ const CHECKS: [Check<View>; 9] = [
     // Not at plan: the same apply may make the new machine.
     row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
-    row(CREATIONS, is_free),
     row(CREATIONS, |view, problems| {
         let (name, config) = (&view.wanted.name, view.wanted.creation_fingerprint());
         creation::goes_on(Desired::WHAT, name, &view.seen.hosts, &config, problems);
     }),
     // Hosts may have changed since the plan.
+    row(ALL_WRITES, is_free),
     row(ALL_WRITES, can_read),
     row(ALL_WRITES, lies_safely),
     row(&[Stage::Read, Stage::Removal], |view, problems| {
@@ -107,7 +107,7 @@ fn lies_safely(view: &View, problems: &mut Problems) {
 mod tests {
     use super::*;
     use crate::{
-        etcd_client_certificate::fixture::{bare, desired, host, seen},
+        etcd_client_certificate::fixture::{bare, config, desired, host, problems, seen},
         facts::{FileFact, HostFacts},
     };
 
@@ -151,7 +151,8 @@ mod tests {
     fn files_of_others_and_other_certificates_are_left_alone() {
         let mut taken = bare();
         taken.files.insert(desired().key_file, FileFact::default());
-        let found = told(Stage::Creation, taken);
+        let found = told(Stage::Creation, taken.clone());
+        assert_eq!(told(Stage::Change, taken), found, "a node that is added");
         let path = "/etc/etcd-client/ssl/etcd-k8s-client.key";
         assert_eq!(found, [format!("{path} on 10.0.2.11 is there already")]);
         let mut theirs = host(&desired());
@@ -162,5 +163,36 @@ mod tests {
         let mut forgotten = host(&desired());
         forgotten.owner = None;
         assert_eq!(told(Stage::Read, forgotten).len(), 1);
+    }
+
+    #[test]
+    fn a_client_cannot_have_the_name_of_a_peer() {
+        let mut config = config();
+        config.sans = vec!["0123456789abcdef.k8s.peer.ETCD.internal".to_owned()];
+        assert_eq!(
+            problems(&config)[0].summary,
+            "A name that lets into something else"
+        );
+    }
+
+    #[test]
+    fn a_ca_that_others_run_is_refused_before_any_host_is_touched() {
+        let (
+            Desired {
+                cluster,
+                mut issuer,
+                ..
+            },
+            mut problems,
+        ) = (desired(), Problems::default());
+        issuer.directory.clear();
+        assert_eq!(
+            Desired::read(&config(), cluster, issuer, &mut problems),
+            None
+        );
+        assert_eq!(
+            problems.0[0].summary,
+            "The CA of this cluster is not managed here"
+        );
     }
 }

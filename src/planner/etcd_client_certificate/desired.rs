@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    etcd_cluster::may_have,
+    etcd_cluster::is_reserved,
     issuer::Issuer,
     name::{Name, NodeKey},
     near::nearest,
@@ -83,6 +83,8 @@ pub struct Desired {
     pub key_file: String,
     /// The unit that is reloaded after a renewal.
     pub reload_unit: Option<String>,
+    /// It differs from the configuration of the last apply.
+    pub is_changed: bool,
     /// What an import wants to find again on the hosts; opaque here.
     pub record: String,
 }
@@ -131,17 +133,23 @@ impl Desired {
                 problems.error(&[attribute], format!("Invalid {attribute}"), detail);
             }
         }
+        if issuer.is_foreign() {
+            problems.error(
+                &["cluster"],
+                "The CA of this cluster is not managed here",
+                format!(
+                    "Issue the certificate with `step ca certificate`, and give it the name {}.",
+                    cluster.client_name
+                ),
+            );
+        }
         let key_mode = read_mode(config.key_mode.as_deref(), problems);
         node::check_sans(&["sans"], &config.sans, problems);
-        for san in config
-            .sans
-            .iter()
-            .filter(|san| !may_have(cluster.name.as_str(), san))
-        {
+        for san in config.sans.iter().filter(|san| is_reserved(san)) {
             problems.error(
                 &["sans"],
                 "A name that lets into something else",
-                format!("{san} is a name of a CA, or of a role in another cluster."),
+                format!("{san} would let this host pass for a member, a CA, or a client of another cluster."),
             );
         }
         let lifetime_s = read_lifetime(config.certificate_lifetime.as_deref(), problems);
@@ -167,6 +175,7 @@ impl Desired {
             certificate_file: config.certificate_file.clone(),
             key_file: config.key_file.clone(),
             reload_unit: config.reload_unit.clone(),
+            is_changed: false,
             record: String::new(),
         })
     }

@@ -2,8 +2,8 @@
 
 use super::{
     desired::Desired,
-    install::{DIRECTORIES, files, subject, units},
-    step::Step,
+    install::{DIRECTORIES, files, subject, units, unwanted},
+    step::{Manifest, Step},
 };
 use crate::{
     etcd_cluster::split_sans,
@@ -20,15 +20,24 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         let step = Step::Install { node: node.clone() };
         found.push(Finding { sentence, step });
     };
-    if host.owner.is_none() || desired.issuer.has_moved(host) {
+    let has_unwanted = unwanted(desired)
+        .iter()
+        .any(|path| host.files.contains_key(path));
+    if !is_recorded(desired, host) || has_unwanted || desired.issuer.has_moved(host) {
         install(String::new());
     }
     for sentence in finding::of_files(host, &DIRECTORIES, &files(desired), &units(desired)) {
         install(sentence);
     }
-    for path in [desired.issuer.root_path(), desired.issuer.file_path()] {
-        if !host.files.contains_key(&path) {
-            install(format!("{path} is missing"));
+    for path in [
+        desired.issuer.root_path(),
+        desired.issuer.file_path(),
+        desired.ca_file.clone(),
+    ] {
+        match host.files.get(&path) {
+            None => install(format!("{path} is missing")),
+            Some(file) if file.is_edited() => install(format!("{path} was edited")),
+            Some(_) => {}
         }
     }
     let root = host.certificates.get(&desired.ca_file);
@@ -50,6 +59,15 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         found.push(Finding { sentence, step });
     }
     found
+}
+
+/// Whether an import from this host would find the configuration. Records are compared only within a change: another
+/// version of the provider may write the same configuration in other words.
+fn is_recorded(desired: &Desired, host: &HostFacts) -> bool {
+    host.owner.as_ref().is_some_and(|owner| {
+        let manifest = serde_json::from_str::<Manifest>(&owner.manifest);
+        !desired.is_changed || manifest.is_ok_and(|manifest| manifest.record == desired.record)
+    })
 }
 
 /// Whether an etcd server lets this host in now.
@@ -77,6 +95,7 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
     let sans = fact.dns_names.iter().chain(&fact.ip_addresses);
     let is_other = split_sans(sans.cloned()) != (wanted.dns_names, wanted.ip_addresses)
         || lives_otherwise(fact, desired.lifetime_s);
+    let group = host.files.get(key).map(|file| &file.group);
     let what = if !fact.chain_error.is_empty() {
         format!("{path} was not issued by {}", desired.issuer.name)
     } else if !fact.key_matches {
@@ -86,6 +105,8 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
             "{key} has mode {:04o} and owner {}, wanted {:04o} and {}",
             fact.key_mode, fact.key_user, desired.key_mode, desired.user
         )
+    } else if let Some(group) = group.filter(|group| **group != desired.group) {
+        format!("{key} has group {group}, wanted {}", desired.group)
     } else if fact.ends_ms() <= host.now_ms {
         format!("{path} has expired, and the cluster refuses it")
     } else if is_late(fact, host.now_ms) {

@@ -88,6 +88,7 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
         recorded_sha256: sha256(content.as_bytes()),
         mode: 0o644,
         user: "root".to_owned(),
+        group: "root".to_owned(),
         ..FileFact::default()
     };
     for rendered in files(desired) {

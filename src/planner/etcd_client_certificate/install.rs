@@ -66,6 +66,18 @@ pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
     files
 }
 
+/// Paths of the units that an earlier `reload_unit` may have left.
+pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
+    if desired.reload_unit.is_some() {
+        return Vec::new();
+    }
+    reload(desired, "")
+        .into_iter()
+        .rev()
+        .map(|file| file.path)
+        .collect()
+}
+
 /// The unit that renews may start nothing, so systemd itself looks for new certificates.
 fn reload(desired: &Desired, unit: &str) -> [RenderedFile; 2] {
     let stem = reload_stem(desired);
@@ -110,12 +122,13 @@ pub fn installed(desired: &Desired, root: &str) -> Vec<Item> {
     )));
     items.push(Item::TimerHelper);
     items.extend(files(desired).into_iter().map(Item::File));
+    items.extend(unwanted(desired).into_iter().map(Item::Absent));
     items.push(Item::Reload);
     items
 }
 
 /// Paths of files and directories on a host that say how it is.
-pub fn looked_at(desired: &Desired) -> Vec<String> {
+pub fn observed_paths(desired: &Desired) -> Vec<String> {
     let own = desired.paths().map(|(_, path)| path);
     let above = own.into_iter().flat_map(parents);
     let mut paths: Vec<String> = DIRECTORIES
@@ -126,6 +139,7 @@ pub fn looked_at(desired: &Desired) -> Vec<String> {
         .collect();
     paths.extend([desired.issuer.root_path(), desired.issuer.file_path()]);
     paths.extend(files(desired).into_iter().map(|file| file.path));
+    paths.extend(unwanted(desired));
     paths.sort();
     paths.dedup();
     paths

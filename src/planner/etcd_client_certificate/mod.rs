@@ -12,6 +12,6 @@ mod step;
 
 pub use checks::View;
 pub use desired::{Cluster, Config, Desired, default_paths};
-pub use install::{installed, looked_at, subject, units};
+pub use install::{installed, observed_paths, subject, units};
 pub use plan::plan;
 pub use step::{Manifest, Step};

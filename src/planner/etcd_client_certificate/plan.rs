@@ -52,7 +52,11 @@ mod tests {
     use expect_test::expect;
 
     use super::*;
-    use crate::etcd_client_certificate::fixture::{desired, host, seen};
+    use crate::{
+        etcd_client_certificate::fixture::{desired, host, seen},
+        name::NodeKey,
+        on_hosts::View,
+    };
 
     fn steps(change: impl Fn(&mut crate::facts::HostFacts)) -> String {
         let desired = desired();
@@ -111,5 +115,53 @@ mod tests {
         assert_eq!(steps.len(), 1, "{steps:?}");
         assert!(matches!(steps[0], Step::Issue { .. }));
         assert_ne!(status(&desired, &seen), "ready");
+    }
+
+    #[test]
+    fn another_group_and_edited_trust_are_drift() {
+        let told = steps(|host| {
+            host.files.get_mut(&desired().key_file).expect("it").group = "users".to_owned();
+        });
+        assert!(
+            told.contains("has group users, wanted root\nissue"),
+            "{told}"
+        );
+        for path in [desired().ca_file, desired().issuer.file_path()] {
+            let told = steps(|host| host.files.get_mut(&path).expect("it").sha256.clear());
+            assert!(
+                told.contains(&format!("{path} was edited\nwrite")),
+                "{told}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_reload_unit_that_is_unset_is_removed() {
+        let before = Desired {
+            reload_unit: Some("haproxy.service".to_owned()),
+            ..desired()
+        };
+        let (steps, _) = plan(&desired(), &seen(host(&before)));
+        assert!(matches!(steps[..], [Step::Install { .. }]), "{steps:?}");
+    }
+
+    #[test]
+    fn an_added_node_is_announced_and_recorded_on_all_hosts() {
+        let (before, mut wanted) = (desired(), desired());
+        let node = before.nodes.values().next().expect("a node").clone();
+        wanted
+            .nodes
+            .insert(NodeKey::parse("2").expect("a key"), node);
+        wanted.record = "two nodes".to_owned();
+        let mut view = View::of(wanted.succeeding(&before), seen(host(&before)));
+        view.before = Some(before);
+        assert_eq!(
+            Desired::outlook(&view).steps,
+            [
+                "write root certificate and timer on 1",
+                "write root certificate and timer on 2",
+                "issue the client certificate of 2"
+            ]
+        );
     }
 }

@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     check::Stage,
+    finding::with_new_hosts,
     name::{Name, NodeKey},
     node::Node,
     observed::Observed,
@@ -40,6 +41,13 @@ impl OnHosts for Desired {
         Self { id, ..self.clone() }
     }
 
+    fn succeeding(self, before: &Self) -> Self {
+        Self {
+            is_changed: before.is_other(&self),
+            ..self
+        }
+    }
+
     fn creation_fingerprint(&self) -> String {
         let nodes = self
             .nodes
@@ -54,6 +62,7 @@ impl OnHosts for Desired {
         Self {
             id: String::new(),
             record: String::new(),
+            is_changed: false,
             ..self.clone()
         }
     }
@@ -67,7 +76,7 @@ impl OnHosts for Desired {
     }
 
     fn outlook(view: &View) -> Outlook {
-        let (steps, blocked) = plan(&view.wanted, &view.seen);
+        let (steps, blocked) = plan(&view.wanted, &with_new_hosts(view));
         Outlook::of(&steps, blocked)
     }
 

@@ -42,6 +42,11 @@ impl fmt::Display for Role {
 /// that an older build made.
 const ROLES: &str = ".etcd.internal";
 
+/// Whether a name is below `etcd.internal`, where names grant access.
+pub(crate) fn is_reserved(name: &str) -> bool {
+    format!(".{}", name.to_ascii_lowercase().trim_end_matches('.')).ends_with(ROLES)
+}
+
 /// Whether a cluster may have a name in its certificates: names of roles only below its own, and none of a CA. Others
 /// let in by them.
 pub fn may_have(cluster: &str, name: &str) -> bool {

@@ -42,12 +42,12 @@ pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
 }
 
 /// Plans the default paths.
-pub(super) fn complete(planned: &mut Value) {
+pub(super) fn complete(config: &Value, planned: &mut Value) {
     let cluster = planned.get("cluster").get("name").clone();
     let paths = cluster.as_str().map(default_paths);
     for (index, name) in PATHS.into_iter().enumerate() {
         let given = planned.get(name);
-        if given.is_null() || (given.is_unknown() && paths.is_some()) {
+        if config.get(name).is_null() && (given.is_null() || given.is_unknown()) {
             let path = paths.as_ref().map(|paths| Value::string(&paths[index]));
             planned.set(name, path.unwrap_or_else(Value::unknown));
         }

@@ -9,7 +9,7 @@ use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
     archives::Archives,
     check::Stage,
-    etcd_client_certificate::{Desired, Step, looked_at, plan, units},
+    etcd_client_certificate::{Desired, Step, observed_paths, plan, units},
     name::NodeKey,
     observed::Observed,
     on_hosts::OnHosts as _,
@@ -47,8 +47,8 @@ impl Kind for EtcdClientCertificate {
         config::unknown(values)
     }
 
-    fn complete(_change: &Change, planned: &mut Value, _archives: &Archives) {
-        config::complete(planned);
+    fn complete(change: &Change, planned: &mut Value, _archives: &Archives) {
+        config::complete(&change.config, planned);
     }
 
     fn set_derived(state: &mut Value, _desired: &Desired) {
@@ -63,7 +63,7 @@ impl Kind for EtcdClientCertificate {
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
         let issuer = desired.issuer.file_path();
-        let files = looked_at(desired).into_iter().map(|path| FileQuery {
+        let files = observed_paths(desired).into_iter().map(|path| FileQuery {
             content: path == issuer,
             path,
         });

@@ -68,7 +68,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         text(
             "reload_unit",
             "Service that is reloaded after each renewal, or restarted if it cannot reload. An API server needs none: \
-             it reads the certificate anew for each connection.",
+             it reads the certificate anew for each connection. It does need a restart when its cluster gets another CA.",
         ),
     ];
     attributes.extend(common::deletion_attributes("certificate"));
