@@ -21,7 +21,9 @@ pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'
     let whole = desired.nodes.keys().filter(is_whole);
     whole.min_by_key(|key| {
         let signs = observed.host(key).is_some_and(signs);
-        (!signs, **key != desired.active)
+        // A node that died while it was active still signs when it is back, with the register of that day.
+        let was_active = desired.former_active.as_ref() == Some(*key);
+        (!signs, !(signs && was_active), **key != desired.active)
     })
 }
 

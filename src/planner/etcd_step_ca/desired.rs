@@ -53,6 +53,8 @@ pub struct Desired {
     pub instance: Option<Name>,
     /// SHA-256 of its root, hex; none while it is made.
     pub root_fingerprint: Option<String>,
+    /// The node that was active at the last apply. A change that begins knows it.
+    pub former_active: Option<NodeKey>,
     /// Its nodes.
     pub nodes: BTreeMap<NodeKey, Node>,
     /// The node that signs.
@@ -177,6 +179,7 @@ impl Desired {
             archives: config.archives.clone(),
             record: String::new(),
             root_fingerprint: None,
+            former_active: None,
         })
     }
 

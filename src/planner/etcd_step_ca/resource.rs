@@ -42,6 +42,13 @@ impl OnHosts for Desired {
         Self { id, ..self.clone() }
     }
 
+    fn succeeding(self, before: &Self) -> Self {
+        Self {
+            former_active: Some(before.active.clone()),
+            ..self
+        }
+    }
+
     /// The active node alone is needed for a change: it may be made because another one is lost.
     fn lost(&self, _before: &Self) -> Vec<NodeKey> {
         let others = self.nodes.keys().filter(|key| **key != self.active);
@@ -66,6 +73,7 @@ impl OnHosts for Desired {
             id: String::new(),
             record: String::new(),
             root_fingerprint: None,
+            former_active: None,
             ..self.clone()
         }
     }

@@ -20,6 +20,10 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
                 "step-ca on {called} will not start again: {} is missing",
                 ca.lost.join(", ")
             ),
+            Some(ca) if ca.healthy && !ca.trial_error.is_empty() => format!(
+                "step-ca on {called} will not start again: {}",
+                ca.trial_error
+            ),
             Some(ca) if ca.healthy => "ready".to_owned(),
             Some(ca) if ca.present => {
                 let unit = host.units.get(&names::unit(desired.instance.as_ref()));

@@ -249,3 +249,24 @@ fn the_newest_keys_are_those_of_the_node_that_signs() {
     assert_eq!(moved, Some(second()));
     assert_eq!(of(&bare(), &bare()), None);
 }
+
+#[test]
+fn a_node_that_returns_gets_the_register_of_the_one_that_took_over() {
+    let [first, _] = pair_hosts();
+    let both_sign = pair(first.clone(), first);
+    let back = Desired {
+        former_active: Some(second()),
+        ..read(&two())
+    };
+    assert_eq!(source(&back, &both_sign), Some(&second()));
+}
+
+#[test]
+fn a_ca_that_runs_on_keys_that_are_damaged_by_now_is_not_ready() {
+    let [mut first, second] = pair_hosts();
+    first.ca.as_mut().expect("a CA").trial_error = "wrong password".to_owned();
+    assert_eq!(
+        status::status(&read(&two()), &pair(first, second)),
+        "step-ca on 1 (10.0.1.10) will not start again: wrong password"
+    );
+}
