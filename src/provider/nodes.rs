@@ -190,9 +190,12 @@ pub(crate) fn settle(prior: &Value, config: &Value) -> Value {
 /// Nodes of before whose machines may be replaced before anybody here is asked: who they are is known only after that.
 pub(crate) fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
     let before = prior.as_map().into_iter().flatten();
-    let is_uncertain = |(key, _): &(&String, &Value)| {
+    let is_uncertain = |(key, was): &(&String, &Value)| {
         let node = config.get(key);
-        config.is_unknown()
+        // A node that goes together with its machine: Core may destroy that first.
+        let is_destroyed = node.is_null() && !was.get("machine").is_null();
+        is_destroyed
+            || config.is_unknown()
             || node.is_unknown()
             || ["host", "address", "machine"]
                 .iter()

@@ -108,8 +108,13 @@ fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
     plan.expect_says("Cluster demo could lose its data by this run");
     plan.expect_says("of 3 members it can lose 1");
 
-    // To machines that are there the members go one after the other.
+    // So would a shorter list of machines.
     site.write("main.tf", &text)?;
+    on(&site, &[1])?;
+    site.plan()?
+        .expect_says("may replace or destroy the machines of the nodes 2, 3");
+
+    // To machines that are there the members go one after the other.
     on(&site, &[4, 5, 3])?;
     let machines = [
         "apply",

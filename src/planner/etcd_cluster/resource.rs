@@ -101,10 +101,14 @@ impl OnHosts for Desired {
 
     fn dies_without(&self, gone: &[String], known: &Observed) -> Option<usize> {
         let (members, needed) = (self.nodes.len(), quorum(self.nodes.len()));
-        let healthy = self.nodes.keys().filter(|key| known.is_healthy(key));
-        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) =
-            healthy.partition(|key| gone.iter().any(|gone| gone == key.as_str()));
-        (!lost.is_empty() && left.len() < needed).then_some(members - needed)
+        let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self
+            .nodes
+            .keys()
+            .partition(|key| gone.iter().any(|gone| gone == key.as_str()));
+        // Without a quorum no member is healthy, and each copy of the data may be the last one.
+        let matters = |key: &&NodeKey| known.is_healthy(key) || known.has_data(&self.name, key);
+        let left = left.iter().filter(|key| known.is_healthy(key)).count();
+        (lost.iter().any(matters) && left < needed).then_some(members - needed)
     }
 
     /// One that is reached as before is on its machine, whatever address it gets there.

@@ -80,6 +80,7 @@ mod tests {
         plan::plan,
         restored::Restored,
     };
+    use crate::on_hosts::OnHosts as _;
 
     fn wanted(from: &str, gone: &[&str]) -> Desired {
         let restore = Restore {
@@ -179,5 +180,16 @@ mod tests {
         assert!(why_not(&wanted, &seen).contains("has a quorum"));
         // Without the block all is as it was.
         assert_eq!(plan(&desired(3), &seen).blocked, [""; 0]);
+    }
+
+    #[test]
+    fn the_machine_of_the_last_member_is_not_replaced() {
+        let mut seen = observed(&desired(3));
+        without_quorum(&mut seen);
+        for node in ["2", "3"] {
+            lose(&mut seen, node);
+        }
+        let replace = |node: &str| desired(3).dies_without(&[node.to_owned()], &seen);
+        assert_eq!((replace("1"), replace("2")), (Some(1), None));
     }
 }

@@ -232,10 +232,11 @@ fn guard<D: OnHosts>(
     let (what, count) = (titled::<D>(before.name().as_str()), before.nodes().len());
     let summary = format!("{what} could lose its data by this run");
     let detail = format!(
-        "Which machines the nodes {} are on is known only after the apply, as where machines are replaced. That would be done \
-         before the cluster is asked, and of {count} members it can lose {spare}. Nothing was changed.\nHint: Replace one \
-         machine at a time: apply with -target=MACHINE, then without, and so on. If machines are only added, apply with \
-         -target=MACHINES first, unless that plan destroys one.",
+        "This run may replace or destroy the machines of the nodes {}. That would be done before the cluster is asked, and of \
+         {count} members it can lose {spare}. Nothing was changed.\nHint: Replace one machine at a time: apply with \
+         -target=MACHINE, then without, and so on. If machines are only added, apply with -target=MACHINES first, unless that \
+         plan destroys one. To shrink the cluster, unset machine on the nodes that go and apply; remove those nodes and apply; \
+         destroy their machines last.",
         uncertain.join(", "),
     );
     diagnostics.push(Diagnostic::error(summary, detail).at(Path::attribute("nodes")));
