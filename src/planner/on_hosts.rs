@@ -47,8 +47,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         self
     }
 
-    /// Nodes whose hosts are lost for good by the word of this very change: their locks are not waited for.
-    fn lost(&self, _before: &Self) -> Vec<NodeKey> {
+    /// Nodes that this change does without: if their hosts do not answer, their locks are not waited for.
+    fn lost(&self, _before: &Self, _seen: &Observed) -> Vec<NodeKey> {
         Vec::new()
     }
 

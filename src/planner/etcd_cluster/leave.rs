@@ -55,6 +55,19 @@ fn listed<'a>(desired: &'a Desired, observed: &'a Observed) -> Vec<(&'a Former, 
     desired.former.iter().filter_map(entry).collect()
 }
 
+/// Ids of members that are known to see a quorum.
+fn healthy_ids(desired: &Desired, observed: &Observed) -> BTreeSet<u64> {
+    let ids = |key: &NodeKey| observed.member(key).map(|etcd| etcd.member_id);
+    let nodes = desired.nodes.keys();
+    // A node that is gone was still looked at by the refresh, and by others when its time has come.
+    let gone = desired.former.iter().map(|former| &former.key);
+    let gone = gone.filter(|key| !desired.nodes.contains_key(*key));
+    let healthy = nodes.chain(gone).filter(|key| observed.is_healthy(key));
+    let heard = observed.hosts.values().filter_map(|fact| fact.known());
+    let heard = heard.flat_map(|host| host.heard.iter().copied());
+    healthy.filter_map(ids).chain(heard).collect()
+}
+
 /// Whether `id` may leave the list: those who stay must be a quorum of what is left.
 ///
 /// # Errors
@@ -65,15 +78,7 @@ pub(super) fn may_leave(
     key: &NodeKey,
     id: u64,
 ) -> Result<(), Unsafe> {
-    let ids = |key: &NodeKey| observed.member(key).map(|etcd| etcd.member_id);
-    let nodes = desired.nodes.keys();
-    // A node that is gone was still looked at by the refresh, and by others when its time has come.
-    let gone = desired.former.iter().map(|former| &former.key);
-    let gone = gone.filter(|key| !desired.nodes.contains_key(*key));
-    let healthy = nodes.chain(gone).filter(|key| observed.is_healthy(key));
-    let heard = observed.hosts.values().filter_map(|fact| fact.known());
-    let heard = heard.flat_map(|host| host.heard.iter().copied());
-    let mut healthy: BTreeSet<u64> = healthy.filter_map(ids).chain(heard).collect();
+    let mut healthy = healthy_ids(desired, observed);
     healthy.remove(&id);
     let left = voters(desired, observed).saturating_sub(1);
     if healthy.len() < quorum(left) {
@@ -91,7 +96,12 @@ pub(super) fn may_leave(
 
 /// What takes them out of the list, one after the other, or why the first cannot go now.
 pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>, String> {
-    let listed = listed(desired, observed);
+    let (mut listed, healthy) = (listed(desired, observed), healthy_ids(desired, observed));
+    // Dead members go first: they count against the quorum. A plan does not see the former host of a node that moves, so such
+    // a node keeps its place in the order.
+    listed.sort_by_key(|(former, member)| {
+        healthy.contains(&member.id) || desired.nodes.contains_key(&former.key)
+    });
     if let Some((former, member)) = listed.first()
         && let Err(reason) = may_leave(desired, observed, &former.key, member.id)
     {
@@ -436,5 +446,25 @@ mod tests {
             problems.0[0].summary,
             "The new host of node 2 (10.0.1.14) does not answer"
         );
+    }
+
+    #[test]
+    fn a_dead_member_leaves_before_one_that_serves() {
+        let (wanted, mut seen) = changed(|wanted| wanted.nodes.retain(|node, _| *node == key("1")));
+        let second = crate::etcd_cluster::fixture::id(&key("2"));
+        host_mut(&mut seen, "1").heard.insert(second);
+        let steps = steps(&wanted, &seen);
+        assert!(
+            steps[0].starts_with("remove 3") && steps[1].starts_with("remove 2"),
+            "{steps:?}"
+        );
+    }
+
+    #[test]
+    fn the_lock_of_a_node_that_is_out_of_the_list_is_not_waited_for() {
+        let (cluster, mut seen) = changed(|_| {});
+        assert_eq!(cluster.lost(&cluster, &seen), []);
+        unlist(&mut seen, "3");
+        assert_eq!(cluster.lost(&cluster, &seen), [key("3")]);
     }
 }

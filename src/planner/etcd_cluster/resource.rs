@@ -11,6 +11,7 @@ use super::{
     from_kept,
     kept::Trust,
     leave::{former, is_saved, joining, moves},
+    membership::{Standing, standing},
     not_applied::not_applied,
     observed::Observed,
     other_ca::announce,
@@ -133,10 +134,15 @@ impl OnHosts for Desired {
         moved
     }
 
-    fn lost(&self, before: &Self) -> Vec<NodeKey> {
+    fn lost(&self, before: &Self, seen: &Observed) -> Vec<NodeKey> {
         let gone = self.restore.iter().filter(|_| is_saved(before, self));
         let gone = gone.flat_map(|restore| &restore.gone);
-        gone.filter_map(|key| NodeKey::parse(key).ok()).collect()
+        let gone = gone.filter_map(|key| NodeKey::parse(key).ok());
+        let unlisted = self
+            .nodes
+            .keys()
+            .filter(|key| standing(self, seen, key) == Standing::Absent);
+        gone.chain(unlisted.cloned()).collect()
     }
 
     fn settings(&self) -> Self {

@@ -50,7 +50,7 @@ impl OnHosts for Desired {
     }
 
     /// The active node alone is needed for a change: it may be made because another one is lost.
-    fn lost(&self, _before: &Self) -> Vec<NodeKey> {
+    fn lost(&self, _before: &Self, _seen: &Observed) -> Vec<NodeKey> {
         let others = self.nodes.keys().filter(|key| **key != self.active);
         others.cloned().collect()
     }

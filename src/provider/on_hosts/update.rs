@@ -117,7 +117,9 @@ async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     if !K::Desired::LEAVES_LAST {
         diagnostics.extend(leave::<K>(&context, change, desired, &change.planned).await?);
     }
-    let lost = before.as_ref().map(|before| desired.lost(before));
+    let lost = before
+        .as_ref()
+        .map(|before| desired.lost(before, &view.seen));
     let lost = lost.unwrap_or_default();
     let mut lockable = view.seen.hosts.clone();
     lockable.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
