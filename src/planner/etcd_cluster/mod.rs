@@ -106,6 +106,7 @@ pub(crate) use safety::quorum;
 pub use safety::{Unsafe, may_disrupt};
 pub(crate) use status::{raised, raiser, why_not_healthy};
 pub use step::{Plan, Step};
+pub use survivor::FORGETS_OTHERS;
 pub use takeover::options_of;
 pub use upgrade::{at, former_version, path, ways_back};
 pub use user::as_it_runs;

@@ -10,6 +10,9 @@ use super::{
 };
 use crate::name::NodeKey;
 
+/// etcd forgets all other members at a start with this option, and keeps what its log has.
+pub const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
+
 /// The plan for that. `is_begun` is whether it was cut off: then it is gone on with, whatever the members say meanwhile.
 /// `quiet` is what hosts lack.
 pub(super) fn go_on_alone(
@@ -47,6 +50,12 @@ pub(super) fn go_on_alone(
     if !is_begun && observed.members().is_some() {
         let why = "the cluster has a quorum, so no member needs to go on alone: take the block restore away";
         plan.blocked.push(why.to_owned());
+        // Left by an apply that was killed: the next start of the member would split the cluster.
+        let configuration = observed.configuration(&desired.name, node);
+        if configuration.is_some_and(|text| text.contains(FORGETS_OTHERS)) {
+            let (node, owes_restart) = (node.clone(), false);
+            plan.steps.push(Step::WriteFiles { node, owes_restart });
+        }
         return plan;
     }
     if !is_begun && !returning.is_empty() && returning.len() + 1 >= quorum(voters) {
@@ -180,6 +189,22 @@ mod tests {
         assert!(why_not(&wanted, &seen).contains("has a quorum"));
         // Without the block all is as it was.
         assert_eq!(plan(&desired(3), &seen).blocked, [""; 0]);
+        // The option that would make it do so goes, with the block or without.
+        let files = &mut host_mut(&mut seen, "1").files;
+        let file = files
+            .get_mut("/etc/etcd/etcd-k8s-1-conf.yaml")
+            .expect("a configuration");
+        file.content
+            .as_mut()
+            .expect("its text")
+            .push_str(FORGETS_OTHERS);
+        (file.sha256, file.recorded_sha256) = (String::new(), String::new());
+        for wanted in [wanted, desired(3)] {
+            assert_eq!(
+                plan(&wanted, &seen).steps[0].to_string(),
+                "write configuration and units on 1"
+            );
+        }
     }
 
     #[test]

@@ -14,9 +14,6 @@ use crate::{
     report::HostError,
 };
 
-/// etcd forgets all other members at a start with this option, and keeps what its log has.
-const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
-
 /// Between two questions whether it serves.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -27,13 +24,27 @@ impl ClusterWork<'_> {
         let from = restore.map(|restore| restore.from.clone());
         let from = from.unwrap_or_default();
         self.mark(key, &from, false).await?;
+        let started = self.start_alone(key).await;
+        // Also after a failure: a later start with that option would forget the members that have joined or returned by then.
+        let note = if started.is_ok() {
+            Note::Started
+        } else {
+            Note::Nothing
+        };
+        let written = self.write(key, Phase::Existing, note).await;
+        started.and(written)?;
+        self.mark(key, &from, true).await?;
+        Ok(Ensure::Updated)
+    }
+
+    async fn start_alone(&self, key: &NodeKey) -> Result<(), HostError> {
         let configuration = names::configuration(&self.desired.name, key);
         let mut items = cluster::written(&self.for_now(key), key, Phase::Existing);
         for item in &mut items {
             if let Item::File(file) = item
                 && file.path == configuration
             {
-                file.content.push_str(FORGETS_OTHERS);
+                file.content.push_str(cluster::FORGETS_OTHERS);
             }
         }
         self.ensure(key, items).await?;
@@ -45,9 +56,6 @@ impl ClusterWork<'_> {
             }
             tokio::time::sleep(PAUSE).await;
         }
-        // The next start must not forget those who have joined by then.
-        self.write(key, Phase::Existing, Note::Started).await?;
-        self.mark(key, &from, true).await?;
-        Ok(Ensure::Updated)
+        Ok(())
     }
 }
