@@ -61,14 +61,17 @@ fn a_cluster_goes_over_two_minor_versions_in_one_apply() -> Outcome {
     })?;
     assert_eq!(versions(&site)?, ["3.7.3"]);
     site.expect_no_change()?;
-    // The snapshot of the last step is kept, and none before it.
+    // The data of before each step is kept, above all that of before the first.
     let kept = site.hosts()[0].root_text(&["sh", "-c", "ls /var/lib/etcd/*.db"])?;
-    assert_eq!(kept, "/var/lib/etcd/demo-before-etcd-3.7.3.db");
+    let wanted = ["3.5.35", "3.6.16", "3.7.3"]
+        .map(|version| format!("/var/lib/etcd/demo-before-etcd-{version}.db"));
+    assert_eq!(kept, wanted.join("\n"));
 
     // And back, when somebody needs that.
     at("3.6.16")?;
-    site.plan()?
-        .expect_says("let all members write data that etcd 3.6 reads");
+    let plan = site.plan()?;
+    plan.expect_says("take a snapshot of the data before etcd 3.6.16");
+    plan.expect_says("let all members write data that etcd 3.6 reads");
     while_writing(&members, || {
         site.apply()?.expect_ok();
         Ok(())

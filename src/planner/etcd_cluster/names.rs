@@ -87,12 +87,15 @@ pub(super) const PROGRAM: &str = "/opt/bin/etcd-";
 
 /// Where the snapshot lies that was taken before members ran a version.
 pub fn kept(cluster: &Name, version: &semver::Version) -> String {
-    format!("{}{version}.db", kept_before(cluster))
+    format!("{}{}.db", kept_before(cluster, version), version.patch)
 }
 
-/// What the paths of all these begin with.
-pub fn kept_before(cluster: &Name) -> String {
-    format!("{HOME}/{cluster}-before-etcd-")
+/// What the paths of those begin with that it replaces. One stays for each minor version: an upgrade over several keeps its first.
+pub fn kept_before(cluster: &Name, version: &semver::Version) -> String {
+    format!(
+        "{HOME}/{cluster}-before-etcd-{}.{}.",
+        version.major, version.minor
+    )
 }
 
 /// The link that units start a version by, and where it leads.

@@ -222,8 +222,13 @@ pub(super) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<S
     let has_it = |key: &NodeKey| {
         let host = observed.host(key);
         let file = host.and_then(|host| Some((host, host.files.get(&kept)?)));
-        // One of an upgrade that was given up is too old for the next try.
-        file.is_some_and(|(host, file)| has_begun || host.now_ms - file.modified_ms < FRESH_MS)
+        file.is_some_and(|(host, file)| {
+            // One from before the last start of the member belongs to another change. A start in the future says nothing: the clock was set back.
+            let unit = host.units.get(&names::unit(&desired.name, key));
+            let since = file.modified_ms + 1..=host.now_ms;
+            let was_restarted = unit.is_some_and(|unit| since.contains(&unit.active_since_ms));
+            has_begun || (host.now_ms - file.modified_ms < FRESH_MS && !was_restarted)
+        })
     };
     let is_due = nodes
         .clone()

@@ -143,7 +143,7 @@ impl ClusterWork<'_> {
                 group: "root".to_owned(),
                 data_path: names::HOME.to_owned(),
             }),
-            former: names::kept_before(&desired.name),
+            former: names::kept_before(&desired.name, &desired.version),
         };
         let response = self
             .hosts
