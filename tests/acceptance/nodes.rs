@@ -73,8 +73,17 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     ];
     assert_eq!(site.hosts()[2].root_text(&units)?, "");
 
-    // And back to three, one after the other.
+    // A learner that never gets its data is taken back.
     on(&site, &[1, 4, 3])?;
+    let deaf = ["ip", "rule", "add", "prohibit", "dport", "2380"];
+    site.hosts()[3].root_text(&deaf)?;
+    let failed = site.apply()?;
+    assert!(!failed.is_ok());
+    failed.expect_says("promote 2 when it has caught up");
+    assert_eq!(first[0].etcdctl(&["member", "list"])?.lines().count(), 1);
+    site.hosts()[3].root_text(&["ip", "rule", "del", "prohibit"])?;
+
+    // And back to three, one after the other.
     while_writing(&first, || {
         site.apply()?.expect_ok();
         Ok(())

@@ -91,7 +91,7 @@ pub use placed::{Placed, placed};
 pub use plan::{plan, plan_without_ca};
 pub use reach::{cut_off, peer_ports, way as way_to_peers};
 pub use refusal::Refusal;
-pub use rejoin::without_data;
+pub use rejoin::{take_back, without_data};
 #[cfg(test)]
 use render::effective;
 pub use render::{Phase, files, files_to_join, fingerprint};

@@ -165,6 +165,23 @@ pub(super) fn make_way(desired: &Desired, observed: &Observed, nodes: &[&NodeKey
     })
 }
 
+/// What takes a new node's learner out again after a change has failed. The state does not have that node: if the
+/// configuration is reverted, its learner would be an unknown member that keeps all others from joining.
+pub fn take_back(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<[Step; 2]> {
+    let Standing::Learner(member) = standing(desired, observed, key) else {
+        return None;
+    };
+    may_leave(desired, observed, key, member.id).ok()?;
+    let (node, member_id) = (key.clone(), member.id);
+    Some([
+        Step::RemoveMember {
+            node: node.clone(),
+            member_id,
+        },
+        Step::StopMember { node },
+    ])
+}
+
 fn is_up(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
     host.units
         .get(&names::unit(&desired.name, key))

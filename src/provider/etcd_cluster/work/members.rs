@@ -1,6 +1,6 @@
 //! Starting, restarting and waiting for members, and their place in the member list.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{
@@ -379,6 +379,24 @@ impl ClusterWork<'_> {
             })
             .await?;
         Ok(Ensure::Updated)
+    }
+
+    /// Takes the learner of one of these new nodes out of the cluster, if there is one.
+    pub(super) async fn take_back(&self, joining: &BTreeSet<NodeKey>) -> Result<(), HostError> {
+        if joining.is_empty() {
+            return Ok(());
+        }
+        self.locked.keep().await?;
+        let (facts, _) = observe::all(self.hosts, self.desired, LOOK, false).await;
+        let observed = Observed::of(facts);
+        let steps = joining
+            .iter()
+            .find_map(|key| cluster::take_back(self.desired, &observed, key));
+        self.take(observed);
+        for step in steps.iter().flatten() {
+            self.carry_out(step).await?;
+        }
+        Ok(())
     }
 
     /// Whether the member of a node would start again by itself.

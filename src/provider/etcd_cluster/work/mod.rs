@@ -183,6 +183,11 @@ async fn bring_to(
     };
     work.take(job.view.seen.clone());
     let result = on_hosts::run(&work, limits).await;
+    if matches!(result, Err(Error::Step { .. } | Error::Deadline { .. }))
+        && let Err(error) = Box::pin(work.take_back(&job.view.joining)).await
+    {
+        tracing::warn!(%error, "a learner was not taken back");
+    }
     work.end(result)
 }
 
