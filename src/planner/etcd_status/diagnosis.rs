@@ -22,8 +22,7 @@ use crate::{
 const CLOCKS_APART_MS: i64 = 2_000;
 
 /// Where the pages for people on call are.
-const ON_CALL: &str =
-    "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/on-call.md";
+const GUIDES: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides";
 
 /// Something that is not well, and what to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,7 +100,7 @@ fn on_host(desired: &Desired, key: &NodeKey, command: &str) -> String {
 fn commands(desired: &Desired, seen: &Observed, problem: &Problem) -> Vec<String> {
     let sentence = &problem.sentence;
     if sentence.contains("takes no writes: of") {
-        return vec![format!("{ON_CALL}#a-majority-is-lost")];
+        return vec![format!("{GUIDES}/when-hosts-die.md#a-majority-is-lost")];
     }
     let about = desired.nodes.keys().find(|key| {
         let called = desired.called(key);
@@ -267,7 +266,7 @@ mod tests {
             wrong,
             &expect![[r#"
             critical  it takes no writes: of 3 members none sees a quorum
-                        https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/on-call.md#a-majority-is-lost
+                        https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#a-majority-is-lost
             warning   1 (10.0.1.11): unit etcd-k8s-1.service is stopped
                         tofu plan
                         tofu apply
