@@ -152,6 +152,10 @@ pub(crate) async fn take(
             Err(error) if error.is_unreachable() => unreachable = Some(error),
             taken => {
                 let written = taken??;
+                // The other copy may lie on a runner of CI that is gone in a minute.
+                if let Some(error) = written.lost {
+                    return Err(error.into());
+                }
                 let location = store.places().path(&written.name);
                 return Ok(Taken { written, location });
             }

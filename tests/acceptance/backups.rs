@@ -5,16 +5,18 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::Command,
+    time::UNIX_EPOCH,
 };
 
-use cloud::Cloud;
+use cloud::{Cloud, Fault};
 use lab::{
     Home, Host, HostSpec, Release,
     bucket::{self, Bucket},
     program::Program,
     repository,
 };
-use tests::{Outcome, Site, cluster::until, page::code};
+use planner::backup::BackupName;
+use tests::{Desk, Outcome, Site, cluster::until, page::code};
 
 const GUIDE: &str = "docs/guides/backup-and-restore.md";
 const SCHEDULE: &str = "etcd_backup_schedule.demo";
@@ -130,6 +132,14 @@ fn found(directory: &Path, ending: &str) -> Vec<PathBuf> {
     }
     found.sort();
     found
+}
+
+/// Gives the CLI the access key of the lab's buckets.
+pub(crate) fn log_in(desk: &mut Desk) {
+    desk.environment.extend([
+        ("AWS_ACCESS_KEY_ID", bucket::KEY.into()),
+        ("AWS_SECRET_ACCESS_KEY", bucket::SECRET.into()),
+    ]);
 }
 
 fn run_service(host: &Host) -> bool {
@@ -350,7 +360,8 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
 
 #[test]
 fn snapshots_are_taken_on_demand_and_before_the_end() -> Outcome {
-    let site = Site::prepared("snapshot", vec![HostSpec::new(Release::Bookworm)])?;
+    let mut site = Site::prepared("snapshot", vec![HostSpec::new(Release::Bookworm)])?;
+    log_in(&mut site);
     let (bucket, age, kms) = (
         Bucket::start()?,
         Age::new(site.directory())?,
@@ -425,6 +436,27 @@ fn snapshots_are_taken_on_demand_and_before_the_end() -> Outcome {
     let refused = site.destroy()?;
     assert!(!refused.is_ok());
     refused.expect_says("Cluster demo stays: there is no final snapshot");
+    // Neither a copy on this machine nor one of an earlier try makes up for a bucket that refuses.
+    let id = site.state("etcd_cluster.demo")?["id"].clone();
+    let earlier = BackupName {
+        taken_s: UNIX_EPOCH.elapsed()?.as_secs().try_into()?,
+        cluster_id: id.as_str().ok_or("an id")?.to_owned(),
+        schedule: "final".to_owned(),
+    };
+    for path in [earlier.snapshot(), earlier.manifest()] {
+        kms.put(&format!("demo/{path}"), vec![0]);
+    }
+    kms.fail("PutObject", Fault::Error(403, "AccessDenied"));
+    let both = format!(
+        "{{\n s3 {{\n bucket = \"acme\"\n endpoint = \"{}\"\n }}",
+        kms.endpoint()
+    );
+    site.write("main.tf", &former)?;
+    site.write("main.tf", &site.with(&last("beside").replace('{', &both))?)?;
+    site.apply()?.expect_ok();
+    let refused = site.destroy()?;
+    refused.expect_says("Cluster demo stays: there is no final snapshot");
+    refused.expect_says("AccessDenied");
     site.write("main.tf", &former)?;
     site.write("main.tf", &site.with(&last("kept"))?)?;
     site.apply()?.expect_ok();

@@ -1,19 +1,22 @@
 //! The block `final_snapshot`: a last backup before a cluster is removed.
 
 use planner::{
-    backup::{BackupName, Destination, FINAL_NAME, Listed, complete},
+    backup::{BackupName, Destination, FINAL_NAME, Listed, complete, instant},
     etcd_cluster::Desired,
+    observed::Observed,
     on_hosts::OnHosts as _,
     problem::Problems,
 };
 use tf_plugin::{Block, Diagnostics, NestedBlock, Nesting, Value};
 
+use super::observe;
 use crate::{
     bucket, cluster,
     common::now_ms,
     on_hosts::Target,
     report::{self, ToDiagnostic},
     snapshot::{self, Store},
+    timeouts,
 };
 
 const NAME: &str = "final_snapshot";
@@ -65,7 +68,7 @@ pub(super) async fn take(
     let taken = snapshot::take(&target.hosts, handle, &to, None, FINAL_NAME).await;
     let location = match taken {
         Ok(taken) => taken.location,
-        Err(error) => earlier(&to, handle).await.ok_or_else(|| {
+        Err(error) => earlier(target, &to, state).await.ok_or_else(|| {
             let summary = format!("Cluster {name} stays: there is no final snapshot");
             let mut failed = error.diagnostic(summary);
             failed.detail.push_str(
@@ -82,13 +85,23 @@ pub(super) async fn take(
     Ok(diagnostics)
 }
 
-/// The snapshot of a removal that was cut off.
-async fn earlier(to: &Destination, handle: &Value) -> Option<String> {
-    let cluster = cluster::identify(handle, &mut Diagnostics::new())?;
+/// The snapshot of a removal that was cut off. It counts only if no member serves: else the cluster may have taken writes since.
+async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> Option<String> {
+    let limit = timeouts::limit(state, "read");
+    let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
+    let seen = Observed::of(facts);
+    if seen.hosts.keys().any(|key| seen.is_healthy(key)) {
+        return None;
+    }
+    let cluster = cluster::identify(state.get("cluster"), &mut Diagnostics::new())?;
     let store = Store::open(to, None, &cluster).await.ok()?;
     let files = store.list().await.ok()?;
     let since_s = now_ms() / 1000 - RECENT_S;
-    newest(&files, &cluster.id, since_s).map(|name| store.places().path(&name))
+    let name = newest(&files, &cluster.id, since_s)?;
+    let (path, taken) = (store.places().path(&name), instant(name.taken_s * 1000));
+    Some(format!(
+        "{path}, and is from {taken}: no member could give a newer one"
+    ))
 }
 
 fn newest(files: &[Listed], id: &str, since_s: i64) -> Option<BackupName> {
