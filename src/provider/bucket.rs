@@ -62,12 +62,28 @@ pub(crate) fn check(values: &Value) -> Problems {
             "It holds no certificate in PEM. Give the content of the file, by file(\"ca.pem\").",
         );
     }
-    if !s3.get("secret_access_key").is_null() && s3.get("access_key_id").is_null() {
-        problems.error(
-            &["s3", "access_key_id"],
-            "A secret without its key",
-            "Give access_key_id too: it says whose secret this is.",
-        );
+    problems
+}
+
+/// Refuses half an access key in any block of a configuration: other credentials would be used in silence. Plans and
+/// states have no secrets, so this is for configurations alone.
+pub(crate) fn check_access_keys(config: &Value) -> Problems {
+    const HALVES: [&str; 2] = ["access_key_id", "secret_access_key"];
+    let mut problems = Problems::default();
+    let Some(attributes) = config.as_map() else {
+        return problems;
+    };
+    for [given, other] in [HALVES, [HALVES[1], HALVES[0]]] {
+        if config.get(given).as_str().is_some() && config.get(other).is_null() {
+            problems.error(
+                &[given],
+                "Half an access key",
+                format!("Give {other} too, or neither."),
+            );
+        }
+    }
+    for (name, value) in attributes {
+        problems.extend_in(name, check_access_keys(value));
     }
     problems
 }
@@ -148,4 +164,22 @@ pub(crate) fn known(s3: &Value) -> Option<S3> {
     let mut problems = Problems::default();
     let bucket = read(s3).checked(&mut problems);
     (s3.as_map().is_some() && !problems.has_errors()).then_some(bucket)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn half_an_access_key_is_refused_in_any_block() {
+        let refused = |id: Value, secret: Value| {
+            let s3 = Value::object([("access_key_id", id), ("secret_access_key", secret)]);
+            check_access_keys(&Value::object([("restore", Value::object([("s3", s3)]))]))
+                .has_errors()
+        };
+        let given = || Value::string("x");
+        assert!(refused(given(), Value::Null) && refused(Value::Null, given()));
+        assert!(!refused(given(), given()) && !refused(given(), Value::unknown()));
+        assert!(!refused(Value::Null, Value::Null));
+    }
 }

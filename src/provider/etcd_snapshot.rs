@@ -234,7 +234,7 @@ impl Resource for EtcdSnapshot {
             .all(|name| *name == "cluster" || config.get(name).is_wholly_known());
         match Place::read(config) {
             Err(problems) if is_known => report::problems(problems),
-            _ => Diagnostics::new(),
+            _ => report::problems(bucket::check_access_keys(config)),
         }
     }
 

@@ -32,6 +32,7 @@ pub(crate) use steps::{Steps, take_all};
 pub(crate) use target::{Read, Target};
 
 use crate::{
+    bucket,
     context::Context,
     executor::{self, Limits, Work},
     facts::Facts,
@@ -39,6 +40,7 @@ use crate::{
     import, issuer,
     life::made,
     provider::Shared,
+    report,
     report::HostError,
     session::{self, Locked},
     timeouts,
@@ -281,6 +283,7 @@ impl<K: Kind> Resource for Living<K> {
         let (archives, real) = (Archives::default(), issuer::without_mock(config));
         K::read(&real, &archives, &mut diagnostics);
         diagnostics.extend(K::check(config, &archives));
+        diagnostics.extend(report::problems(bucket::check_access_keys(config)));
         timeouts::validate(config, &mut diagnostics);
         diagnostics
     }
