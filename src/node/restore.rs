@@ -37,10 +37,6 @@ const LOG: u64 = 64 << 20;
 /// Where a data directory is made before it gets its name, below the directory that it is for.
 const UNFINISHED: &str = "restoring";
 
-/// Clients that remember a revision must meet a newer one, and learn that what they watched is gone: a week of 1 500
-/// writes in a second (etcd's guide to disaster recovery).
-const BUMP: &str = "1000000000";
-
 /// Takes a snapshot, and keeps it only if it is whole.
 pub(crate) fn stage(
     root: &Root,
@@ -239,7 +235,7 @@ fn make(
         "--initial-advertise-peer-urls",
         &request.peer_url,
         "--bump-revision",
-        BUMP,
+        &request.revision_bump.to_string(),
         "--mark-compacted",
     ]);
     if made.is_err() {

@@ -318,6 +318,9 @@ pub struct EtcdFact {
     /// Time within which nearly all writes to its log were on the disk, in milliseconds; 0 if nobody asked. Never kept.
     #[serde(skip)]
     pub disk_ms: u32,
+    /// Revision of its store. Never kept.
+    #[serde(skip)]
+    pub revision: i64,
     /// The version that the cluster works as, which follows that of its oldest member; empty in a state, because it changes
     /// some seconds after a change.
     #[serde(skip)]

@@ -58,6 +58,7 @@ fn steady(host: &HostFacts) -> HostFacts {
         etcd.leader_id = etcd.leader_id.min(1);
         etcd.database_size_bytes = 0;
         etcd.database_used_bytes = 0;
+        etcd.revision = 0;
         etcd.cluster_version.clear();
         etcd.storage_version.clear();
     }

@@ -200,6 +200,7 @@ fn etcd(fact: proto::EtcdFact) -> EtcdFact {
         database_size_bytes: u64::try_from(fact.database_size_bytes).unwrap_or_default(),
         database_used_bytes: u64::try_from(fact.database_size_in_use_bytes).unwrap_or_default(),
         disk_ms: fact.disk_ms,
+        revision: fact.revision,
         cluster_version: fact.cluster_version,
         storage_version: fact.storage_version,
         downgrade_target: fact.downgrade_target,

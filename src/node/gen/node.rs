@@ -1784,6 +1784,9 @@ pub struct RestoreDataRequest {
     pub token: ::prost::alloc::string::String,
     #[prost(string, tag = "11")]
     pub peer_url: ::prost::alloc::string::String,
+    /// Added to the revision of the snapshot; the same on all members.
+    #[prost(int64, tag = "12")]
+    pub revision_bump: i64,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -72,6 +72,15 @@ const CHECKS: [Check<View>; 27] = [
                 .backup
                 .as_ref()
                 .and_then(|(_, manifest)| manifest.as_ref());
+            let had = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
+            if let Some(had) = had.filter(|had| **had > view.wanted.quota_bytes()) {
+                let detail = format!("Set quota_backend_bytes = {had} to keep it.");
+                problems.warning(
+                    &["quota_backend_bytes"],
+                    "The cluster of the backup had a larger quota",
+                    detail,
+                );
+            }
             if let Some(refusal) = backup.and_then(|backup| unfit(&view.wanted, backup)) {
                 let Refusal { why, hint } = refusal;
                 problems.error(

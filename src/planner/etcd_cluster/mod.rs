@@ -97,7 +97,7 @@ use render::effective;
 pub use render::{Phase, files, files_to_join, fingerprint};
 pub use renewing::{renewing, tls_ports};
 pub use resource::Answers;
-pub use restore::{Restoration, begun_with, scope as scope_of, too_large, unfit};
+pub use restore::{Restoration, begun_with, revision_bump, scope as scope_of, too_large, unfit};
 pub use restored::{Restore, Restored};
 pub use role::{Role, may_have};
 pub(crate) use role::{common_name, is_reserved};

@@ -18,6 +18,12 @@ use crate::{backup, name::NodeKey, rendered::sha256, version};
 /// Largest request in bytes that etcd takes unless it is told otherwise (`max-request-bytes`).
 const REQUEST: u64 = 3 << 19;
 
+/// Revisions that clients may have seen and no member tells of: a week of 1 500 writes a second (etcd's guide to disaster
+/// recovery).
+const BUMP: i64 = 1_000_000_000;
+/// More revisions than a cluster ever has. A host that lies cannot make the revision overflow.
+const MOST_BEHIND: i64 = 1 << 48;
+
 /// What the member of a node is restored with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restoration {
@@ -57,6 +63,35 @@ impl Restoration {
 
 /// The backup that a restore which was cut off has begun with: all members get the same data.
 pub fn begun_with(desired: &Desired, observed: &Observed) -> Option<String> {
+    begun(desired, observed).map(|restored| restored.backup)
+}
+
+/// What all members add to the revision of a backup. Clients must meet a higher revision than any that they have seen,
+/// also after an earlier restore has raised it.
+pub fn revision_bump(
+    desired: &Desired,
+    observed: &Observed,
+    backup: Option<&backup::Manifest>,
+) -> i64 {
+    if let Some(begun) = begun(desired, observed) {
+        return begun.revision_bump.max(BUMP);
+    }
+    let reached = desired.nodes.keys().flat_map(|key| {
+        // A member that is down has at least what its last restore added.
+        let restored = observed
+            .manifest(key)
+            .and_then(|manifest| manifest.restored);
+        [
+            observed.member(key).map(|etcd| etcd.revision),
+            restored.map(|restored| restored.revision_bump),
+        ]
+    });
+    let reached = reached.flatten().max().unwrap_or_default();
+    let behind = reached.saturating_sub(backup.map_or(0, |backup| backup.revision_at_least));
+    BUMP + behind.clamp(0, MOST_BEHIND)
+}
+
+fn begun(desired: &Desired, observed: &Observed) -> Option<Restored> {
     let trigger = desired.restore.as_ref()?.trigger.clone();
     let restored = desired
         .nodes
@@ -65,7 +100,7 @@ pub fn begun_with(desired: &Desired, observed: &Observed) -> Option<String> {
     // The data of a member that went on alone is no backup that could be found again.
     let mut of_trigger =
         restored.filter(|restored| restored.trigger == trigger && !restored.is_of_survivor());
-    of_trigger.next().map(|restored| restored.backup)
+    of_trigger.next()
 }
 
 /// Nodes of a new cluster that have no data yet.
@@ -100,14 +135,17 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
         .as_ref()
         .filter(|restore| restore.trigger.is_some());
     let trigger = restore.and_then(|restore| restore.trigger.as_ref());
+    // A backup that turns out to be unusable must not keep the cluster down: a new restore gives all members other data.
+    let is_replaced =
+        restore.is_some_and(|restore| !restore.is_over && restore.survivor().is_none());
     if let Some(mark) = unfinished
         .as_ref()
-        .filter(|mark| mark.trigger.as_ref() != trigger)
+        .filter(|mark| mark.trigger.as_ref() != trigger && !is_replaced)
     {
         let begun = mark.trigger.as_deref().unwrap_or_default();
         return blocked(vec![format!(
             "a restore of {} was begun and not finished, so members may have data of different times. Give the \
-             cluster the block restore with trigger = \"{begun}\" again, and apply",
+             cluster the block restore with trigger = \"{begun}\" again, or a backup with a new trigger, and apply",
             mark.backup
         )]);
     }
@@ -264,6 +302,7 @@ mod tests {
         let restored = Restored {
             trigger: Some(trigger.to_owned()),
             backup: "a".to_owned(),
+            revision_bump: BUMP,
             is_done,
         };
         let manifest = Manifest {
@@ -349,7 +388,12 @@ mod tests {
     fn a_restore_that_was_begun_cannot_be_forgotten() {
         let mut seen = observed(&desired(3));
         mark(&mut seen, "1", "now", false);
-        for other in [desired(3), wanted(None), wanted(Some("later"))] {
+        let of_state = wanted(Some("before"));
+        for other in [
+            desired(3),
+            wanted(None),
+            of_state.clone().succeeding(&of_state),
+        ] {
             let plan = plan(&other, &seen);
             assert_eq!(plan.steps, []);
             assert!(
@@ -484,6 +528,36 @@ mod tests {
         assert!(
             unfit(&desired, &large)
                 .is_some_and(|refusal| refusal.hint.contains("quota_backend_bytes"))
+        );
+    }
+
+    #[test]
+    fn a_new_restore_takes_the_place_of_one_that_cannot_be_finished() {
+        let mut seen = observed(&desired(3));
+        for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
+            mark(&mut seen, node, "now", is_done);
+        }
+        let later = wanted(Some("later"));
+        assert_eq!(begun_with(&later, &seen), None);
+        assert!(steps(&later, &seen)[0].contains("give 1, 2, 3 the data"));
+    }
+
+    #[test]
+    fn a_second_restore_never_lowers_the_revision() {
+        let (second, mut seen) = (wanted(Some("second")), observed(&desired(3)));
+        mark(&mut seen, "1", "first", true);
+        assert_eq!(
+            revision_bump(&second, &seen, None),
+            2 * BUMP,
+            "no member tells its revision"
+        );
+        etcd_mut(&mut seen, "2").revision = BUMP + 70;
+        assert_eq!(revision_bump(&second, &seen, None), 2 * BUMP + 70);
+        mark(&mut seen, "3", "second", false);
+        assert_eq!(
+            revision_bump(&second, &seen, None),
+            BUMP,
+            "all members get what the first one got"
         );
     }
 }

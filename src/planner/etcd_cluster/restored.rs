@@ -41,11 +41,24 @@ pub struct Restored {
     pub trigger: Option<String>,
     /// The backup that all members get.
     pub backup: String,
+    /// What all members add to its revision.
+    #[serde(default)]
+    pub revision_bump: i64,
     /// The member here has its data.
     pub is_done: bool,
 }
 
 impl Restored {
+    /// What a host writes down before its member is touched.
+    pub fn begin(restore: Option<&Restore>, backup: String, revision_bump: i64) -> Self {
+        Self {
+            trigger: restore.and_then(|restore| restore.trigger.clone()),
+            backup,
+            revision_bump,
+            is_done: false,
+        }
+    }
+
     /// Whether the data is that of a member that goes on alone.
     pub(super) fn is_of_survivor(&self) -> bool {
         self.backup.starts_with(MEMBER)

@@ -180,6 +180,7 @@ mod tests {
             restored: Some(Restored {
                 trigger: Some("fire".to_owned()),
                 backup: "member:1".to_owned(),
+                revision_bump: 0,
                 is_done: false,
             }),
             ..seen.manifest(&key("1")).expect("a manifest")

@@ -285,7 +285,7 @@ pub(super) async fn ask_backup(
             return diagnostics.push(told.at(place));
         }
     };
-    let detail = found.manifest.as_ref().map_or_else(
+    let mut detail = found.manifest.as_ref().map_or_else(
         || format!("It has {} bytes.", found.size()),
         |manifest| {
             let taken = time::OffsetDateTime::from_unix_timestamp(manifest.taken_ms / 1000);
@@ -300,6 +300,13 @@ pub(super) async fn ask_backup(
             )
         },
     );
+    if chosen == "latest" && !is_new {
+        detail = format!(
+            "{detail} If a timer takes another backup before the apply, the apply stops and changes nothing. \
+             To keep to this one, set from = \"{}\".",
+            found.name
+        );
+    }
     let summary = format!("Cluster {name} gets the data of {}", found.name);
     diagnostics.push(Diagnostic::warning(summary, host::shown(&detail)).at(place));
     let scope = found

@@ -22,8 +22,8 @@ impl ClusterWork<'_> {
     pub(super) async fn go_on_alone(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let restore = self.desired.restore.as_ref();
         let from = restore.map(|restore| restore.from.clone());
-        let from = from.unwrap_or_default();
-        self.mark(key, &from, false).await?;
+        let begun = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
+        self.mark(key, &begun, false).await?;
         let started = self.start_alone(key).await;
         // Also after a failure: a later start with that option would forget the members that have joined or returned by then.
         let note = if started.is_ok() {
@@ -33,7 +33,7 @@ impl ClusterWork<'_> {
         };
         let written = self.write(key, Phase::Existing, note).await;
         started.and(written)?;
-        self.mark(key, &from, true).await?;
+        self.mark(key, &begun, true).await?;
         Ok(Ensure::Updated)
     }
 

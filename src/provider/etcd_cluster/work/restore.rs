@@ -43,9 +43,12 @@ impl ClusterWork<'_> {
         if let Some(refusal) = unfit {
             return Err(refusal.into());
         }
+        let bump =
+            cluster::revision_bump(self.desired, &held(&self.last), backup.manifest.as_ref());
+        let begun = Restored::begin(self.desired.restore.as_ref(), backup.name.clone(), bump);
         try_join_all(nodes.iter().map(|key| self.stage(key, &backup))).await?;
         if stops {
-            try_join_all(nodes.iter().map(|key| self.mark(key, &backup.name, false))).await?;
+            try_join_all(nodes.iter().map(|key| self.mark(key, &begun, false))).await?;
             // The plan waits for all hosts but those that are lost for good.
             let last = held(&self.last).clone();
             let seen = self.desired.nodes.keys();
@@ -58,12 +61,7 @@ impl ClusterWork<'_> {
             self.control_all(&others, Verb::Stop).await?;
             self.control_all(&leaders, Verb::Stop).await?;
         }
-        try_join_all(
-            nodes
-                .iter()
-                .map(|key| self.give_data(key, &backup.name, stops)),
-        )
-        .await?;
+        try_join_all(nodes.iter().map(|key| self.give_data(key, &begun, stops))).await?;
         Ok(Ensure::Updated)
     }
 
@@ -78,17 +76,12 @@ impl ClusterWork<'_> {
     pub(super) async fn mark(
         &self,
         key: &NodeKey,
-        backup: &str,
+        begun: &Restored,
         is_done: bool,
     ) -> Result<(), HostError> {
         let restored = Restored {
-            trigger: self
-                .desired
-                .restore
-                .as_ref()
-                .and_then(|restore| restore.trigger.clone()),
-            backup: backup.to_owned(),
             is_done,
+            ..begun.clone()
         };
         self.write_down(key, Note::Restored(restored), self.request(Vec::new()))
             .await?;
@@ -128,7 +121,7 @@ impl ClusterWork<'_> {
     async fn give_data(
         &self,
         key: &NodeKey,
-        backup: &str,
+        begun: &Restored,
         replaces: bool,
     ) -> Result<(), HostError> {
         if replaces {
@@ -138,9 +131,9 @@ impl ClusterWork<'_> {
             let items = cluster::data(self.desired, key);
             self.ensure(key, vec![items]).await?;
         } else {
-            self.mark(key, backup, true).await?;
+            self.mark(key, begun, true).await?;
         }
-        let restoration = Restoration::new(self.desired, key, backup);
+        let restoration = Restoration::new(self.desired, key, &begun.backup);
         let snapshot = restoration.snapshot.clone();
         let request = RestoreDataRequest {
             owner: self.owner(),
@@ -154,6 +147,7 @@ impl ClusterWork<'_> {
             initial_cluster: restoration.initial_cluster,
             token: restoration.token,
             peer_url: restoration.peer_url,
+            revision_bump: begun.revision_bump,
         };
         self.hosts
             .call(key, "RestoreData", |mut client| async move {
@@ -161,7 +155,7 @@ impl ClusterWork<'_> {
             })
             .await?;
         if replaces {
-            self.mark(key, backup, true).await?;
+            self.mark(key, begun, true).await?;
         }
         self.ensure(
             key,
