@@ -3,14 +3,14 @@
 use std::time::Instant;
 
 use aws_lc_rs::digest::{SHA256, digest};
-use planner::backup::{BackupName, Job, MANIFEST_FORMAT, Manifest, Sealed, Secrets, folder};
+use planner::backup::{Job, MANIFEST_FORMAT, Manifest, Sealed, Secrets, folder};
 use store::Places;
 use tokio::sync::mpsc;
 
 use super::{
     claim::{self, Turn},
-    job,
-    run::{BASE, Done, clean, directory, of_store, open},
+    job, report,
+    run::{BASE, Done, directory, of_store, open},
 };
 use crate::{ca, clock, failure::Failed, proto::failure::Kind, record, root::Root};
 
@@ -53,18 +53,20 @@ pub(super) async fn attempt(
         place,
         is_ours,
         content: content.clone(),
+        warnings: Vec::new(),
     };
     let before = job::load_record(root, &job.name);
-    let is_saved = before.content == content && before.object.starts_with(&whole(&places, job));
+    let is_saved = before.content == content && before.fingerprint == job.fingerprint();
     if is_saved && !is_forced && is_there(&places, &folder, &before.object).await? {
         let text = format!("nothing has changed since {}", before.object);
-        return Ok(done(text, before.object, false));
+        return Ok(done(text, before.object, true));
     }
     let mut held = None;
     if let Some(bucket) = bucket.as_ref().filter(|_| !is_forced) {
         let turn = claim::claim(bucket, &folder, job, taken_ms / 60_000 * 60, BASE).await;
         match turn.map_err(of_store)? {
             Turn::Ours(claim) => held = Some(claim),
+            Turn::Unclaimed => report::log(root, &job.name, claim::UNCLAIMED),
             Turn::Taken(name) => {
                 let place = places.path(&name);
                 return Ok(done(
@@ -108,20 +110,8 @@ pub(super) async fn attempt(
         "saved the CA in {:.1} s: {path}",
         began.elapsed().as_secs_f64()
     );
-    clean(root, job, secrets, bucket.is_some(), &folder).await;
-    Ok(done(text, path, true))
-}
 
-/// What the paths of this schedule's backups begin with.
-fn whole(places: &Places<'_>, job: &Job) -> String {
-    let name = BackupName {
-        taken_s: 0,
-        cluster_id: job.cluster_id.clone(),
-        schedule: job.name.to_string(),
-    };
-    let path = places.path(&name);
-    let year = name.snapshot();
-    path.strip_suffix(&year).unwrap_or(&path).to_owned()
+    Ok(done(text, path, true))
 }
 
 /// Whether the newest backup still lies there. Somebody may have emptied the store.

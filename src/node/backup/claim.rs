@@ -21,11 +21,17 @@ const TURN: Duration = Duration::from_secs(20);
 /// A failed holder says so by another claim with this ending.
 const FAILED: &str = "failed";
 
+/// What the log says of [`Turn::Unclaimed`].
+pub(super) const UNCLAIMED: &str =
+    "the store has no conditional writes: hosts take turns, and a slow backup may be taken twice";
+
 /// Who takes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
     /// This host does, by the claim of this path.
     Ours(String),
+    /// This host does: the store cannot pick one, and no host before this one has taken it.
+    Unclaimed,
     /// Another host has taken it.
     Taken(BackupName),
 }
@@ -75,7 +81,11 @@ pub(super) async fn claim(
                     return Ok(Turn::Taken(name));
                 }
             }
-            return Ok(Turn::Ours(claim));
+            return Ok(if picks {
+                Turn::Ours(claim)
+            } else {
+                Turn::Unclaimed
+            });
         }
         let (seen, mut pause) = (Instant::now(), FIRST_PAUSE);
         while seen.elapsed() < limit {
@@ -150,6 +160,7 @@ mod tests {
             cleans_bucket: false,
             secrets_file: None,
             ca_directory: None,
+            secrets_version: None,
             rehearsal_days: None,
         }
     }

@@ -1,29 +1,48 @@
-//! Deletes expired backups.
+//! Deletes expired backups. A backup is good without that, so each function gives a warning instead of an error.
 
-use planner::backup::{Job, Owner, expired};
-use store::{Bucket, Directory, Error};
+use planner::backup::{Job, Listed, Owner, Secrets, expired, folder};
+use store::{Bucket, Error};
 
-use crate::clock;
+use super::{report, run};
+use crate::{clock, root::Root};
 
-pub(super) async fn bucket(bucket: &Bucket, folder: &str, job: &Job) -> Result<usize, Error> {
-    let files = bucket.list(folder).await?;
-    let gone = expired(&files, owner(job), clock::now_ms() / 1000, &job.retention);
-    let paths: Vec<String> = gone.iter().map(|path| format!("{folder}{path}")).collect();
-    bucket.delete(&paths).await?;
-    Ok(gone.len())
+/// In the bucket, if this host is named for it, whichever host took the newest backup.
+pub(super) async fn bucket(root: &Root, job: &Job, secrets: &Secrets) -> Option<String> {
+    let s3 = job.s3.as_ref().filter(|_| job.cleans_bucket)?;
+    let folder = folder(&s3.prefix, &job.cluster);
+    let credentials = secrets.deleting.as_ref().or(secrets.writing.as_ref());
+    let deleted = async {
+        let bucket = Bucket::open(s3, credentials).await?;
+        let paths = due(job, &bucket.list(&folder).await?);
+        let paths: Vec<String> = paths.iter().map(|path| format!("{folder}{path}")).collect();
+        bucket.delete(&paths).await.map(|()| paths.len())
+    };
+    tell(root, job, deleted.await)
 }
 
-/// Blocks.
-pub(super) fn directory(directory: &Directory, job: &Job) -> Result<usize, Error> {
-    let files = directory.list()?;
-    let gone = expired(&files, owner(job), clock::now_ms() / 1000, &job.retention);
-    directory.delete(&gone)?;
-    Ok(gone.len())
+/// In the directory on this host. Blocks.
+pub(super) fn directory(root: &Root, job: &Job) -> Option<String> {
+    let directory = run::directory(root, job)?;
+    let deleted = directory.list().and_then(|files| {
+        let paths = due(job, &files);
+        directory.delete(&paths).map(|()| paths.len())
+    });
+    tell(root, job, deleted)
 }
 
-fn owner(job: &Job) -> Owner<'_> {
-    Owner {
+fn due(job: &Job, files: &[Listed]) -> Vec<String> {
+    let owner = Owner {
         cluster_id: &job.cluster_id,
         schedule: job.name.as_str(),
+    };
+    expired(files, owner, clock::now_ms() / 1000, &job.retention)
+}
+
+fn tell(root: &Root, job: &Job, deleted: Result<usize, Error>) -> Option<String> {
+    if let Ok(count @ 1..) = deleted {
+        report::log(root, &job.name, &format!("deleted {count} expired files"));
     }
+    deleted
+        .err()
+        .map(|error| format!("Expired backups stay: {error}. {}", error.hint()))
 }

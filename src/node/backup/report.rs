@@ -12,7 +12,7 @@ use planner::{
     name::Name,
 };
 
-use super::{job, metrics};
+use super::{job, metrics, run::Done};
 use crate::{clock, root::Root};
 
 /// From this size on, in bytes, a log makes room for the next one. One old log is kept.
@@ -52,13 +52,15 @@ pub(super) fn log(root: &Root, name: &Name, text: &str) {
 }
 
 /// What the provider sees of the last run.
-pub(super) fn record(root: &Root, job: &Job, result: Result<(i64, &str, &str), &str>) {
+pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
     let before = job::load_record(root, &job.name);
     let record = match result {
-        Ok((verified_ms, object, content)) => Record {
-            verified_ms,
-            object: object.to_owned(),
-            content: content.to_owned(),
+        Ok(done) => Record {
+            verified_ms: done.taken_ms,
+            object: done.place.clone(),
+            content: done.content.clone(),
+            fingerprint: job.fingerprint(),
+            warnings: done.warnings.clone(),
             failures: 0,
             error: String::new(),
             ..before

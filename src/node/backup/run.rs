@@ -25,6 +25,7 @@ use crate::{
     proto::{BackUpRequest, BackUpResponse, failure::Kind},
     record,
     root::Root,
+    space,
 };
 
 /// How long a backup may take beside what its size needs.
@@ -32,6 +33,8 @@ pub(super) const BASE: Duration = Duration::from_mins(2);
 
 /// Bytes in a second that every way to a store has.
 const SLOWEST: u64 = 2 << 20;
+/// Bytes that copies leave free for the log of a member: its five files of 64 MiB, and the next one.
+const RESERVE: u64 = 384 << 20;
 
 /// Takes a backup of the schedule `name`, if it is the turn of this host, or in any case if `is_forced`.
 ///
@@ -45,11 +48,21 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
         .await
         .map_err(|failed| told(&failed))?;
     rehearse::forget(&root, &name);
-    let result = Box::pin(attempt(&root, &job, &secrets, is_forced)).await;
-    let (text, is_ours) = match &result {
+    // New keys or credentials are proven by a backup that uses them, not by one that another run took in this minute.
+    let is_unproven =
+        job.order == 0 && job::load_record(&root, &name).fingerprint != job.fingerprint();
+    // Before the backup, which may need the room.
+    let uncleaned = clean::directory(&root, &job);
+    let mut result = Box::pin(attempt(&root, &job, &secrets, is_forced || is_unproven)).await;
+    let (text, is_ours) = match &mut result {
         Ok(done) => {
-            let told = (done.taken_ms, done.place.as_str(), done.content.as_str());
-            report::record(&root, &job, Ok(told));
+            done.warnings.extend(uncleaned);
+            done.warnings
+                .extend(Box::pin(clean::bucket(&root, &job, &secrets)).await);
+            for warning in &done.warnings {
+                report::log(&root, &name, warning);
+            }
+            report::record(&root, &job, Ok(done));
             (done.text.clone(), done.is_ours)
         }
         Err(failed) => {
@@ -149,6 +162,11 @@ pub(crate) async fn once(root: &Root, request: &BackUpRequest) -> Result<BackUpR
     let directory = job.directory.as_deref().unwrap_or_default();
     root.wanted(directory)?;
     let source = source::find(root, &source::request(&job)).await?;
+    check_room(
+        root,
+        &job,
+        u64::try_from(source.fact.database_size_bytes).unwrap_or_default(),
+    )?;
     let written = Box::pin(take(root, &job, &Secrets::default(), None, "", &source)).await?;
     Ok(BackUpResponse {
         path: format!("{directory}/{}/{}", job.cluster, written.name.snapshot()),
@@ -160,10 +178,12 @@ pub(super) struct Done {
     pub(super) text: String,
     pub(super) taken_ms: i64,
     pub(super) place: String,
-    /// This host took it.
+    /// This host took it, or found that it is still current.
     pub(super) is_ours: bool,
     /// SHA-256 of what is saved only when it changes; else empty.
     pub(super) content: String,
+    /// What went wrong and cost no backup, in sentences.
+    pub(super) warnings: Vec<String>,
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
@@ -192,13 +212,22 @@ async fn attempt(
     let size = u64::try_from(source.fact.database_size_bytes).unwrap_or_default();
     let limit = BASE + Duration::from_secs(size / SLOWEST);
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
-    let mut held = None;
+    let (mut held, mut warnings, mut job) = (None, Vec::new(), job.clone());
+    if let Err(failed) = check_room(root, &job, size) {
+        if bucket.is_none() {
+            return Err(failed);
+        }
+        warnings.push(format!("Backups go to the bucket alone: {}", told(&failed)));
+        job.directory = None;
+    }
+    let job = &job;
     if let Some(bucket) = bucket.as_ref().filter(|_| !is_forced) {
         let minute_s = clock::now_ms() / 60_000 * 60;
         // A holder ends itself after its limit, so nobody takes over from one that still works.
         let turn = claim::claim(bucket, &folder, job, minute_s, limit + BASE / 4).await;
         match turn {
             Ok(Turn::Ours(claim)) => held = Some(claim),
+            Ok(Turn::Unclaimed) => report::log(root, &job.name, claim::UNCLAIMED),
             // A copy on this host is better than none.
             Err(error) if job.directory.is_some() => {
                 let failed = of_store(error);
@@ -222,6 +251,7 @@ async fn attempt(
                     place,
                     is_ours: false,
                     content: String::new(),
+                    warnings,
                 });
             }
         }
@@ -248,14 +278,33 @@ async fn attempt(
         source.node,
         began.elapsed().as_secs_f64(),
     );
-    clean(root, job, secrets, bucket.is_some(), &folder).await;
+
     Ok(Done {
         text,
         taken_ms: written.manifest.taken_ms,
         place,
         is_ours: true,
         content: String::new(),
+        warnings,
     })
+}
+
+/// Refuses a copy of `size` bytes that would leave a member on the same disk no room to defragment and to write its log.
+fn check_room(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
+    let Some(directory) = &job.directory else {
+        return Ok(());
+    };
+    let (needed, free) = (2 * size + RESERVE, space::free_bytes(&root.at(directory)));
+    if free >= needed {
+        return Ok(());
+    }
+    let message = format!(
+        "{directory} has {} MiB free, and a copy is written only with {}",
+        free >> 20,
+        needed >> 20
+    );
+    Err(Failed::new(Kind::DiskFull, directory, message)
+        .hint("Make room there, or lower retention.days."))
 }
 
 /// The directory of a job for backups of its cluster.
@@ -344,41 +393,5 @@ fn draft(root: &Root, job: &Job, source: &Source, taken_ms: i64) -> Manifest {
         object_size: 0,
         sealed: Sealed::Recipients(Vec::new()),
         limits: about.limits.into_iter().collect(),
-    }
-}
-
-/// Deletes what has expired. The backup is good without it, so a failure is only told.
-pub(super) async fn clean(
-    root: &Root,
-    job: &Job,
-    secrets: &Secrets,
-    has_new_one: bool,
-    folder: &str,
-) {
-    let mut results = Vec::new();
-    // What is there stays as long as nothing new gets there.
-    if job.cleans_bucket && has_new_one {
-        let credentials = secrets.deleting.as_ref().or(secrets.writing.as_ref());
-        match open(job, credentials).await {
-            Ok(Some(bucket)) => results.push(clean::bucket(&bucket, folder, job).await),
-            Ok(None) => {}
-            Err(error) => results.push(Err(error)),
-        }
-    }
-    if let Some(directory) = directory(root, job) {
-        results.push(clean::directory(&directory, job));
-    }
-    for result in results {
-        match result {
-            Ok(0) => {}
-            Ok(count) => report::log(root, &job.name, &format!("deleted {count} expired files")),
-            Err(error) => {
-                report::log(
-                    root,
-                    &job.name,
-                    &format!("expired backups stay: {error}. {}", error.hint()),
-                );
-            }
-        }
     }
 }

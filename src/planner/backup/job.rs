@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::name::{Name, NodeKey};
+use crate::{
+    name::{Name, NodeKey},
+    rendered::sha256,
+};
 
 /// Format of jobs that this build writes.
 pub const FORMAT: u32 = 1;
@@ -44,12 +47,28 @@ pub struct Job {
     pub cleans_bucket: bool,
     /// The file with secrets; none if there are none.
     pub secrets_file: Option<String>,
+    /// Changes when they do.
+    #[serde(default)]
+    pub secrets_version: Option<i64>,
     /// Of a CA, which is saved instead of a cluster, the directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_directory: Option<String>,
     /// Days after which this host restores the newest backup again, to see that it can be; none if it never does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal_days: Option<u32>,
+}
+
+impl Job {
+    /// SHA-256 of what only a backup can prove right: destinations, keys and the version of the credentials.
+    pub fn fingerprint(&self) -> String {
+        let settings = (
+            &self.s3,
+            &self.directory,
+            &self.encryption,
+            self.secrets_version,
+        );
+        sha256(&serde_json::to_vec(&settings).expect("texts and numbers are JSON"))
+    }
 }
 
 /// A member of the cluster.

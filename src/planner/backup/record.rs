@@ -14,6 +14,12 @@ pub struct Record {
     pub verified_ms: i64,
     /// Where it lies.
     pub object: String,
+    /// [`Job::fingerprint`](super::Job::fingerprint) at the last run that went well.
+    #[serde(default)]
+    pub fingerprint: String,
+    /// What went wrong in that run and cost no backup, in sentences.
+    #[serde(default)]
+    pub warnings: Vec<String>,
     /// Runs that failed since the last one that went well.
     pub failures: u32,
     /// Why the last one failed.

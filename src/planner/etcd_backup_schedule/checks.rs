@@ -1,6 +1,6 @@
 //! All checks of a backup schedule, each with the moments at which it runs.
 
-use super::desired::Desired;
+use super::{desired::Desired, findings::record};
 use crate::{
     admission,
     backup::job_file,
@@ -22,7 +22,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 const ALL_WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::Change];
 
-const CHECKS: [Check<View>; 7] = [
+const CHECKS: [Check<View>; 8] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan: the same apply may make the new machine.
     row(&[Stage::Change], on_hosts::refuse_unseen_successors),
@@ -44,6 +44,23 @@ const CHECKS: [Check<View>; 7] = [
         on_hosts::refuse_forgotten(view, &what, &job_file(&view.wanted.name), problems);
     }),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_another),
+    // No drift: no apply makes room on a disk or grants a right.
+    row(&[Stage::Read], |view, problems| {
+        let desired = &view.wanted;
+        for key in desired.nodes.keys() {
+            let record = view.seen.host(key).and_then(|host| record(desired, host));
+            // One warning: the CLI shows only the first of several with one summary.
+            let warning = record.unwrap_or_default().warnings.join(" ");
+            if !warning.is_empty() {
+                let summary = format!(
+                    "Backup schedule {} needs attention on {}",
+                    desired.name,
+                    desired.called(key)
+                );
+                problems.warning(&[], summary, warning.replace(char::is_control, " "));
+            }
+        }
+    }),
 ];
 
 /// Changes that would leave files behind on hosts, or mix the backups of two clusters.

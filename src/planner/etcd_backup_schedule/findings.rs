@@ -2,7 +2,7 @@
 
 use super::{
     desired::Desired,
-    install::{files, rehearsal_days, timer},
+    install::{files, job, rehearsal_days, timer},
     schedule::interval_s,
     step::{Manifest, Step},
 };
@@ -105,19 +105,22 @@ pub(super) fn record(desired: &Desired, host: &HostFacts) -> Option<Record> {
     (record.format <= RECORD_FORMAT).then_some(record)
 }
 
-/// Why a backup is taken on this host now: it fails there, or none lies where they should and this is the first node.
+/// Why a backup is taken on this host now: it fails there, or this is the first node and none is as it should be.
 fn backup(desired: &Desired, seen: &Observed, key: &NodeKey, host: &HostFacts) -> Option<String> {
     if !desired.is_enabled {
         return None;
     }
-    let record_here = record(desired, host);
-    if let Some(record) = record_here.filter(|record| record.failures >= FAILURES) {
+    let record = record(desired, host).unwrap_or_default();
+    if record.failures >= FAILURES {
         return Some(format!("backups fail: {}", record.error));
     }
     let is_first = desired.nodes.keys().next() == Some(key);
     match newest(desired, seen) {
         _ if !is_first => None,
         None => Some(String::new()),
+        Some(_) if record.fingerprint != job(desired, key)?.fingerprint() => Some(
+            "no backup was taken with the present destination, keys and credentials".to_owned(),
+        ),
         Some(newest_ms) => {
             let limit_ms = (interval_s(&desired.calendar)? * MISSED + SLACK_S) * 1000;
             let is_old = host.now_ms - newest_ms > limit_ms;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     desired::{Cluster, Config, Desired, Member},
-    install::{files, timer},
+    install::{files, job, timer},
     step::Manifest,
 };
 use crate::{
@@ -125,6 +125,7 @@ pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
         let record = Record {
             format: RECORD_FORMAT,
             verified_ms: 1_797_845_400_000,
+            fingerprint: job(desired, key).expect("a job").fingerprint(),
             object: format!(
                 "{}2026/12/20261221T093000Z-0123456789abcdef.db.age",
                 desired.location()

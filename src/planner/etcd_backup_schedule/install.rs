@@ -24,7 +24,7 @@ pub fn timer(schedule: &Name) -> String {
     format!("etcd-backup-{schedule}.timer")
 }
 
-fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
+pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
     let order = desired.nodes.keys().position(|node| node == key)?;
     Some(Job {
         name: desired.name.clone(),
@@ -34,6 +34,7 @@ fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
         retention: desired.retention,
         cleans_bucket: desired.cleaner.as_ref() == Some(key),
         secrets_file: desired.secrets_version.map(|_| secrets_file(&desired.name)),
+        secrets_version: desired.secrets_version,
         rehearsal_days: rehearsal_days(desired, key),
         ..once(&desired.cluster, key, desired.encryption.clone())?
     })
@@ -73,6 +74,7 @@ pub fn once(cluster: &Cluster, key: &NodeKey, encryption: Encryption) -> Option<
         },
         cleans_bucket: false,
         secrets_file: None,
+        secrets_version: None,
         ca_directory: cluster.ca_directory.clone(),
         rehearsal_days: None,
     })

@@ -66,7 +66,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        backup::{Record, record_file},
+        backup::{Encryption, Record, record_file},
         etcd_backup_schedule::fixture::{applied, desired, key, observe, set_record},
         facts::HostFacts,
     };
@@ -248,5 +248,18 @@ mod tests {
         }
         let (steps, _) = plan(&desired(), &observe(hosts));
         assert_eq!(steps, [Step::TakeBackup { node: key("1") }]);
+    }
+
+    #[test]
+    fn another_key_is_proven_by_a_backup() {
+        let other = Desired {
+            encryption: Encryption::Recipients(vec!["age1other".to_owned()]),
+            ..desired()
+        };
+        let (steps, _) = plan(&other, &observe(applied(&desired())));
+        assert!(
+            steps.contains(&Step::TakeBackup { node: key("1") }),
+            "{steps:?}"
+        );
     }
 }

@@ -5,16 +5,18 @@ use crate::{duration, problem::Problems};
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 
-/// Calendar expressions by name (systemd.time(7)).
-const NAMED: [&str; 8] = [
-    "minutely",
-    "hourly",
-    "daily",
-    "weekly",
-    "monthly",
-    "quarterly",
-    "semiannually",
-    "yearly",
+pub(super) const DAY_S: i64 = 24 * 3600;
+
+/// Calendar expressions by name (systemd.time(7)), each with the most seconds between two of its moments.
+const NAMED: [(&str, i64); 8] = [
+    ("minutely", 60),
+    ("hourly", 3600),
+    ("daily", DAY_S),
+    ("weekly", 7 * DAY_S),
+    ("monthly", 31 * DAY_S),
+    ("quarterly", 92 * DAY_S),
+    ("semiannually", 184 * DAY_S),
+    ("yearly", 366 * DAY_S),
 ];
 
 /// The calendar expression of a schedule: one that is given as it is, or what an interval comes to. All hosts begin at
@@ -35,7 +37,9 @@ pub(super) fn read(text: &str, problems: &mut Problems) -> Option<String> {
     }
     let plain = |letter: char| letter.is_ascii_alphanumeric() || " *,./:~-_+".contains(letter);
     let has_digits = text.contains(|letter: char| letter.is_ascii_digit() || letter == '*');
-    if (has_digits && text.chars().all(plain) && text.len() <= 100) || NAMED.contains(&text) {
+    if (has_digits && text.chars().all(plain) && text.len() <= 100)
+        || NAMED.iter().any(|(name, _)| *name == text)
+    {
         return Some(text.to_owned());
     }
     let detail = format!(
@@ -45,17 +49,28 @@ pub(super) fn read(text: &str, problems: &mut Problems) -> Option<String> {
     error(problems, detail)
 }
 
-/// Seconds between two moments of a calendar expression, where that can be said without a calendar.
+/// Most seconds between two moments of a calendar expression; none for one that names a month or a year.
 pub(super) fn interval_s(calendar: &str) -> Option<i64> {
-    match calendar {
-        "hourly" => Some(3600),
-        "daily" => Some(24 * 3600),
-        _ => {
-            let minutes = calendar.strip_prefix("*:0/").map(|minutes| (minutes, 60));
-            let hours = || Some((calendar.strip_prefix("0/")?.strip_suffix(":00")?, 3600));
-            let (count, unit) = minutes.or_else(hours)?;
-            Some(count.parse::<i64>().ok()? * unit)
-        }
+    if let Some((_, seconds)) = NAMED.iter().find(|(name, _)| *name == calendar) {
+        return Some(*seconds);
+    }
+    let minutes = calendar.strip_prefix("*:0/").map(|minutes| (minutes, 60));
+    let hours = || Some((calendar.strip_prefix("0/")?.strip_suffix(":00")?, 3600));
+    if let Some((count, unit)) = minutes.or_else(hours)
+        && let Ok(count) = count.parse::<u8>()
+    {
+        return Some(i64::from(count) * unit);
+    }
+    let is_name = |word: &str| word.starts_with(|letter: char| letter.is_ascii_alphabetic());
+    let date = calendar
+        .split(' ')
+        .find(|word| !is_name(word) && word.contains(['-', '~']));
+    match (is_name(calendar), date) {
+        (false, None | Some("*-*-*")) => Some(DAY_S),
+        (true, None | Some("*-*-*")) => Some(7 * DAY_S),
+        // Not every month has a 31st.
+        (false, Some(date)) if date.starts_with("*-*") => Some(62 * DAY_S),
+        _ => None,
     }
 }
 
@@ -104,6 +119,24 @@ mod tests {
             "48h",
         ] {
             assert_eq!(of(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn calendars_have_a_longest_pause() {
+        for (calendar, days) in [
+            ("04:00", Some(1)),
+            ("*-*-* 04:00 UTC", Some(1)),
+            ("Mon..Fri 04:00", Some(7)),
+            ("weekly", Some(7)),
+            ("*-*-31 04:00", Some(62)),
+            ("*-02-29", None),
+        ] {
+            assert_eq!(
+                interval_s(calendar),
+                days.map(|days| days * DAY_S),
+                "{calendar}"
+            );
         }
     }
 }
