@@ -1,8 +1,9 @@
 //! `etcd_backups`: the backups of a cluster in a bucket.
 
 use async_trait::async_trait;
+use futures::future::join_all;
 use planner::{
-    backup::{BackupName, Manifest, complete, folder},
+    backup::{BackupName, Manifest, Rehearsed, complete, folder, rehearsed},
     name::Name,
 };
 use store::Bucket;
@@ -15,6 +16,8 @@ use crate::{bucket, common::text, report::sentence};
 
 /// Largest manifest, in bytes.
 const MANIFEST: u64 = 1 << 20;
+/// Manifests that are read, a request each: three months of backups are thousands.
+const DESCRIBED: usize = 100;
 
 /// The data source.
 pub(crate) struct EtcdBackups;
@@ -26,6 +29,8 @@ fn backup() -> Type {
         ("taken_at", Type::String),
         ("size", Type::Number),
         ("rehearsed_at", Type::String),
+        ("rehearsal_failed", Type::Bool),
+        ("revision_at_least", Type::Number),
     ])
 }
 
@@ -67,7 +72,8 @@ impl DataSource for EtcdBackups {
                         Type::list(backup()),
                         "All of them, the newest first. `path` is what `restore.from` of a cluster takes, `taken_at` is in \
                          RFC 3339, and `size` is that of the encrypted file in bytes. `rehearsed_at` is when it was restored to see that \
-                         it can be, or `null`.",
+                         it can be, or `null`. With `rehearsal_failed`, the file `.unrestored` beside it says why. \
+                         `revision_at_least` is told of the newest 100 whose manifests can be read.",
                     ),
                     Attribute::computed(
                         "newest",
@@ -112,16 +118,25 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
     let folder = folder(&settings.prefix, &name);
     let files = bucket.list(&folder).await.map_err(failed)?;
     let whole = complete(&files);
-    let rehearsed = |name: &BackupName| {
-        let path = name.rehearsed();
-        let note = files.iter().find(|file| file.path == path)?;
-        Some(instant(note.written_s))
-    };
-    let newest = match whole.first() {
-        Some((name, _)) => describe(&bucket, &folder, name).await.map_err(failed)?,
-        None => Value::Null,
-    };
-    let backups = whole.iter().map(|(name, size)| {
+    let rehearsed = rehearsed(&files);
+    let described = whole
+        .iter()
+        .take(DESCRIBED)
+        .map(|(name, _)| describe(&bucket, &folder, name));
+    let described = join_all(described).await;
+    let newest = described.first().cloned().transpose().map_err(failed)?;
+    let backups = whole.iter().enumerate().map(|(index, (name, size))| {
+        let described = described
+            .get(index)
+            .and_then(|described| described.as_ref().ok());
+        let revision = described.map_or(Value::Null, |described| {
+            described.get("revision_at_least").clone()
+        });
+        let rehearsed = rehearsed.get(name);
+        let rehearsed_at = match rehearsed {
+            Some(Rehearsed::At(at_s)) => Some(instant(*at_s)),
+            _ => None,
+        };
         Value::object([
             ("path", Value::string(name.snapshot())),
             ("cluster_id", Value::string(&name.cluster_id)),
@@ -130,10 +145,15 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
                 "size",
                 Value::integer(i64::try_from(*size).unwrap_or(i64::MAX)),
             ),
-            ("rehearsed_at", Value::optional_string(rehearsed(name))),
+            ("rehearsed_at", Value::optional_string(rehearsed_at)),
+            (
+                "rehearsal_failed",
+                Value::Bool(rehearsed == Some(&Rehearsed::Failed)),
+            ),
+            ("revision_at_least", revision),
         ])
     });
-    Ok((backups.collect(), newest))
+    Ok((backups.collect(), newest.unwrap_or(Value::Null)))
 }
 
 async fn describe(bucket: &Bucket, folder: &str, name: &BackupName) -> Result<Value, store::Error> {

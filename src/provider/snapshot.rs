@@ -292,6 +292,7 @@ fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
         taken_ms: now_ms(),
         etcd_version: source.version,
         revision_at_least: source.revision,
+        keys: None,
         // Parts are as large as this demands.
         size: source.size.min(MOST),
         sha256: String::new(),

@@ -112,6 +112,14 @@ impl Bucket {
         }
     }
 
+    /// Writes a small object in the place of what is there.
+    ///
+    /// # Errors
+    /// It was not written, or that is not known.
+    pub async fn replace(&self, path: &str, content: Vec<u8>) -> Result<(), Error> {
+        self.put(path, content, false).await.map(drop)
+    }
+
     /// Writes an object in one piece. Gives the checksum that the store confirmed, and the one that was sent. A bucket that
     /// locks its objects takes none without a checksum.
     pub(crate) async fn put(

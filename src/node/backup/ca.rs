@@ -138,6 +138,7 @@ fn draft(job: &Job, taken_ms: i64, size: u64) -> Manifest {
         taken_ms,
         etcd_version: String::new(),
         revision_at_least: 0,
+        keys: None,
         size,
         sha256: String::new(),
         object_size: 0,

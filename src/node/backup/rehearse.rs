@@ -95,6 +95,33 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
     let name = names
         .find(|name| name.cluster_id == job.cluster_id && name.schedule == job.name.as_str())
         .ok_or_else(|| Failed::new(Kind::NotFound, "rehearsal", "there is no backup"))?;
+    let found = Box::pin(restore(
+        root,
+        job,
+        secrets,
+        (&bucket, &folder, &name),
+        programs,
+    ))
+    .await;
+    // The key for reading may not write.
+    if let Ok(Some(bucket)) = open(job, secrets.writing.as_ref()).await {
+        note(&bucket, &folder, &name, job, &found).await;
+    }
+    Ok(Outcome::Restored(format!(
+        "restored {} to see that it can be: {}",
+        name.snapshot(),
+        found?
+    )))
+}
+
+/// Restores one backup with the etcd in the directory `programs`, or a CA without one. Gives what it found.
+async fn restore(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    (bucket, folder, name): (&Bucket, &str, &BackupName),
+    programs: Option<String>,
+) -> Result<String, Failed> {
     let path = format!("{folder}{}", name.manifest());
     let manifest = bucket.read(&path, MANIFEST).await.map_err(of_store)?;
     let manifest: Manifest = serde_json::from_slice(&manifest)
@@ -115,7 +142,7 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
         prepared?;
         let identity = identity(job, secrets, &manifest).await?;
         let path = format!("{folder}{}", name.snapshot());
-        trial.fetch(&bucket, &path, identity).await?;
+        trial.fetch(bucket, &path, identity).await?;
         match &programs {
             Some(programs) => trial.run(programs).await,
             None => trial.sign().await,
@@ -126,15 +153,7 @@ pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Resul
         Err(Failed::new(Kind::Deadline, "rehearsal", message))
     });
     let _ = fs::remove_dir_all(&place);
-    let found = tried?;
-    // The key for reading may not write.
-    if let Ok(Some(bucket)) = open(job, secrets.writing.as_ref()).await {
-        note(&bucket, &folder, &name, job, &found).await;
-    }
-    Ok(Outcome::Restored(format!(
-        "restored {} to see that it can be: {found}",
-        name.snapshot()
-    )))
+    tried
 }
 
 /// Removes what a run that was cut off has left: it is the data, and not encrypted.
@@ -199,15 +218,26 @@ async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<S
 }
 
 /// Writes beside the backup what was found. The backup is good without it.
-async fn note(bucket: &Bucket, folder: &str, name: &BackupName, job: &Job, found: &str) {
+async fn note(
+    bucket: &Bucket,
+    folder: &str,
+    name: &BackupName,
+    job: &Job,
+    found: &Result<String, Failed>,
+) {
+    let (path, found) = match found {
+        Ok(found) => (name.rehearsed(), found.clone()),
+        Err(failed) => (name.unrestored(), failed.to_string()),
+    };
     let said = serde_json::json!({
         "format": 1,
         "node": job.node,
         "at": clock::text(clock::now_ms()),
         "found": found,
     });
-    let path = format!("{folder}{}", name.rehearsed());
-    let _ = bucket.create(&path, said.to_string().into_bytes()).await;
+    let _ = bucket
+        .replace(&format!("{folder}{path}"), said.to_string().into_bytes())
+        .await;
 }
 
 struct Trial<'a> {
@@ -320,19 +350,28 @@ impl Trial<'_> {
             }
             tokio::time::sleep(PAUSE).await;
         };
+        let keys = source::count_keys(self.root, &query, self.manifest.revision_at_least).await;
         let _ = member.kill().await;
-        compare(&fact, self.manifest)
+        compare(&fact, keys, self.manifest)
     }
 }
 
 /// Whether a member has what the manifest promises.
-fn compare(fact: &EtcdFact, manifest: &Manifest) -> Result<String, Failed> {
+fn compare(fact: &EtcdFact, keys: Option<i64>, manifest: &Manifest) -> Result<String, Failed> {
     let (found, promised) = (fact.revision, manifest.revision_at_least);
     if found < promised {
         let message = format!("it holds revision {found}, and its manifest promises {promised}");
         return Err(Failed::new(Kind::ChecksumMismatch, "rehearsal", message));
     }
-    Ok(format!("a member served its data, at revision {found}"))
+    let served = format!("a member served its data, at revision {found}");
+    match keys.zip(manifest.keys) {
+        Some((keys, promised)) if keys != promised => {
+            let message = format!("it holds {keys} keys, and its manifest promises {promised}");
+            Err(Failed::new(Kind::ChecksumMismatch, "rehearsal", message))
+        }
+        Some((keys, _)) => Ok(format!("{served}, with all {keys} keys")),
+        None => Ok(served),
+    }
 }
 
 fn write(content: &mut impl Read, place: &Path) -> io::Result<Checked> {

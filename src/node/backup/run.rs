@@ -85,12 +85,13 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     }
 }
 
-/// Restores the newest backup, if that is for this host and due. One that could not be restored is tried again each time.
+/// Restores the newest backup, if its own timer has not within an hour of its time.
+/// One that could not be restored is tried again each time.
 async fn rehearsal(root: &Root, job: &Job, secrets: &Secrets) -> Option<Result<String, String>> {
     let days = job.rehearsal_days?;
     let before = job::load_record(root, &job.name);
     let age_ms = clock::now_ms() - before.rehearsed_ms;
-    if before.rehearsal_error.is_empty() && age_ms < i64::from(days) * 86_400_000 {
+    if before.rehearsal_error.is_empty() && age_ms < (i64::from(days) * 24 + 1) * 3_600_000 {
         return None;
     }
     Some(rehearse_now(root, job, secrets).await)
@@ -352,7 +353,10 @@ async fn take(
         directory: directory.as_ref(),
     };
     let (sender, snapshot) = mpsc::channel(PIECES);
-    let draft = draft(root, job, source, clock::now_ms());
+    let draft = Manifest {
+        keys: source::count_keys(root, &source.query, source.fact.revision).await,
+        ..draft(root, job, source, clock::now_ms())
+    };
     let (read, written) = tokio::join!(
         snapshot::read(root, source, sender, |piece| piece),
         store::back_up(
@@ -388,6 +392,7 @@ fn draft(root: &Root, job: &Job, source: &Source, taken_ms: i64) -> Manifest {
         taken_ms,
         etcd_version: about.version,
         revision_at_least: about.revision,
+        keys: None,
         size: about.size,
         sha256: String::new(),
         object_size: 0,

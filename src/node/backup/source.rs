@@ -62,6 +62,16 @@ pub(super) fn request(job: &Job) -> ReadSnapshotRequest {
     }
 }
 
+/// How many keys a member has at a revision; none if that is compacted, or if etcd's authentication forbids the question.
+pub(super) async fn count_keys(root: &Root, query: &EtcdQuery, revision: i64) -> Option<i64> {
+    let mut client = observe::Client::connect(root, query).await.ok()?.0;
+    let all = etcd_client::GetOptions::new()
+        .with_all_keys()
+        .with_count_only()
+        .with_revision(revision);
+    Some(client.get("", Some(all)).await.ok()?.count())
+}
+
 /// All members at once.
 async fn ask(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source> {
     let asked = request.members.iter().map(|(node, query)| async move {

@@ -28,6 +28,9 @@ pub struct Manifest {
     pub etcd_version: String,
     /// The snapshot holds this revision, and perhaps later ones: the stream does not say where it ends.
     pub revision_at_least: i64,
+    /// Number of keys at that revision; none if they were not counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<i64>,
     /// Size of the database, without the checksum at its end.
     pub size: u64,
     /// SHA-256 of the database, hex: what etcd itself appends to it.

@@ -18,4 +18,4 @@ pub use key::{BackupKey, SeenKey};
 pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
 pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder, instant};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
-pub use retention::{Listed, Owner, UNFINISHED, complete, expired};
+pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, rehearsed};

@@ -84,6 +84,11 @@ impl BackupName {
         format!("{}{REHEARSED}", self.stem())
     }
 
+    /// Says why a rehearsal could not restore it.
+    pub fn unrestored(&self) -> String {
+        format!("{}.unrestored", self.stem())
+    }
+
     /// What is said about it. It is written last, so a backup that has one is whole.
     pub fn manifest(&self) -> String {
         format!("{}{MANIFEST}", self.stem())

@@ -42,6 +42,35 @@ pub fn complete(files: &[Listed]) -> Vec<(BackupName, u64)> {
         .collect()
 }
 
+/// How the last rehearsal of a backup went.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rehearsed {
+    /// It was restored then, in seconds since 1970.
+    At(i64),
+    /// It could not be restored.
+    Failed,
+}
+
+/// The whole backups that were rehearsed, by the newer of the notes beside each.
+pub fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, Rehearsed> {
+    let written: BTreeMap<&String, i64> = files
+        .iter()
+        .map(|file| (&file.path, file.written_s))
+        .collect();
+    let verdict = |(name, _): (BackupName, u64)| {
+        let verdict = match (
+            written.get(&name.rehearsed()),
+            written.get(&name.unrestored()),
+        ) {
+            (None, None) => return None,
+            (Some(at_s), failed_s) if Some(at_s) > failed_s => Rehearsed::At(*at_s),
+            _ => Rehearsed::Failed,
+        };
+        Some((name, verdict))
+    };
+    complete(files).into_iter().filter_map(verdict).collect()
+}
+
 /// Whose backups are looked at.
 #[derive(Clone, Copy, Debug)]
 pub struct Owner<'a> {
@@ -75,13 +104,22 @@ pub fn expired(
 ) -> Vec<String> {
     let whole = complete(files).into_iter().map(|(name, _)| name);
     let whole: Vec<BackupName> = whole.filter(|name| owner.has(name)).collect();
-    let kept: BTreeSet<&BackupName> = whole.iter().take(retention.keep_last.max(1)).collect();
+    let mut kept: BTreeSet<&BackupName> = whole.iter().take(retention.keep_last.max(1)).collect();
+    // The last one that is known to restore stays too: all later ones may be unusable.
+    let rehearsed = rehearsed(files);
+    kept.extend(
+        whole
+            .iter()
+            .find(|name| matches!(rehearsed.get(name), Some(Rehearsed::At(_)))),
+    );
     let oldest_s = now_s - i64::from(retention.days) * DAY_S;
-    let rehearsed: BTreeMap<String, &BackupName> =
-        whole.iter().map(|name| (name.rehearsed(), name)).collect();
+    let notes: BTreeMap<String, &BackupName> = whole
+        .iter()
+        .flat_map(|name| [(name.rehearsed(), name), (name.unrestored(), name)])
+        .collect();
     let is_expired = |file: &&Listed| {
         let path = file.path.strip_suffix(UNFINISHED).unwrap_or(&file.path);
-        if let Some(name) = rehearsed.get(path) {
+        if let Some(name) = notes.get(path) {
             return !kept.contains(name) && name.taken_s < oldest_s;
         }
         match BackupName::parse(path) {
@@ -199,5 +237,31 @@ mod tests {
             expired(&files, OURS, NOW, &retention),
             [cut_off.path, claim.path]
         );
+    }
+
+    #[test]
+    fn the_last_backup_that_was_restored_stays() {
+        let mut files: Vec<Listed> = [200, 150, 120, 30]
+            .into_iter()
+            .flat_map(|age| backup(OURS, age))
+            .collect();
+        let names = complete(&files);
+        files.extend(
+            names[1..]
+                .iter()
+                .map(|(name, _)| file(name.rehearsed(), 110)),
+        );
+        files.push(file(names[1].0.unrestored(), 100));
+        let gone = expired(
+            &files,
+            OURS,
+            NOW,
+            &Retention {
+                days: 90,
+                keep_last: 1,
+            },
+        );
+        assert_eq!(ages(&gone), [200, 200, 120, 120]);
+        assert!(gone.contains(&names[1].0.unrestored()));
     }
 }

@@ -92,8 +92,8 @@ pub struct Config {
     pub cleaner: Option<String>,
     /// Node whose host restores backups to see that they can be.
     pub rehearser: Option<String>,
-    /// Days between two such rehearsals.
-    pub rehearsal_days: Option<i64>,
+    /// When it does: an interval or a calendar expression.
+    pub rehearsal_schedule: Option<String>,
     /// Changes with secrets that are given; none if there are none.
     pub secrets_version: Option<i64>,
 }
@@ -123,8 +123,8 @@ pub struct Desired {
     pub retention: Retention,
     /// Node whose host deletes expired ones in the bucket.
     pub cleaner: Option<NodeKey>,
-    /// Node whose host restores backups to see that they can be, and the days between.
-    pub rehearsal: Option<(NodeKey, u32)>,
+    /// Node whose host restores backups to see that they can be, and when, as systemd says it.
+    pub rehearsal: Option<(NodeKey, String)>,
     /// Version of the secrets; none if there are none.
     pub secrets_version: Option<i64>,
     /// What an import wants to find again on the hosts; opaque here.
@@ -237,7 +237,7 @@ fn read_rehearsal(
     config: &Config,
     cluster: &Cluster,
     problems: &mut Problems,
-) -> Option<(NodeKey, u32)> {
+) -> Option<(NodeKey, String)> {
     let wanted = config.rehearser.as_ref()?;
     let key = NodeKey::parse(wanted).ok();
     let key = key.filter(|key| config.nodes.contains_key(key.as_str()));
@@ -245,12 +245,9 @@ fn read_rehearsal(
         let detail = format!("\"{wanted}\" is no key of nodes.");
         problems.error(&["rehearsal", "node"], "No such node", detail);
     }
-    let days = u32::try_from(config.rehearsal_days.unwrap_or(7)).ok();
-    let days = days.filter(|days| (1..=365).contains(days));
-    if days.is_none() {
-        let detail = "Choose 1 to 365.";
-        problems.error(&["rehearsal", "days"], "Invalid number of days", detail);
-    }
+    let (when, mut found) = (config.rehearsal_schedule.as_deref(), Problems::default());
+    let calendar = schedule::read(when.unwrap_or("Sun 04:00"), &mut found);
+    problems.extend_in("rehearsal", found);
     if cluster.ca_directory.is_none() && cluster.members.len() < 3 {
         let detail = "A rehearsal takes memory and disk of a host, and members of so small a cluster have none to spare. Restore a \
                       backup on another machine now and then.";
@@ -260,7 +257,7 @@ fn read_rehearsal(
         let detail = "It restores what is in the bucket. Add a block s3.";
         problems.error(&["rehearsal"], "Nothing to rehearse", detail);
     }
-    key.zip(days)
+    key.zip(calendar)
 }
 
 fn read_retention(config: &Config, days: i64, problems: &mut Problems) -> Option<Retention> {
@@ -352,8 +349,10 @@ mod tests {
         };
         assert_eq!(rehearse("3", |_| {}), Vec::<String>::new());
         assert_eq!(rehearse("9", |_| {}), ["rehearsal.node: No such node"]);
-        let never = rehearse("3", |config| config.rehearsal_days = Some(0));
-        assert_eq!(never, ["rehearsal.days: Invalid number of days"]);
+        let never = rehearse("3", |config| {
+            config.rehearsal_schedule = Some("never".to_owned());
+        });
+        assert_eq!(never, ["rehearsal.schedule: Invalid schedule"]);
         let nowhere = rehearse("3", |config| {
             config.s3 = None;
             config.directory = Some("/var/lib/etcd/backups".to_owned());

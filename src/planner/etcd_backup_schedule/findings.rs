@@ -2,7 +2,7 @@
 
 use super::{
     desired::Desired,
-    install::{files, job, rehearsal_days, timer},
+    install::{files, job, rehearsal_days, timers},
     schedule::interval_s,
     step::{Manifest, Step},
 };
@@ -30,24 +30,21 @@ pub(super) fn findings(
     host: &HostFacts,
 ) -> Vec<Finding<Step>> {
     let node = || key.clone();
-    let units = if desired.is_enabled {
-        vec![timer(&desired.name)]
-    } else {
-        Vec::new()
-    };
+    let (units, idle): (Vec<_>, Vec<_>) = timers(desired, key)
+        .into_iter()
+        .partition(|_| desired.is_enabled);
     let mut wrong = finding::of_files(host, &[], &files(desired, key), &units);
     if host.owner.is_none() {
         wrong.push(String::new());
     }
-    let is_up = host
-        .units
-        .get(&timer(&desired.name))
-        .is_some_and(|unit| unit.is_up() || unit.is_enabled());
-    if !desired.is_enabled && is_up {
-        wrong.push(format!(
-            "{} runs, although backups are switched off",
-            timer(&desired.name)
-        ));
+    for timer in idle {
+        if host
+            .units
+            .get(&timer)
+            .is_some_and(|unit| unit.is_up() || unit.is_enabled())
+        {
+            wrong.push(format!("{timer} runs, although backups are switched off"));
+        }
     }
     wrong.extend(secrets(desired, host));
     let mut found: Vec<_> = wrong

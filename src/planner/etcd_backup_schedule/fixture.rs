@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     desired::{Cluster, Config, Desired, Member},
-    install::{files, job, timer},
+    install::{files, job, timers},
     step::Manifest,
 };
 use crate::{
@@ -110,7 +110,9 @@ pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
             unit_file_state: "enabled".to_owned(),
             ..UnitFact::default()
         };
-        host.units.insert(timer(&desired.name), running);
+        for timer in timers(desired, key) {
+            host.units.insert(timer, running.clone());
+        }
         let manifest = Manifest {
             format: 1,
             id: desired.id.clone(),

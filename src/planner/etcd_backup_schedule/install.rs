@@ -1,6 +1,9 @@
 //! What a host gets.
 
-use super::desired::{Cluster, Desired};
+use super::{
+    desired::{Cluster, Desired},
+    schedule::{DAY_S, interval_s},
+};
 use crate::{
     backup::{
         DIRECTORIES, Encryption, JOB_FORMAT, Job, Member, Retention, SNAPSHOT_NAME, job_file,
@@ -14,14 +17,57 @@ use crate::{
     renewal::{TIMER_HELPER, sandbox},
 };
 
-/// The unit that takes a backup.
-pub fn service(schedule: &Name) -> String {
-    format!("etcd-backup-{schedule}.service")
+/// What a timer has the helper do.
+#[derive(Clone, Copy, PartialEq)]
+struct Duty {
+    noun: &'static str,
+    command: &'static str,
+    description: &'static str,
 }
 
-/// The unit that says when.
-pub fn timer(schedule: &Name) -> String {
-    format!("etcd-backup-{schedule}.timer")
+const BACKUP: Duty = Duty {
+    noun: "backup",
+    command: "backup",
+    description: "Back up",
+};
+const REHEARSAL: Duty = Duty {
+    noun: "rehearsal",
+    command: "rehearse",
+    description: "Rehearse a restore of",
+};
+
+impl Duty {
+    /// Name of its service and its timer, without the ending.
+    fn unit(self, schedule: &Name) -> String {
+        format!("etcd-{}-{schedule}", self.noun)
+    }
+
+    fn files(self, desired: &Desired, key: &NodeKey, calendar: &str) -> [RenderedFile; 2] {
+        let (unit, rehearses) = (self.unit(&desired.name), rehearsal(desired, key).is_some());
+        [
+            RenderedFile::unit(
+                &format!("{unit}.timer"),
+                timer_file(desired, self, calendar),
+            ),
+            RenderedFile::unit(
+                &format!("{unit}.service"),
+                service_file(desired, self, rehearses),
+            ),
+        ]
+    }
+}
+
+/// The unit that takes a backup.
+pub fn service(schedule: &Name) -> String {
+    format!("{}.service", BACKUP.unit(schedule))
+}
+
+/// The timers on the host of a node.
+pub fn timers(desired: &Desired, key: &NodeKey) -> Vec<String> {
+    let kinds = std::iter::once(BACKUP).chain(rehearsal(desired, key).map(|_| REHEARSAL));
+    kinds
+        .map(|kind| format!("{}.timer", kind.unit(&desired.name)))
+        .collect()
 }
 
 pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
@@ -40,10 +86,16 @@ pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
     })
 }
 
-/// Days between two rehearsals on the host of a node, if it has any.
+/// When the host of a node rehearses, if it does.
+fn rehearsal<'a>(desired: &'a Desired, key: &NodeKey) -> Option<&'a str> {
+    let (node, calendar) = desired.rehearsal.as_ref()?;
+    (node == key).then_some(calendar)
+}
+
+/// Most days between two rehearsals on the host of a node, if it has any.
 pub(super) fn rehearsal_days(desired: &Desired, key: &NodeKey) -> Option<u32> {
-    let rehearsal = desired.rehearsal.as_ref();
-    rehearsal.and_then(|(node, days)| (node == key).then_some(*days))
+    let days = interval_s(rehearsal(desired, key)?).map_or(366, |seconds| seconds / DAY_S);
+    u32::try_from(days.max(1)).ok()
 }
 
 /// One backup on the host of a node, in the directory that is there for backups.
@@ -82,13 +134,10 @@ pub fn once(cluster: &Cluster, key: &NodeKey, encryption: Encryption) -> Option<
 
 /// What to do, and the units. It holds no secrets.
 pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
-    let mut files = vec![
-        RenderedFile::unit(
-            &service(&desired.name),
-            service_file(desired, rehearsal_days(desired, key).is_some()),
-        ),
-        RenderedFile::unit(&timer(&desired.name), timer_file(desired)),
-    ];
+    let mut files = BACKUP.files(desired, key, &desired.calendar).to_vec();
+    if let Some(calendar) = rehearsal(desired, key) {
+        files.extend(REHEARSAL.files(desired, key, calendar));
+    }
     files.extend(job(desired, key).map(|job| {
         let text = serde_json::to_string_pretty(&job).expect("texts and numbers are JSON");
         RenderedFile {
@@ -100,7 +149,18 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
 }
 
 /// It reads the key of the cluster's user, so it is root, and may write where backups and their records lie alone.
-fn service_file(desired: &Desired, rehearses: bool) -> String {
+fn service_file(desired: &Desired, duty: Duty, rehearses: bool) -> String {
+    let Duty {
+        command,
+        description,
+        ..
+    } = duty;
+    // Both timers may elapse in the same minute.
+    let after = if duty == REHEARSAL {
+        format!(" {}", service(&desired.name))
+    } else {
+        String::new()
+    };
     let Desired {
         name,
         cluster,
@@ -114,13 +174,13 @@ fn service_file(desired: &Desired, rehearses: bool) -> String {
     format!(
         "# Written by terraform-provider-etcd.\n\
          [Unit]\n\
-         Description=Back up {}\n\
-         After=network-online.target\n\
+         Description={description} {}\n\
+         After=network-online.target{after}\n\
          Wants=network-online.target\n\
          \n\
          [Service]\n\
          Type=oneshot\n\
-         ExecStart={TIMER_HELPER} backup {name}\n\
+         ExecStart={TIMER_HELPER} {command} {name}\n\
          Nice=10\n\
          IOSchedulingPriority=7\n\
          {}{}",
@@ -132,20 +192,19 @@ fn service_file(desired: &Desired, rehearses: bool) -> String {
 }
 
 /// All hosts begin at the same moment: the store picks one of them.
-fn timer_file(desired: &Desired) -> String {
+fn timer_file(desired: &Desired, Duty { description, .. }: Duty, calendar: &str) -> String {
     format!(
         "# Written by terraform-provider-etcd.\n\
          [Unit]\n\
-         Description=Back up {}\n\
+         Description={description} {}\n\
          \n\
          [Timer]\n\
-         OnCalendar={}\n\
+         OnCalendar={calendar}\n\
          AccuracySec=1s\n\
          \n\
          [Install]\n\
          WantedBy=timers.target\n",
         desired.cluster.called(),
-        desired.calendar,
     )
 }
 
@@ -161,6 +220,14 @@ pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
         .map(|(path, mode)| Item::SharedDirectory { path, mode })
         .collect();
     items.push(Item::TimerHelper);
+    // Before the job is written: while that is the former one, the next plan asks for all of this again.
+    if rehearsal(desired, key).is_none() {
+        items.extend(
+            REHEARSAL
+                .files(desired, key, "")
+                .map(|file| Item::Absent(file.path)),
+        );
+    }
     items.extend(files(desired, key).into_iter().map(Item::File));
     items.push(Item::Reload);
     items

@@ -14,6 +14,6 @@ mod step;
 pub use checks::View;
 pub use desired::{Cluster, Config, Desired, Member};
 pub use findings::newest;
-pub use install::{installed, observed_paths, once, service, timer};
+pub use install::{installed, observed_paths, once, service, timers};
 pub use plan::plan;
 pub use step::{Manifest, Step};

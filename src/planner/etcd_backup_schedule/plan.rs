@@ -68,7 +68,9 @@ mod tests {
     use crate::{
         backup::{Encryption, Record, record_file},
         etcd_backup_schedule::fixture::{applied, desired, key, observe, set_record},
+        etcd_backup_schedule::installed,
         facts::HostFacts,
+        item::Item,
     };
 
     fn check(change: impl Fn(&mut Desired), on_second: impl Fn(&mut HostFacts), expected: &Expect) {
@@ -116,7 +118,8 @@ mod tests {
 
     #[test]
     fn a_backup_that_cannot_be_restored_is_drift() {
-        let rehearse = |wanted: &mut Desired| wanted.rehearsal = Some((key("2"), 7));
+        let rehearse =
+            |wanted: &mut Desired| wanted.rehearsal = Some((key("2"), "Sun 04:00".to_owned()));
         let told = |days: i64, error: &str| {
             let mut wanted = desired();
             rehearse(&mut wanted);
@@ -147,9 +150,12 @@ mod tests {
             rehearse,
             |_| {},
             &expect![[r#"
-            write the schedule and its timer on 2
-            take a backup on 2
-            ready"#]],
+                2 (10.0.1.12): /etc/systemd/system/etcd-rehearsal-k8s.service is missing
+                2 (10.0.1.12): /etc/systemd/system/etcd-rehearsal-k8s.timer is missing
+                2 (10.0.1.12): etcd-rehearsal-k8s.timer is missing, or does not start at boot
+                write the schedule and its timer on 2
+                take a backup on 2
+                ready"#]],
         );
     }
 
@@ -221,10 +227,12 @@ mod tests {
             next,
             |_| {},
             &expect![[r#"
-            write the schedule and its timer on 1
-            write the schedule and its timer on 2
-            write the schedule and its timer on 3
-            ready"#]],
+                1 (10.0.1.11): no backup was taken with the present destination, keys and credentials
+                write the schedule and its timer on 1
+                take a backup on 1
+                write the schedule and its timer on 2
+                write the schedule and its timer on 3
+                ready"#]],
         );
         let lose = |host: &mut HostFacts| {
             drop(host.files.remove("/etc/etcd-node/secrets/backup-k8s.json"));
@@ -261,5 +269,18 @@ mod tests {
             steps.contains(&Step::TakeBackup { node: key("1") }),
             "{steps:?}"
         );
+    }
+
+    #[test]
+    fn a_host_that_rehearses_no_more_loses_its_timer() {
+        let before = Desired {
+            rehearsal: Some((key("2"), "weekly".to_owned())),
+            ..desired()
+        };
+        let (steps, _) = plan(&desired(), &observe(applied(&before)));
+        assert_eq!(steps, [Step::Install { node: key("2") }]);
+        let timer = Item::Absent("/etc/systemd/system/etcd-rehearsal-k8s.timer".to_owned());
+        assert!(installed(&desired(), &key("2")).contains(&timer));
+        assert!(!installed(&before, &key("2")).contains(&timer));
     }
 }

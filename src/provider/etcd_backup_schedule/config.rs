@@ -187,11 +187,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         keep_last: number(retention, of_retention("keep_last"), "keep_last"),
         cleaner: crate::common::text(retention, "node"),
         rehearser: crate::common::text(rehearsal, "node"),
-        rehearsal_days: number(
-            rehearsal,
-            Path::attribute("rehearsal").member("days"),
-            "days",
-        ),
+        rehearsal_schedule: crate::common::text(rehearsal, "schedule"),
         secrets_version: number(
             values,
             Path::attribute("secrets_version"),

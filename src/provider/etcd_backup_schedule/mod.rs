@@ -10,7 +10,7 @@ use planner::{
     archives::Archives,
     backup::record_file,
     check::Stage,
-    etcd_backup_schedule::{Desired, Step, observed_paths, plan, timer},
+    etcd_backup_schedule::{Desired, Step, observed_paths, plan, timers},
     name::NodeKey,
     observed::Observed,
     on_hosts::OnHosts as _,
@@ -75,7 +75,7 @@ impl Kind for EtcdBackupSchedule {
             });
         ObserveRequest {
             files: files.collect(),
-            units: vec![timer(&desired.name)],
+            units: timers(desired, key),
             owners: vec![desired.owner()],
             ..ObserveRequest::default()
         }

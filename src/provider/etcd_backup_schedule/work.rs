@@ -5,7 +5,7 @@ use std::time::Duration;
 use host::proto::{Absent, EnsureRequest, File, Item, control_unit_request::Verb, item};
 use planner::{
     backup::secrets_file,
-    etcd_backup_schedule::{Desired, Manifest, installed, service, timer},
+    etcd_backup_schedule::{Desired, Manifest, installed, service, timers},
     name::NodeKey,
     on_hosts::OnHosts as _,
 };
@@ -42,15 +42,17 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
         ..EnsureRequest::default()
     };
     ensure(hosts, key, request).await?;
-    let timer = timer(&desired.name);
+
     // A timer that runs already follows another calendar only when it is started anew.
     let verbs = if desired.is_enabled {
         [Verb::Enable, Verb::Restart]
     } else {
         [Verb::Disable, Verb::Stop]
     };
-    for verb in verbs {
-        control(hosts, key, &owner, &timer, verb, true).await?;
+    for timer in timers(desired, key) {
+        for verb in verbs {
+            control(hosts, key, &owner, &timer, verb, true).await?;
+        }
     }
     Ok(Ensure::Updated)
 }

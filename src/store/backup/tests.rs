@@ -21,6 +21,7 @@ fn draft() -> Manifest {
         taken_ms: 1_797_845_400_000,
         etcd_version: "3.5.35".to_owned(),
         revision_at_least: 7,
+        keys: None,
         size: 0,
         sha256: String::new(),
         object_size: 0,
