@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use planner::{
-    backup::{BackupKey, Kms as Settings, SeenKey},
+    backup::{BackupKey, Kms as Settings},
     problem::Problems,
 };
 use store::Kms;
@@ -42,21 +42,35 @@ fn failed(summary: &str, error: &store::Error) -> Diagnostics {
 
 /// The service in the region of a key.
 async fn service(values: &Value, arn: &str) -> Result<Kms, Diagnostics> {
-    let region = text(values, "region").or_else(|| std::env::var("AWS_REGION").ok());
-    let id = if arn.is_empty() { "alias/new" } else { arn };
-    let mut settings = Settings::of(id, text(values, "endpoint"), None);
-    if let Some(region) = region.filter(|_| arn.is_empty()) {
-        settings.region = region;
+    let mut settings = Settings::of(arn, text(values, "endpoint"), None);
+    if arn.is_empty() {
+        let region = match text(values, "region") {
+            None => store::default_region().await,
+            given => given,
+        };
+        settings.region = region.ok_or_else(|| {
+            let detail = "A key stays in its region for life. Set region, or AWS_REGION.";
+            Diagnostic::error("The backup key has no region", detail).at(Path::attribute("region"))
+        })?;
     }
     let service = Kms::open(&settings, None).await;
     service.map_err(|error| failed("KMS cannot be used", &error))
 }
 
-/// A state with what was seen of its key.
-fn seen(mut state: Value, key: &BackupKey, seen: &SeenKey) -> Value {
-    state.set("arn", Value::string(&seen.arn));
-    state.set("drift", Value::strings(key.drift(seen)));
-    state
+/// What differs of the key with this ARN, in sentences; `None` if there is no such key.
+async fn drift(
+    service: &Kms,
+    key: &BackupKey,
+    arn: &str,
+) -> Result<Option<Vec<String>>, store::Error> {
+    let Some(seen) = service.see_key(arn).await? else {
+        return Ok(None);
+    };
+    let mut drift = key.drift(&seen);
+    if service.aliased(key).await? != Some(seen.arn) {
+        drift.push(format!("alias/{} does not name this key", key.alias));
+    }
+    Ok(Some(drift))
 }
 
 async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
@@ -178,12 +192,13 @@ impl Resource for EtcdBackupKey {
     async fn read(&self, current: Current) -> Outcome {
         let arn = text(&current.state, "arn").unwrap_or_default();
         let found = match service(&current.state, &arn).await {
-            Ok(service) => service.see_key(&arn).await,
+            Ok(service) => drift(&service, &read(&current.state), &arn).await,
             Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
         };
         match found {
             Ok(Some(found)) => {
-                let state = seen(current.state.clone(), &read(&current.state), &found);
+                let mut state = current.state;
+                state.set("drift", Value::strings(found));
                 made(state, Vec::new(), Diagnostics::new())
             }
             Ok(None) => gone(Diagnostics::new()),

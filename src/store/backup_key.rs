@@ -34,17 +34,10 @@ impl Kms {
         let made = made.map_err(|error| Error::of(doing(), &error))?;
         let made = made.key_metadata.and_then(|facts| facts.arn);
         let arn = made.ok_or_else(|| Error::new(Kind::Other, doing(), "the answer is empty"))?;
-        let named = self
-            .0
-            .create_alias()
-            .alias_name(&alias)
-            .target_key_id(&arn)
-            .send()
-            .await;
-        let named = named.map_err(|error| Error::of(doing(), &error));
-        let finished = match named {
-            Ok(_) => self.mend_key(key, &arn).await,
-            Err(error) => Err(error),
+        // Of two runs that make the key at once, the second fails at the alias.
+        let finished = match self.name_key(key, &arn).await {
+            Ok(()) => self.configure_key(key, &arn).await,
+            failed => failed,
         };
         if let Err(error) = finished {
             // Nothing was encrypted with it.
@@ -52,6 +45,14 @@ impl Kms {
             return Err(error);
         }
         Ok(arn)
+    }
+
+    /// ARN of the key that has the alias of `key` now, if one has.
+    ///
+    /// # Errors
+    /// It may not be looked at.
+    pub async fn aliased(&self, key: &BackupKey) -> Result<Option<String>, Error> {
+        Ok(self.see_key(&alias(key)).await?.map(|seen| seen.arn))
     }
 
     /// A key by ARN, id or alias; `None` if there is none.
@@ -117,6 +118,40 @@ impl Kms {
             let enabled = self.0.enable_key().key_id(arn).send().await;
             enabled.map_err(|error| Error::of(doing(), &error))?;
         }
+        match self.aliased(key).await? {
+            Some(target) if target == arn => {}
+            Some(_) => {
+                let moved = self
+                    .0
+                    .update_alias()
+                    .alias_name(alias(key))
+                    .target_key_id(arn);
+                moved
+                    .send()
+                    .await
+                    .map_err(|error| Error::of(doing(), &error))?;
+            }
+            None => self.name_key(key, arn).await?,
+        }
+        self.configure_key(key, arn).await
+    }
+
+    async fn name_key(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
+        let named = self
+            .0
+            .create_alias()
+            .alias_name(alias(key))
+            .target_key_id(arn)
+            .send()
+            .await;
+        named
+            .map(drop)
+            .map_err(|error| Error::of(format!("naming the KMS key {}", key.alias), &error))
+    }
+
+    /// Sets policy and rotation.
+    async fn configure_key(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
+        let doing = || format!("changing the KMS key {}", key.alias);
         let policy = key.policy(arn).to_string();
         let policy = self
             .0
@@ -162,13 +197,8 @@ impl Kms {
                 .await
                 .map_err(|error| Error::of(doing(), &error))?;
         }
-        let alias = alias(key);
-        let is_ours = self
-            .see_key(&alias)
-            .await?
-            .is_some_and(|seen| seen.arn == arn);
-        if is_ours {
-            let unnamed = self.0.delete_alias().alias_name(alias).send().await;
+        if self.aliased(key).await?.as_deref() == Some(arn) {
+            let unnamed = self.0.delete_alias().alias_name(alias(key)).send().await;
             unnamed.map_err(|error| Error::of(doing(), &error))?;
         }
         Ok(())

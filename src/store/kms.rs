@@ -2,6 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use aws_config::{
+    environment::EnvironmentVariableRegionProvider, meta::region::RegionProviderChain,
+    profile::ProfileFileRegionProvider,
+};
 use aws_sdk_kms::{Client, primitives::Blob};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use planner::backup::{Credentials, Kms as Settings};
@@ -111,6 +115,13 @@ impl Kms {
         })?;
         Ok(answer.plaintext.map(Blob::into_inner).unwrap_or_default())
     }
+}
+
+/// The region that AWS' own tools use on this machine, from the environment or the profile.
+pub async fn default_region() -> Option<String> {
+    let chain = RegionProviderChain::first_try(EnvironmentVariableRegionProvider::new())
+        .or_else(ProfileFileRegionProvider::new());
+    Some(chain.region().await?.to_string())
 }
 
 fn words(context: &BTreeMap<String, String>) -> HashMap<String, String> {

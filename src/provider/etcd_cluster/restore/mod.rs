@@ -195,7 +195,7 @@ impl Keys<'_> {
         // Neither an ARN nor a bucket says where the key is.
         if !key_id.starts_with("arn:")
             && self.s3.is_none()
-            && let Ok(region) = std::env::var("AWS_REGION")
+            && let Some(region) = store::default_region().await
         {
             kms.region = region;
         }
