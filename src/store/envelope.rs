@@ -52,8 +52,8 @@ fn open(key: &[u8], mut message: Vec<u8>) -> Result<Vec<u8>, Error> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_message_opens_whole_or_not_at_all() {
+    #[tokio::test]
+    async fn a_message_opens_whole_or_not_at_all() {
         let (key, nonce) = ([3; 32], [5; NONCE_LEN]);
         let sealing = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).expect("a key"));
         let mut sealed = b"a snapshot".to_vec();
@@ -69,5 +69,22 @@ mod tests {
         assert!(open(&[4; 32], file.clone()).is_err(), "another key");
         assert!(open(&key, file[..file.len() - 1].to_vec()).is_err(), "cut");
         assert!(open(&key, vec![1, 2]).is_err());
+
+        // The whole file, with its data key as KMS encrypted it.
+        let cloud = cloud::Cloud::start();
+        let guarded = cloud.encrypt(&key);
+        let length = u32::try_from(guarded.len())
+            .expect("a short key")
+            .to_be_bytes();
+        let credentials = crate::Credentials {
+            access_key_id: "ops".to_owned(),
+            secret_access_key: "secret".to_owned(),
+        };
+        let settings = planner::backup::Kms::of("", Some(cloud.endpoint()), None);
+        let kms = Kms::open(&settings, Some(&credentials))
+            .await
+            .expect("a client");
+        let opened = open_envelope([&length[..], &guarded, &file].concat(), &kms).await;
+        assert_eq!(opened.as_deref(), Ok(&b"a snapshot"[..]));
     }
 }

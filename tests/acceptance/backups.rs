@@ -16,10 +16,23 @@ use lab::{
     repository,
 };
 use planner::backup::BackupName;
-use tests::{Desk, Outcome, Site, cluster::until, page::code};
+use tests::{
+    Desk, Outcome, Site,
+    cluster::{Member, until, while_writing},
+    page::code,
+};
 
-const GUIDE: &str = "docs/guides/backup-and-restore.md";
+use crate::nodes::on;
+
+pub(crate) const GUIDE: &str = "docs/guides/backup-and-restore.md";
 const SCHEDULE: &str = "etcd_backup_schedule.demo";
+/// Takes a backup at once.
+pub(crate) const TAKE: [&str; 4] = [
+    "/opt/etcd-node/current/etcd-node",
+    "backup",
+    "demo",
+    "--now",
+];
 const SERVICE: &str = "etcd-backup-demo.service";
 
 /// The stock `age`, with an identity of its own.
@@ -118,7 +131,7 @@ fn backups(bucket: &Bucket, ending: &str) -> Vec<PathBuf> {
 }
 
 /// The same in any directory.
-fn found(directory: &Path, ending: &str) -> Vec<PathBuf> {
+pub(crate) fn found(directory: &Path, ending: &str) -> Vec<PathBuf> {
     let (mut found, mut open) = (Vec::new(), vec![directory.to_owned()]);
     while let Some(directory) = open.pop() {
         for entry in fs::read_dir(&directory).into_iter().flatten().flatten() {
@@ -152,13 +165,22 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     let watched = host
         .clone()
         .with_packages(&["prometheus", "prometheus-node-exporter"]);
-    let site = Site::prepared("backup", vec![watched, host.clone(), host])?;
+    let mut site = Site::prepared("backup", vec![watched, host.clone(), host])?;
+    log_in(&mut site);
     let network = site.lab.network().ok_or("a network")?;
     let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;
     let age = Age::new(site.directory())?;
     let cluster = fs::read_to_string(site.directory().join("main.tf"))?;
     let rehearsal = code(GUIDE, "## 4. See that they can be restored", "terraform")?.concat();
-    let rehearsal = rehearsal.replace("secrets_version = 1", "");
+    let deadman = Cloud::start_at(network.gateway(lab::Family::V4));
+    deadman.put("rehearsal", Vec::new());
+    let ping = format!(
+        "ping {{\n rehearsal_url = \"{}/ping/rehearsal\"\n }}",
+        deadman.endpoint()
+    );
+    let rehearsal = rehearsal
+        .replace("secrets_version = 1", &ping)
+        .replace("Sun 04:00", "yearly");
     let schedule =
         schedule(&bucket, &age)?.replace("\n\n  s3 {", &format!("\n\n{rehearsal}\n  s3 {{"));
     site.write("main.tf", &(cluster.clone() + &schedule))?;
@@ -170,7 +192,22 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     // The apply has restored the first backup as well. One flipped bit is found by the next rehearsal.
     let rehearsed = backups(&bucket, ".rehearsed");
     assert_eq!(rehearsed.len(), 1);
-    assert!(fs::read_to_string(&rehearsed[0])?.contains("a member served its data"));
+    assert!(
+        fs::read_to_string(&rehearsed[0])?
+            .contains("a member served its data, at revision 1, with all 0 keys")
+    );
+    let endpoint = format!("endpoint = \"{}\"\n prefix = \"etcd\"", bucket.endpoint());
+    let list = code(GUIDE, "## List the backups", "terraform")?
+        .concat()
+        .replace("k8s", "demo")
+        .replace("acme-etcd", bucket.name());
+    site.write(
+        "list.tf",
+        &list.replace("region = \"eu-central-1\"", &endpoint),
+    )?;
+    let plan = site.plan()?;
+    plan.expect_says("rehearsal_failed = false + rehearsed_at = \"20");
+    plan.expect_says("revision_at_least = 1");
     let only = |ending| backups(&bucket, ending).pop().ok_or("a backup");
     let (backup, manifest) = (only(".db.age")?, only(".json")?);
     let (sealed, said) = (fs::read(&backup)?, fs::read_to_string(&manifest)?);
@@ -178,7 +215,8 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     flipped[sealed.len() / 2] ^= 1;
     let id = site.state("etcd_cluster.demo")?["id"].clone();
     let of_another = said.replace(id.as_str().ok_or("an id")?, "fedcba9876543210");
-    let rehearse = ["/opt/etcd-node/current/etcd-node", "rehearse", "demo"];
+    let with_more_keys = said.replace("\"keys\": 0", "\"keys\": 7");
+    let rehearse = ["systemctl", "start", "etcd-rehearsal-demo.service"];
     let good = (sealed.as_slice(), said.as_str());
     for ((sealed, said), why) in [
         ((flipped.as_slice(), good.1), "decrypt"),
@@ -188,6 +226,10 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
             "not made for this identity",
         ),
         ((good.0, of_another.as_str()), "it is of another cluster"),
+        (
+            (good.0, with_more_keys.as_str()),
+            "it holds 0 keys, and its manifest promises 7",
+        ),
     ] {
         fs::write(&backup, sealed)?;
         fs::write(&manifest, said)?;
@@ -195,10 +237,15 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
         let plan = site.plan()?;
         plan.expect_says("the newest backup cannot be restored: ");
         plan.expect_says(why);
+        plan.expect_says("rehearsal_failed = true");
+        // systemd limits how often a unit starts.
+        hosts[0].root_text(&["systemctl", "reset-failed"])?;
     }
+    site.write("list.tf", "")?;
     fs::write(&backup, good.0)?;
     fs::write(&manifest, good.1)?;
     hosts[0].root_text(&rehearse)?;
+    assert_eq!(deadman.log(), ["GetObject ping/rehearsal"; 2]);
     site.expect_no_change()?;
 
     // Prometheus takes the rules, and finds on the host what they ask for.
@@ -223,12 +270,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     site.member(1).etcdctl(&["put", "color", "green"])?;
     let first = backups(&bucket, ".json");
     assert_eq!(first.len(), 1, "{first:?}");
-    hosts[1].root_text(&[
-        "/opt/etcd-node/current/etcd-node",
-        "backup",
-        "demo",
-        "--now",
-    ])?;
+    hosts[1].root_text(&TAKE)?;
     let sealed = backups(&bucket, ".db.age").pop().ok_or("a backup")?;
     age.open(&sealed, site.directory())?;
     let restored = fs::read(site.directory().join("restored/member/snap/db"))?;
@@ -283,7 +325,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     gone.expect_ok();
     gone.expect_says("Backups of cluster demo stay");
     assert_eq!(backups(&bucket, ".json").len(), kept);
-    let left = "ls -d /etc/systemd/system/etcd-backup* /etc/etcd-node/backup* /etc/etcd-node/secrets /var/log/etcd-backups \
+    let left = "ls -d /etc/systemd/system/etcd-[br]* /etc/etcd-node/backup* /etc/etcd-node/secrets /var/log/etcd-backups \
                 2>/dev/null || true";
     until("nothing of the schedule is left", || {
         hosts.iter().all(|host| {
@@ -296,35 +338,71 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
 
 #[test]
 fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
-    let site = Site::prepared("restore", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let site = Site::prepared("restore", vec![HostSpec::new(Release::Bookworm); 4])?;
+    on(&site, &[1, 2, 3])?;
     let network = site.lab.network().ok_or("a network")?;
     let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;
     let age = Age::new(site.directory())?;
-    let former = fs::read_to_string(site.directory().join("main.tf"))?;
-    let backed_up = former.clone() + &schedule(&bucket, &age)?;
+    // The CA outlives the hosts of the cluster.
+    let ca = format!("{{ host = \"{}\" }}", site.hosts()[3].address());
+    let backed_up = site.with("")?.replace("local.nodes[\"1\"]", &ca) + &schedule(&bucket, &age)?;
+    let neighbour = "resource \"etcd_cluster\" \"events\" {\n name = \"events\"\n issuer = etcd_step_ca.main.issuer\n nodes = \
+                     local.nodes\n client_port = 2479\n peer_port = 2480\n}\n";
+    site.write("neighbour.tf", neighbour)?;
     site.write("main.tf", &backed_up)?;
     site.apply()?.expect_ok();
     let member = site.member(1);
     member.etcdctl(&["put", "color", "green"])?;
-    let take = [
-        "/opt/etcd-node/current/etcd-node",
-        "backup",
-        "demo",
-        "--now",
-    ];
-    site.hosts()[2].root_text(&take)?;
+    site.hosts()[2].root_text(&TAKE)?;
     member.etcdctl(&["put", "color", "red"])?;
     member.etcdctl(&["put", "later", "yes"])?;
 
     let restore = guide("## 5. Restore", &bucket, &age)?;
 
-    // In place: the plan says what it costs, and nothing is done before all hosts have the snapshot.
+    // A wrong key, a flipped bit, half an object or an empty one: no member is stopped for any of them.
+    let pid = |cluster: &str| {
+        member.host.root_text(&[
+            "systemctl",
+            "show",
+            "-P",
+            "MainPID",
+            &format!("etcd-{cluster}-1"),
+        ])
+    };
+    let pids = (pid("demo")?, pid("events")?);
     site.write("main.tf", &site.with(&restore)?)?;
+    let backup = backups(&bucket, ".db.age").pop().ok_or("a backup")?;
+    let sealed = fs::read(&backup)?;
+    let mut flipped = sealed.clone();
+    flipped[sealed.len() / 2] ^= 1;
+    for damaged in [
+        &age.sealed_for_another(site.directory())?,
+        &flipped,
+        &sealed[..sealed.len() / 2],
+        &[],
+    ] {
+        fs::write(&backup, damaged)?;
+        site.apply()?
+            .expect_says("Nothing was changed. Choose another backup");
+        assert_eq!(pid("demo")?, pids.0);
+    }
+    fs::write(&backup, sealed)?;
+
+    // In place: the plan says what it costs, and nothing is done before all hosts have the snapshot.
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("stop all members and give 1, 2, 3 the data of backup 20");
     plan.expect_says("Cluster demo gets the data of 20");
-    site.apply()?.expect_ok();
+    let events = Member {
+        cluster: "events",
+        port: 2479,
+        ..site.member(1)
+    };
+    while_writing(&[events], || {
+        site.apply()?.expect_ok();
+        Ok(())
+    })?;
+    assert_eq!(pid("events")?, pids.1);
     assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
     assert_eq!(member.etcdctl(&["get", "later"])?, "");
     let status = member.etcdctl(&["endpoint", "status", "--write-out=json"])?;
@@ -334,8 +412,12 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
         .ok_or("a revision")?;
     assert!(
         revision > 1_000_000_000,
-        "who watched must learn of it: {revision}"
+        "watchers must learn of it: {revision}"
     );
+    let watched = member
+        .etcdctl(&["watch", "color", "--rev=5"])
+        .expect_err("its revision is gone");
+    assert!(watched.to_string().contains("compacted"), "{watched}");
     assert!(member.etcdctl(&["member", "list"])?.lines().count() == 3);
     site.expect_no_change()?;
     member.etcdctl(&["put", "later", "again"])?;
@@ -343,11 +425,25 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
 
     // From nothing but the bucket: another cluster of the name, and clients of the former one get in.
     let scope = site.state("etcd_cluster.demo")?["certificate_scope"].clone();
-    site.hosts()[0].root_text(&take)?;
+    site.hosts()[0].root_text(&TAKE)?;
+    for host in &site.hosts()[..3] {
+        host.kill()?;
+    }
+    let forget = code(GUIDE, "## 5. Restore", "shell")?
+        .concat()
+        .replace("k8s", "demo");
+    let forget = forget
+        .split_whitespace()
+        .skip(1)
+        .chain(["etcd_cluster.events", "etcd_snapshot.demo"]);
+    site.run(&forget.collect::<Vec<_>>())?.expect_ok();
+    site.write("neighbour.tf", "")?;
+    on(&site, &[4])?;
+    let member = Member {
+        host: &site.hosts()[3],
+        ..member
+    };
     site.write("main.tf", &backed_up)?;
-    site.apply()?.expect_ok();
-    site.destroy()?.expect_ok();
-    site.write("main.tf", &former)?;
     site.write("main.tf", &site.with(&restore.replace("trigger ", "# "))?)?;
     let created = site.apply()?;
     created.expect_ok();

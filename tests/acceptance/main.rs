@@ -4,6 +4,7 @@
 
 mod attacks;
 mod authority;
+mod backup_faults;
 mod backup_key;
 mod backups;
 mod bad_input;

@@ -11,7 +11,7 @@ use std::{
     io::BufReader,
     net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Condvar, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
     thread,
@@ -28,6 +28,8 @@ pub enum Fault {
     Cut,
     /// The service confirms another checksum than that of what it was sent.
     Damage,
+    /// No answer comes until the server is healed.
+    Stall,
 }
 
 #[derive(Debug, Default)]
@@ -36,6 +38,7 @@ struct State {
     secrets: kms::Secrets,
     /// Operations that fail from now on.
     faults: Vec<(&'static str, Fault)>,
+    healed: Arc<Condvar>,
     /// All that was asked for: operation and path.
     log: Vec<String>,
 }
@@ -95,7 +98,9 @@ impl Cloud {
 
     /// Nothing fails any more.
     pub fn heal(&self) {
-        held(&self.state).faults.clear();
+        let mut state = held(&self.state);
+        state.faults.clear();
+        state.healed.notify_all();
     }
 
     /// Keys of all objects.
@@ -152,6 +157,14 @@ fn serve(state: &Mutex<State>, stream: TcpStream) {
                 .find(|(failing, _)| *failing == operation);
             match fault.map(|(_, fault)| *fault) {
                 None => state.objects.answer(request),
+                Some(Fault::Stall) => {
+                    let healed = Arc::clone(&state.healed);
+                    let waited = healed.wait_while(state, |state| !state.faults.is_empty());
+                    waited
+                        .unwrap_or_else(PoisonError::into_inner)
+                        .objects
+                        .answer(request)
+                }
                 Some(Fault::Cut) => return,
                 Some(Fault::Error(status, code)) => s3::error(status, code),
                 Some(Fault::Damage) => {

@@ -49,6 +49,7 @@ pub struct Bucket {
     child: Child,
     address: SocketAddr,
     directory: TempDir,
+    scheme: &'static str,
 }
 
 impl Bucket {
@@ -60,17 +61,22 @@ impl Bucket {
 
     /// The same at an address of this machine that hosts of the lab reach.
     pub fn start_at(address: IpAddr) -> Result<Self, Error> {
-        let bucket = Self::bare(address, false)?;
+        let bucket = Self::bare(address, false, None)?;
         fs::create_dir(bucket.path(""))?;
         Ok(bucket)
     }
 
     /// A server without any bucket, which would keep versions.
     pub fn absent() -> Result<Self, Error> {
-        Self::bare(Ipv4Addr::LOCALHOST.into(), true)
+        Self::bare(Ipv4Addr::LOCALHOST.into(), true, None)
     }
 
-    fn bare(ip: IpAddr, keeps_versions: bool) -> Result<Self, Error> {
+    /// The same at another address, with TLS by the files of a certificate and its key.
+    pub fn absent_with_tls(address: IpAddr, tls: [&Path; 2]) -> Result<Self, Error> {
+        Self::bare(address, true, Some(tls))
+    }
+
+    fn bare(ip: IpAddr, keeps_versions: bool, tls: Option<[&Path; 2]>) -> Result<Self, Error> {
         let program = Program::newest("versitygw")?;
         let binary = program.ensure(&Home::open()?)?.join("versitygw");
         let directory = tempfile::tempdir_in(LARGE_FILES)?;
@@ -79,12 +85,13 @@ impl Bucket {
         }
         for _ in 0..TRIES {
             let address = TcpListener::bind((ip, 0))?.local_addr()?;
-            let mut child = spawn(&binary, address, directory.path(), keeps_versions)?;
+            let mut child = spawn(&binary, address, directory.path(), keeps_versions, tls)?;
             if listens(&mut child, address)? {
                 return Ok(Self {
                     child,
                     address,
                     directory,
+                    scheme: if tls.is_some() { "https" } else { "http" },
                 });
             }
         }
@@ -98,7 +105,7 @@ impl Bucket {
 
     /// URL of the server.
     pub fn endpoint(&self) -> String {
-        format!("http://{}", self.address)
+        format!("{}://{}", self.scheme, self.address)
     }
 
     /// Where an object of the bucket lies.
@@ -120,8 +127,12 @@ fn spawn(
     address: SocketAddr,
     directory: &Path,
     keeps_versions: bool,
+    tls: Option<[&Path; 2]>,
 ) -> io::Result<Child> {
     let mut server = command(&[binary]);
+    if let Some([certificate, key]) = tls {
+        server.arg("--cert").arg(certificate).arg("--key").arg(key);
+    }
     server.args(["--quiet", "--port", &address.to_string(), "posix"]);
     if keeps_versions {
         server

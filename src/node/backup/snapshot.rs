@@ -41,7 +41,15 @@ pub(crate) async fn read<T>(
             );
             Failed::new(Kind::Deadline, &query.endpoint, message)
         })?;
-        match next.map_err(|error| failed(&error))? {
+        let next = next.map_err(|error| {
+            let message = format!(
+                "the snapshot of member {} broke off: {}",
+                source.node,
+                failed(&error)
+            );
+            Failed::new(Kind::NotYet, &query.endpoint, message)
+        });
+        match next? {
             Some(piece) if piece.blob().is_empty() => {}
             // The other end goes only when nobody wants the file any more, and says why itself.
             Some(piece) if pieces.send(wrap(piece.blob().to_vec())).await.is_err() => return Ok(()),

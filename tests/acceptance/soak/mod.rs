@@ -2,3 +2,4 @@
 
 mod api_servers;
 mod changes;
+mod kms;

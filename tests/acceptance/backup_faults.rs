@@ -1,0 +1,193 @@
+//! What goes wrong around a backup is told, and never passes for one.
+
+use std::{error::Error, fs, process::Output, thread};
+
+use cloud::{Cloud, Fault};
+use lab::{
+    Family, Host, HostSpec, Release,
+    bucket::{self, Bucket},
+};
+use planner::backup::BackupName;
+use tests::{Outcome, Run, Site, cluster::until, page::code};
+
+use crate::backups::{Age, GUIDE, TAKE, found};
+
+/// Writes until the quota is reached: more than all buffers between etcd and the store hold.
+const FILL: &str = "head -c 1000000 /dev/urandom > /root/value; cd /etc/etcd/ssl
+for key in $(seq 100); do
+  /opt/bin/etcdctl --cacert root_ca.crt --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put $key < /root/value || exit 0
+done";
+
+fn schedule(age: &Age, lines: &str) -> String {
+    format!(
+        "resource \"etcd_backup_schedule\" \"demo\" {{\n name = \"demo\"\n cluster = etcd_cluster.demo.cluster\n schedule = \
+         \"yearly\"\n recipients = [\"{}\"]\n {lines}\n}}\n",
+        age.recipient
+    )
+}
+
+fn asked(cloud: &Cloud, start: &str) -> usize {
+    cloud
+        .log()
+        .iter()
+        .filter(|line| line.starts_with(start))
+        .count()
+}
+
+/// Takes a backup, and runs a command on the host while the upload stands still.
+fn disturbed(cloud: &Cloud, host: &Host, command: &[&str]) -> Result<Output, Box<dyn Error>> {
+    let before = asked(cloud, "UploadPart");
+    cloud.fail("UploadPart", Fault::Stall);
+    let take = [
+        &["sh", "-c", "echo $$ > /run/backup.pid; exec \"$@\"", "sh"],
+        &TAKE[..],
+    ]
+    .concat();
+    thread::scope(|scope| {
+        let backup = scope.spawn(|| host.root(&take));
+        let begun = until("the upload has begun", || {
+            asked(cloud, "UploadPart") > before
+        });
+        let done = host.root_text(command);
+        cloud.heal();
+        begun?;
+        done?;
+        Ok(backup.join().expect("a command does not panic")?)
+    })
+}
+
+#[test]
+fn no_failure_of_member_helper_or_disk_passes_for_a_backup() -> Outcome {
+    let site = Site::prepared(
+        "unlucky",
+        vec![HostSpec::new(Release::Bookworm).disk(4 << 30)],
+    )?;
+    let cloud = Cloud::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4));
+    let (host, url) = (&site.hosts()[0], cloud.endpoint());
+    for ping in ["success", "failure"] {
+        cloud.put(ping, Vec::new());
+    }
+    let lines = format!(
+        "secrets_version = 1\n directory = \"/var/lib/etcd/backups\"\n retention {{\n node = \"1\"\n keep_last = 1\n }}\n s3 {{\n \
+         bucket = \"acme\"\n endpoint = \"{url}\"\n access_key_id = \"a\"\n secret_access_key = \"b\"\n }}\n ping {{\n \
+         success_url = \"{url}/ping/success\"\n failure_url = \"{url}/ping/failure\"\n }}"
+    );
+    let cluster = site.with("quota_backend_bytes = 67108864")?;
+    site.write(
+        "main.tf",
+        &(cluster + &schedule(&Age::new(site.directory())?, &lines)),
+    )?;
+    site.apply()?.expect_ok();
+    // Backups, and calls of both URLs.
+    let counts = || {
+        let objects = cloud.objects();
+        let manifests = objects.iter().filter(|path| path.contains(".json"));
+        (
+            manifests.count(),
+            asked(&cloud, "GetObject ping/success"),
+            asked(&cloud, "GetObject ping/failure"),
+        )
+    };
+    assert_eq!(counts(), (1, 1, 0));
+
+    // Expired backups go, but not those of another cluster. While they cannot, the plan says so.
+    let id = site.state("etcd_cluster.demo")?["id"].clone();
+    let [ours, theirs] = [id.as_str().ok_or("an id")?, "fedcba9876543210"].map(|id| {
+        let name = BackupName {
+            taken_s: 1_000_000_000,
+            cluster_id: id.to_owned(),
+            schedule: "demo".to_owned(),
+        };
+        for path in [name.snapshot(), name.manifest()] {
+            cloud.put(&format!("demo/{path}"), vec![0]);
+        }
+        format!("demo/{}", name.snapshot())
+    });
+    cloud.fail("DeleteObjects", Fault::Error(403, "AccessDenied"));
+    // A disk that is nearly full costs its own copy alone.
+    host.fill_disk(300 << 20)?;
+    host.root_text(&TAKE)?;
+    let plan = site.plan()?;
+    plan.expect_says("Expired backups stay: deleting s3://acme/demo/2001");
+    plan.expect_says("Backups go to the bucket alone: /var/lib/etcd/backups has");
+    host.free_disk()?;
+    cloud.heal();
+
+    // A cluster that refuses writes is still backed up.
+    host.root_text(&["sh", "-c", FILL])?;
+    assert!(
+        site.member(1)
+            .etcdctl(&["alarm", "list"])?
+            .contains("NOSPACE")
+    );
+    host.root_text(&TAKE)?;
+    assert!(!cloud.objects().contains(&ours) && cloud.objects().contains(&theirs));
+    assert_eq!(counts(), (4, 3, 0));
+
+    let crash = ["systemctl", "kill", "--signal=KILL", "etcd-demo-1.service"];
+    Run::from(disturbed(&cloud, host, &crash)?).expect_says("the snapshot of member 1 broke off");
+    assert_eq!((counts(), cloud.unfinished_uploads()), ((4, 3, 1), 0));
+    until("the member is back", || {
+        site.member(1).etcdctl(&["get", "none"]).is_ok()
+    })?;
+    let killed = disturbed(
+        &cloud,
+        host,
+        &["sh", "-c", "kill -KILL $(cat /run/backup.pid)"],
+    )?;
+    assert!(!killed.status.success());
+    assert_eq!(counts(), (4, 3, 1));
+    host.root_text(&TAKE)?;
+    assert_eq!(counts(), (5, 4, 1));
+    site.down()
+}
+
+#[test]
+fn a_store_with_its_own_ca_and_object_lock_takes_backups() -> Outcome {
+    let site = Site::prepared("locked", vec![HostSpec::new(Release::Trixie)])?;
+    let gateway = site.lab.network().ok_or("a network")?.gateway(Family::V4);
+    let tls = rcgen::generate_simple_self_signed([gateway.to_string()])?;
+    let [certificate, key] = ["minio-ca.pem", "minio.key"].map(|name| site.directory().join(name));
+    fs::write(&certificate, tls.cert.pem())?;
+    fs::write(&key, tls.signing_key.serialize_pem())?;
+    let bucket = Bucket::absent_with_tls(gateway, [&certificate, &key])?;
+    let lock = format!(
+        "put() {{ curl --fail-with-body --silent --insecure -X PUT --user {}:{} --aws-sigv4 aws:amz:us-east-1:s3 \"$@\"; }}
+         rule='<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
+         <Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>'
+         put -H 'x-amz-bucket-object-lock-enabled: true' $0
+         put -H \"Content-MD5: $(printf %s $rule | openssl md5 -binary | base64)\" --data $rule $0?object-lock=",
+        bucket::KEY, bucket::SECRET
+    );
+    site.hosts()[0].root_text(&[
+        "sh",
+        "-ec",
+        &lock,
+        &format!("{}/{}", bucket.endpoint(), bucket.name()),
+    ])?;
+    let s3 = code(GUIDE, "## 2.", "terraform")?
+        .concat()
+        .replace("acme-etcd", bucket.name())
+        .replace("https://minio.example:9000", &bucket.endpoint())
+        .replace("etcd-backup", bucket::KEY);
+    let (cluster, age) = (site.with("")?, Age::new(site.directory())?);
+    let apply = |s3: &str, secret: &str, version: u8| {
+        let s3 = s3.replace("var.backup_secret", &format!("{secret:?}"));
+        let lines = format!("secrets_version = {version}\n{s3}");
+        site.write("main.tf", &(cluster.clone() + &schedule(&age, &lines)))?;
+        site.apply()
+    };
+    let untrusted = apply(&s3.replace("ca_certificate", "#"), bucket::SECRET, 1)?;
+    assert!(!untrusted.is_ok());
+    untrusted.expect_says("ca_certificate");
+    apply(&s3, bucket::SECRET, 1)?.expect_ok();
+
+    // Credentials that are rotated are proven by the same apply.
+    let mistyped = apply(&s3, "mistyped", 2)?;
+    assert!(!mistyped.is_ok());
+    mistyped.expect_says("SignatureDoesNotMatch");
+    apply(&s3, bucket::SECRET, 3)?.expect_ok();
+    assert_eq!(found(&bucket.path("demo"), ".json").len(), 2);
+    site.expect_no_change()?;
+    site.down()
+}
