@@ -100,13 +100,26 @@ fn stop_units(
     if units.is_empty() {
         return Ok(());
     }
+
+    // Each call of systemctl loads the units anew, and each reload all of the host's: so one call for all, and one reload.
+    let facts = unit::facts(&units)?;
+    let enabled = facts
+        .iter()
+        .filter(|fact| fact.unit_file_state.starts_with("enabled"));
+    systemctl(
+        &["disable", "--quiet", "--no-reload"],
+        enabled.map(|fact| &fact.name),
+    )?;
+    let timers = facts
+        .iter()
+        .filter(|fact| !has_extension(&fact.name, "service") && unit::is_up(fact));
     // Timers first, or they start their services again.
-    units.sort_by_key(|name| !has_extension(name, "timer"));
-    for name in &units {
-        unit::order(name, Verb::Disable, false, STOP)?;
+    systemctl(&["stop"], timers.map(|fact| &fact.name))?;
+    for fact in unit::facts(&units)?.into_iter().filter(unit::is_up) {
+        let name = &fact.name;
         // One that runs no more needs no signal.
         let kill = || program::run("systemctl", &["kill", "--signal=KILL", "--", name]);
-        if at_once && has_extension(name, "service") {
+        if at_once {
             unit::order(name, Verb::Stop, true, STOP)?;
             let _ = kill();
         }
@@ -124,11 +137,18 @@ fn stop_units(
         remove_file(&root.at(&format!("{STAMPS}/stamp-{timer}")))?;
     }
     unit::reload()?;
-    for name in &units {
-        // Only units that failed have something to forget.
-        let _ = program::run("systemctl", &["reset-failed", "--", name]);
-    }
+    // Only units that failed have something to forget.
+    let _ = systemctl(&["reset-failed"], units.iter());
     Ok(())
+}
+
+/// Runs one command for several units, or nothing for none.
+fn systemctl<'a>(words: &[&str], units: impl Iterator<Item = &'a String>) -> Result<(), Failed> {
+    let units: Vec<&str> = units.map(String::as_str).collect();
+    if units.is_empty() {
+        return Ok(());
+    }
+    program::run("systemctl", &[words, &["--"], &units].concat()).map(drop)
 }
 
 /// Links to a unit whose file somebody removed before it was disabled.
