@@ -77,7 +77,7 @@ fn run(action: Action) -> Outcome {
             Ok(ExitCode::SUCCESS)
         }
         Action::Install => {
-            let provider = Provider::ensure(&home)?.binary;
+            let provider = Provider::released(&home)?.binary;
             Err(std::process::Command::new(provider)
                 .arg("install")
                 .exec()

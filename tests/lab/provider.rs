@@ -76,9 +76,21 @@ pub struct Provider {
 impl Provider {
     /// Builds helper and provider, and installs the provider; quick when nothing has changed.
     pub fn ensure(home: &Home) -> Result<Self, Error> {
+        Self::build(home, workspace::binary)
+    }
+
+    /// The same as users get it: optimised, which takes much longer to build.
+    pub fn released(home: &Home) -> Result<Self, Error> {
+        Self::build(home, workspace::released)
+    }
+
+    fn build(
+        home: &Home,
+        compile: impl Fn(&'static str, Option<&Path>) -> Result<PathBuf, workspace::Error>,
+    ) -> Result<Self, Error> {
         prerequisite::for_builds(home)?;
-        let helper = workspace::helper()?;
-        let built = workspace::binary("terraform-provider-etcd", Some(&helper))?;
+        let helper = compile(workspace::HELPER, None)?;
+        let built = compile("terraform-provider-etcd", Some(&helper))?;
         let installed = install(home, &built)?;
         Ok(Self {
             helper,

@@ -96,11 +96,6 @@ pub(crate) fn cargo() -> Result<Command, Error> {
     Ok(cargo)
 }
 
-/// The helper that runs on hosts, built; quick when nothing has changed.
-pub(crate) fn helper() -> Result<PathBuf, Error> {
-    binary(HELPER, None)
-}
-
 /// A program of the workspace, built with the helper that the provider carries.
 pub(crate) fn binary(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
     program(

@@ -101,7 +101,7 @@ pub enum Part {
 pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
     prerequisite::for_hosts(home)?;
     let archives = archive::ensure(home)?;
-    let provider = Provider::ensure(home)?;
+    let provider = Provider::released(home)?;
     let mut figures = Figures::default();
     for number in 1..=runs {
         progress::say(&format!("run {number} of {runs}"));
