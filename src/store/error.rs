@@ -106,7 +106,8 @@ impl Error {
             Kind::Region => "Set the region in which the bucket is.",
             Kind::Locked => "It can go when its lock has ended.",
             Kind::Unreachable => {
-                "Check address, name service and firewall between this machine and the service."
+                "Check address, name service and firewall between this machine and the service. One with a CA of \
+                 its own needs ca_certificate."
             }
             Kind::Full => "Make room.",
             Kind::WrongKey => "Use the identity of a recipient that the backup was made for.",

@@ -444,7 +444,17 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
         ..member
     };
     site.write("main.tf", &backed_up)?;
-    site.write("main.tf", &site.with(&restore.replace("trigger ", "# "))?)?;
+    let anew = site.with(&restore.replace("trigger ", "# trigger "))?;
+    site.write(
+        "main.tf",
+        &anew.replace("# trigger ", "gone_nodes = [\"3\"] #"),
+    )?;
+    site.plan()?
+        .expect_says("The CA main serves another cluster named demo");
+    site.write(
+        "main.tf",
+        &anew.replace("# trigger ", "gone_nodes = [\"1\", \"2\", \"3\"] #"),
+    )?;
     let created = site.apply()?;
     created.expect_ok();
     assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));

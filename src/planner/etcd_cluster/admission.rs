@@ -113,6 +113,8 @@ pub struct Registered {
     pub id: String,
     /// Host of the CA that says so.
     pub host: String,
+    /// Node keys of that cluster when it last got a certificate.
+    pub nodes: Vec<String>,
 }
 
 /// Refuses a name that another cluster has at the same CA, before anything is laid down: the CA would
@@ -124,6 +126,14 @@ pub(super) fn check_name(
     registered: &Registered,
     problems: &mut Problems,
 ) {
+    // A restore alone may be a drill beside a cluster that lives: the user says that all of it is lost.
+    let gone = desired
+        .restore
+        .as_ref()
+        .map_or(&[][..], |restore| &restore.gone);
+    if !gone.is_empty() && registered.nodes.iter().all(|node| gone.contains(node)) {
+        return;
+    }
     let hosts = observed.hosts.values().filter_map(Fact::known);
     let mut owners = hosts.filter_map(|host| host.owner.as_ref());
     if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
@@ -137,9 +147,9 @@ pub(super) fn check_name(
         ),
         format!(
             "A CA tells clusters apart by their names, and so does etcd its users. Choose another name or \
-             another CA. If that cluster is gone for good, take {} out of {}/consumers.json on {}. Nothing \
-             was changed.",
-            desired.name, desired.issuer.directory, registered.host
+             another CA. If that cluster is gone for good, take {} out of {}/consumers.json on {}; or \
+             restore a backup of it, with gone_nodes = {:?}. Nothing was changed.",
+            desired.name, desired.issuer.directory, registered.host, registered.nodes
         ),
     );
 }

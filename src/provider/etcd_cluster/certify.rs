@@ -59,6 +59,7 @@ pub(super) async fn registered(
             let mut consumers = fact.consumers.into_iter();
             let known = consumers.find(|known| known.name == desired.name.as_str());
             return Ok(known.map(|known| Registered {
+                nodes: node_keys(&known.record),
                 id: known.id,
                 host: host.clone(),
             }));
@@ -127,4 +128,12 @@ pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Diagnostics {
         );
     }
     diagnostics
+}
+
+/// Node keys in the record of a cluster.
+fn node_keys(record: &str) -> Vec<String> {
+    let record: serde_json::Value = serde_json::from_str(record).unwrap_or_default();
+    // A dynamic value is written beside its type.
+    let nodes = record["nodes"]["value"].as_object().into_iter().flatten();
+    nodes.map(|(key, _)| key.clone()).collect()
 }

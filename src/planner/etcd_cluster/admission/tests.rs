@@ -150,6 +150,7 @@ fn a_name_that_the_ca_knows_as_anothers_is_refused() {
     let (desired, observed) = (desired(3), observed(&desired(3)));
     let refused = |observed: &Observed, id: Option<&str>, registered: &str| {
         let registered = Registered {
+            nodes: vec!["1".to_owned()],
             id: registered.to_owned(),
             host: "10.0.1.10".to_owned(),
         };
