@@ -183,8 +183,10 @@ fn fit(wanted: &str, member: &str) -> Match {
 
 fn write(from: &mut impl Read, to: &Path) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt;
-    let mut file = File::create(to)?;
+    // Inflating into a small buffer spends its time on copies of the window.
+    let mut file = io::BufWriter::with_capacity(1 << 20, File::create(to)?);
     io::copy(from, &mut file)?;
+    let file = file.into_inner()?;
     file.set_permissions(std::fs::Permissions::from_mode(0o755))?;
     file.sync_all()
 }
