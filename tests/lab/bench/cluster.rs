@@ -35,17 +35,17 @@ pub(super) fn measure(
     let place = place::Place::new(home, provider, directory, "clusters.tf", &variables)?;
     let (create, peak) = memory::watched(&provider.binary, || place.apply("create", &[]));
     let create = create?;
-    let second = place.apply("second cluster", &["-var=second=true"])?;
-    let plan = place.plan("plan", &["-var=second=true"])?;
+    let second = place.apply("second cluster", &["-var=wanted={more_clusters=1}"])?;
+    let plan = place.plan("plan", &["-var=wanted={more_clusters=1}"])?;
     let handshake = handshake(&provider.binary)?;
     lab.down()?;
 
     let etcd = Some(("etcd alone: start of 3 members to healthy", alone));
     let what = "Create a CA and 3 members from clean hosts";
-    figures.seconds(what, "10 s", create, etcd);
-    figures.seconds("Second cluster on the same hosts", "6 s", second, etcd);
+    figures.seconds(what, "7 s", create, etcd);
+    figures.seconds("Second cluster on the same hosts", "4 s", second, etcd);
     let floor = ("tofu plan of nothing and one SSH login", nothing + login);
-    figures.seconds("Plan without change", "1 s", plan, Some(floor));
+    figures.seconds("Plan without change", "0.5 s", plan, Some(floor));
     let what = "Start of the provider to its handshake";
     figures.add((what, "ms", handshake * 1000.0), "50 ms", None);
     figures.add(("Resident memory in apply", "MiB", peak), "60 MiB", None);

@@ -1,4 +1,4 @@
-# What `cargo lab bench` measures: a CA and a cluster, with backups or without, and a second cluster on the same hosts.
+# What `cargo lab bench` measures: a CA and a cluster, with backups or without, and more clusters on the same hosts.
 
 terraform {
   required_providers {
@@ -24,9 +24,17 @@ variable "download_mirror" {
   type = string
 }
 
-variable "second" {
-  type    = bool
-  default = false
+variable "wanted" {
+  type = object({
+    more_clusters  = optional(number, 0)
+    members        = optional(number, 3)
+    version        = optional(string)
+    snapshot_count = optional(number)
+    renew_trigger  = optional(string)
+    ca_nodes       = optional(list(string), ["1"])
+    active_node    = optional(string, "1")
+  })
+  default = {}
 }
 
 variable "bucket" {
@@ -59,13 +67,13 @@ provider "etcd" {
 }
 
 locals {
-  nodes = { for i, host in var.hosts : tostring(i + 1) => { host = host } }
+  nodes = { for i, host in var.hosts : tostring(i + 1) => { host = host } if i < var.wanted.members }
 }
 
 resource "etcd_step_ca" "main" {
   name        = "main"
-  nodes       = { "1" = local.nodes["1"] }
-  active_node = "1"
+  nodes       = { for key in var.wanted.ca_nodes : key => local.nodes[key] }
+  active_node = var.wanted.active_node
 }
 
 resource "etcd_cluster" "first" {
@@ -73,6 +81,9 @@ resource "etcd_cluster" "first" {
   issuer              = etcd_step_ca.main.issuer
   nodes               = local.nodes
   quota_backend_bytes = 4294967296
+  version             = var.wanted.version
+  snapshot_count      = var.wanted.snapshot_count
+  renew_trigger       = var.wanted.renew_trigger
 
   dynamic "restore" {
     for_each = var.restore[*]
@@ -98,13 +109,14 @@ resource "etcd_cluster" "first" {
   }
 }
 
-resource "etcd_cluster" "second" {
-  count       = var.second ? 1 : 0
-  name        = "second"
-  issuer      = etcd_step_ca.main.issuer
-  nodes       = local.nodes
-  client_port = 2479
-  peer_port   = 2480
+resource "etcd_cluster" "more" {
+  count               = var.wanted.more_clusters
+  name                = "more-${count.index}"
+  issuer              = etcd_step_ca.main.issuer
+  nodes               = local.nodes
+  client_port         = 2479 + 2 * count.index
+  peer_port           = 2480 + 2 * count.index
+  deletion_protection = false
 
   lifecycle {
     postcondition {

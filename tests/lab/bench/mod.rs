@@ -3,6 +3,7 @@
 //! Each run begins with hosts that have never seen the provider. The figures are medians.
 
 mod backup;
+mod change;
 mod cluster;
 mod figures;
 mod floor;
@@ -91,6 +92,8 @@ pub enum Error {
 pub enum Part {
     /// CAs and clusters.
     Clusters,
+    /// Upgrades and other changes, and many clusters on the same hosts.
+    Changes,
     /// Backups and restores, of clusters that are made for it.
     Backups,
     /// Images of Talos.
@@ -107,6 +110,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
         progress::say(&format!("run {number} of {runs}"));
         if parts.contains(&Part::Clusters) {
             cluster::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Changes) {
+            change::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Backups) {
             backup::measure(home, &provider, &archives, &mut figures)?;

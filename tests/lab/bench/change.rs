@@ -1,0 +1,110 @@
+//! Changes of a cluster and its CA, and twenty clusters on three hosts.
+
+use std::path::Path;
+
+use serde_json::{Value as Json, json};
+
+use super::{Error, Figures, place, timed};
+use crate::{home::Home, provider::Provider};
+
+/// Measures on hosts of its own.
+pub(super) fn measure(
+    home: &Home,
+    provider: &Provider,
+    archives: &Path,
+    figures: &mut Figures,
+) -> Result<(), Error> {
+    let lab = place::lab(home, 4)?;
+    let variables = place::variables(lab.hosts(), archives);
+    let place = place::Place::new(
+        home,
+        provider,
+        lab.directory().join("changes"),
+        "clusters.tf",
+        &variables,
+    )?;
+    let mut wanted = json!({ "ca_nodes": ["1", "2"] });
+    // Each change stays for those after it.
+    let mut with = |name: &str, value: Json| {
+        wanted[name] = value;
+        format!("-var=wanted={wanted}")
+    };
+    place.apply("a cluster", &[&with("version", json!("3.5.21"))])?;
+    let restarts = timed(|| {
+        for host in &lab.hosts()[..3] {
+            host.root_text(&[
+                "systemctl",
+                "restart",
+                &format!("etcd-first-{}", host.name()),
+            ])?;
+        }
+        Ok(())
+    })?;
+    let restarts = Some((
+        "systemctl restart of 3 members, one after the other",
+        restarts,
+    ));
+    for (what, goal, floor, name, value) in [
+        (
+            "Upgrade of 3 members within a minor version",
+            "25 s",
+            restarts,
+            "version",
+            json!("3.5.35"),
+        ),
+        (
+            "An option rolled through 3 members",
+            "the floor and 5 s",
+            restarts,
+            "snapshot_count",
+            json!(20_000),
+        ),
+        (
+            "Grow by one member on a clean host",
+            "8 s",
+            None,
+            "members",
+            json!(4),
+        ),
+        ("Shrink by one member", "", None, "members", json!(3)),
+        (
+            "Three certificates anew on 3 hosts, the whole apply",
+            "1 s",
+            None,
+            "renew_trigger",
+            json!("now"),
+        ),
+        (
+            "Failover of the CA",
+            "15 s",
+            None,
+            "active_node",
+            json!("2"),
+        ),
+        (
+            "19 more clusters on the same 3 hosts",
+            "",
+            None,
+            "more_clusters",
+            json!(19),
+        ),
+    ] {
+        let seconds = place.apply(what, &[&with(name, value)])?;
+        figures.seconds(what, goal, seconds, floor);
+    }
+    let what = "Plan without change of 20 clusters";
+    figures.seconds(
+        what,
+        "2 s",
+        place.plan(what, &[&with("more_clusters", json!(19))])?,
+        None,
+    );
+    let what = "Removing 17 of them";
+    figures.seconds(
+        what,
+        "15 s",
+        place.apply(what, &[&with("more_clusters", json!(2))])?,
+        None,
+    );
+    Ok(lab.down()?)
+}
