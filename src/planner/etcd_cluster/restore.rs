@@ -128,7 +128,17 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
     // A member that was to go on alone and never did is one of them as before, as long as others serve.
     let others_serve = observed.members().is_some_and(|members| members.len() > 1);
     let is_as_before = |mark: &Restored| others_serve && mark.is_of_survivor();
-    let is_unfinished = |mark: &Restored| !mark.is_done && !is_as_before(mark);
+    // A restore touches no data before a majority has its mark. One that a majority does not know was replaced while this
+    // host was away, or never began.
+    let is_stale = |mark: &Restored| {
+        let others = desired
+            .nodes
+            .keys()
+            .filter_map(marks)
+            .filter(|other| other.is_done && other.trigger != mark.trigger);
+        !mark.is_of_survivor() && others.count() >= quorum(desired.nodes.len())
+    };
+    let is_unfinished = |mark: &Restored| !mark.is_done && !is_as_before(mark) && !is_stale(mark);
     let unfinished = desired.nodes.keys().filter_map(marks).find(is_unfinished);
     let restore = desired
         .restore
@@ -541,6 +551,14 @@ mod tests {
         let later = wanted(Some("later"));
         assert_eq!(begun_with(&later, &seen), None);
         assert!(steps(&later, &seen)[0].contains("give 1, 2, 3 the data"));
+        // It was done without 3, which comes back with the mark of the first: nothing is restored again, or blocked.
+        for node in ["1", "2"] {
+            mark(&mut seen, node, "later", true);
+        }
+        assert_eq!(
+            plan(&later.clone().succeeding(&later), &seen),
+            Plan::default()
+        );
     }
 
     #[test]

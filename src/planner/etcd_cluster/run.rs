@@ -149,6 +149,10 @@ impl Notes {
     /// What the host of a node writes down next.
     pub fn manifest(&self, desired: &Desired, key: &NodeKey, note: Note) -> Manifest {
         let mut noted = self.0.get(key).cloned().unwrap_or_default();
+        // No member is started in the middle of a restore from a backup: such a mark is of one that was replaced.
+        noted
+            .restored
+            .take_if(|mark| note == Note::Started && !mark.is_done && !mark.is_of_survivor());
         if noted.restored.is_none() {
             // A member that joined has the data of the others. If they all go one day, it must not be replaced again.
             let of_others = self.0.values().filter_map(|other| other.restored.clone());
