@@ -301,6 +301,17 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     let state = fs::read_to_string(site.directory().join("terraform.tfstate"))?;
     assert!(!state.contains(bucket::SECRET));
 
+    // Other recipients, and the identity of the rehearsal forgotten: that very apply says so.
+    fs::create_dir(site.directory().join("next"))?;
+    let next = Age::new(&site.directory().join("next"))?;
+    site.write(
+        "main.tf",
+        &(cluster.clone() + &schedule.replacen(&age.recipient, &next.recipient, 1)),
+    )?;
+    site.apply()?.expect_says("not made for this identity");
+    site.write("main.tf", &(cluster.clone() + &schedule))?;
+    site.apply()?.expect_ok();
+
     // A bucket that is gone is told in words, with the timer that somebody switched off.
     let moved = bucket.path("").with_extension("away");
     fs::rename(bucket.path(""), &moved)?;

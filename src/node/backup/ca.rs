@@ -12,7 +12,7 @@ use super::{
     job, report,
     run::{BASE, Done, directory, of_store, open},
 };
-use crate::{ca, clock, failure::Failed, proto::failure::Kind, record, root::Root};
+use crate::{ca, clock, failure::Failed, ledger::Ledger, proto::failure::Kind, record, root::Root};
 
 /// Saves the CA in `ca_directory` as a tar archive, in the same form as a snapshot: its checksum comes at its end, which
 /// tar does not read.
@@ -59,7 +59,9 @@ pub(super) async fn attempt(
     let is_saved = before.content == content && before.fingerprint == job.fingerprint();
     if is_saved && !is_forced && is_there(&places, &folder, &before.object).await? {
         let text = format!("nothing has changed since {}", before.object);
-        return Ok(done(text, before.object, true));
+        // A standby does not know whether the active node has something newer.
+        let signs = !ca::stands_by(&Ledger::load(root)?, ca_directory);
+        return Ok(done(text, before.object, signs));
     }
     let mut held = None;
     if let Some(bucket) = bucket.as_ref().filter(|_| !is_forced) {
@@ -67,6 +69,7 @@ pub(super) async fn attempt(
         match turn.map_err(of_store)? {
             Turn::Ours(claim) => held = Some(claim),
             Turn::Unclaimed => report::log(root, &job.name, claim::UNCLAIMED),
+            Turn::Taken(_) if job::must_prove(root, job) => {}
             Turn::Taken(name) => {
                 let place = places.path(&name);
                 return Ok(done(

@@ -70,6 +70,16 @@ pub(super) fn load_record(root: &Root, name: &Name) -> planner::backup::Record {
     read.ok().flatten().unwrap_or_default()
 }
 
+/// Whether no run on this host has gone well with these destinations, keys and credentials.
+pub(super) fn is_changed(root: &Root, job: &Job) -> bool {
+    load_record(root, &job.name).fingerprint != job.fingerprint()
+}
+
+/// Whether this host proves them by a backup of its own: one that is there already may have used the former ones.
+pub(super) fn must_prove(root: &Root, job: &Job) -> bool {
+    job.order == 0 && is_changed(root, job)
+}
+
 pub(super) fn save_record(
     root: &Root,
     name: &Name,

@@ -48,12 +48,10 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
         .await
         .map_err(|failed| told(&failed))?;
     rehearse::forget(&root, &name);
-    // New keys or credentials are proven by a backup that uses them, not by one that another run took in this minute.
-    let is_unproven =
-        job.order == 0 && job::load_record(&root, &name).fingerprint != job.fingerprint();
+    let is_changed = job::is_changed(&root, &job);
     // Before the backup, which may need the room.
     let uncleaned = clean::directory(&root, &job);
-    let mut result = Box::pin(attempt(&root, &job, &secrets, is_forced || is_unproven)).await;
+    let mut result = Box::pin(attempt(&root, &job, &secrets, is_forced)).await;
     let (text, is_ours) = match &mut result {
         Ok(done) => {
             done.warnings.extend(uncleaned);
@@ -78,20 +76,28 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     if result.is_err() {
         return Err(text);
     }
-    match rehearsal(&root, &job, &secrets).await {
+    match rehearsal(&root, &job, &secrets, is_changed).await {
         Some(Ok(rehearsed)) => Ok(format!("{text}\n{rehearsed}\n")),
         Some(Err(why)) => Err(why),
         None => Ok(format!("{text}\n")),
     }
 }
 
-/// Restores the newest backup, if its own timer has not within an hour of its time.
+/// Restores the newest backup, if keys or credentials have changed, or if its own timer has not within an hour of its time.
 /// One that could not be restored is tried again each time.
-async fn rehearsal(root: &Root, job: &Job, secrets: &Secrets) -> Option<Result<String, String>> {
+async fn rehearsal(
+    root: &Root,
+    job: &Job,
+    secrets: &Secrets,
+    is_changed: bool,
+) -> Option<Result<String, String>> {
     let days = job.rehearsal_days?;
     let before = job::load_record(root, &job.name);
     let age_ms = clock::now_ms() - before.rehearsed_ms;
-    if before.rehearsal_error.is_empty() && age_ms < (i64::from(days) * 24 + 1) * 3_600_000 {
+    if !is_changed
+        && before.rehearsal_error.is_empty()
+        && age_ms < (i64::from(days) * 24 + 1) * 3_600_000
+    {
         return None;
     }
     Some(rehearse_now(root, job, secrets).await)
@@ -213,6 +219,7 @@ async fn attempt(
     let size = u64::try_from(source.fact.database_size_bytes).unwrap_or_default();
     let limit = BASE + Duration::from_secs(size / SLOWEST);
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
+    let must_prove = job::must_prove(root, job);
     let (mut held, mut warnings, mut job) = (None, Vec::new(), job.clone());
     if let Err(failed) = check_room(root, &job, size) {
         if bucket.is_none() {
@@ -239,6 +246,7 @@ async fn attempt(
                 return Err(beside(failed, place.as_deref()));
             }
             Err(error) => return Err(of_store(error)),
+            Ok(Turn::Taken(_)) if must_prove => {}
             Ok(Turn::Taken(name)) => {
                 let places = Places {
                     bucket: Some(bucket),

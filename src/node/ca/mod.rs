@@ -23,7 +23,7 @@ pub(crate) use key::trial;
 pub(crate) use pair::lost;
 pub(crate) use protection::{closed, exposed};
 pub(crate) use register::{Register, forget};
-pub(crate) use sign::{Signed, sign};
+pub(crate) use sign::{Signed, sign, stands_by};
 
 /// The root certificate below the directory of a CA.
 pub(crate) const ROOT: &str = "certs/root_ca.crt";

@@ -93,7 +93,7 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
 }
 
 /// Whether another node signs, by what the last apply wrote down.
-fn stands_by(ledger: &Ledger, directory: &str) -> bool {
+pub(crate) fn stands_by(ledger: &Ledger, directory: &str) -> bool {
     let mut owners = ledger.owners.values();
     let owner = owners.find(|owner| owner.items.contains_key(directory));
     let manifest = owner.and_then(|owner| Manifest::parse(&owner.manifest));

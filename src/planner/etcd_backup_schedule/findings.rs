@@ -54,7 +54,13 @@ pub(super) fn findings(
             step: Step::Install { node: node() },
         })
         .collect();
-    let rehearsal = || rehearsal(desired, key, host);
+    // A rehearsal comes after the backup that the first node owes.
+    let first = desired.nodes.keys().next();
+    let waits = first
+        .and_then(|first| backup(desired, seen, first, seen.host(first)?))
+        .is_some();
+    let rehearsal =
+        || rehearsal(desired, key, host).filter(|sentence| !waits || !sentence.is_empty());
     if let Some(sentence) = backup(desired, seen, key, host).or_else(rehearsal) {
         found.push(Finding {
             sentence,
@@ -139,6 +145,7 @@ fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Strin
     let age_ms = host.now_ms - record.rehearsed_ms;
     match record.rehearsed_ms {
         0 => Some(String::new()),
+        _ if record.fingerprint != job(desired, key)?.fingerprint() => Some(String::new()),
         rehearsed_ms => (age_ms > i64::from(days) * MISSED * DAY_MS).then(|| {
             let since = instant(rehearsed_ms);
             format!("no backup was restored to see that it can be since {since}")
