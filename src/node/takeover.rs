@@ -8,7 +8,7 @@ use std::{fs, io, path::Path, time::Duration};
 use crate::{
     ensure::{self, DesiredFile, Tenure},
     failure::Failed,
-    ledger::{ItemKind, Ledger, Standing, is_secret},
+    ledger::{ItemKind, Ledger, Standing, has_extension, is_secret},
     lock, program,
     proto::{
         CopiedFile, Outcome, TakeOverRequest, TakeOverResponse, control_unit_request::Verb,
@@ -136,13 +136,20 @@ fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let ledger = Ledger::load(root)?;
     let path = format!("{UNITS}{unit}");
     let is_own = |path: &str| ledger.standing(path, owner) != Standing::Unknown;
-    if !is_own(&path) {
-        unit::order(unit, Verb::Disable, false, STOP)?;
-    }
-    for path in request.replaced.iter().chain([&path]) {
-        if !is_own(path) {
-            keep_beside(root, path)?;
+    let mut foreign: Vec<&String> = request
+        .replaced
+        .iter()
+        .chain([&path])
+        .filter(|path| !is_own(path))
+        .collect();
+    // The other tool may have renewal units under our names. Timers go first, or they start their services again.
+    foreign.sort_by_key(|path| !has_extension(path, "timer"));
+    for path in foreign {
+        if let Some(unit) = path.strip_prefix(UNITS) {
+            unit::order(unit, Verb::Disable, false, STOP)?;
+            unit::order(unit, Verb::Stop, false, STOP)?;
         }
+        keep_beside(root, path)?;
     }
     unit::reload()?;
     let fact = unit::facts(std::slice::from_ref(unit))?.remove(0);

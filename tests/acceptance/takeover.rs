@@ -22,6 +22,14 @@ const OLDER: &str = "3.5.21";
 /// Where they put it.
 const PROGRAM: &str = "/usr/local/bin/etcd";
 
+/// etcd-ansible has its renewal units under the names that the provider gives its own.
+const RENEWERS: &str = r"cd /etc/systemd/system
+for role in peer server client; do
+  printf '[Service]\nExecStart=/bin/true\n' > step-renew-demo-$role.service
+  printf '[Timer]\nOnCalendar=daily\n[Install]\nWantedBy=timers.target\n' > step-renew-demo-$role.timer
+  systemctl enable --quiet --now step-renew-demo-$role.timer
+done";
+
 /// A CA of another tool.
 struct OlderCa {
     pem: String,
@@ -125,7 +133,7 @@ impl Layout {
             let file = match name {
                 "cert-file" => "member.crt",
                 "key-file" => "member.key",
-                _ => "ca.crt",
+                _ => "client-ca.crt",
             };
             (name, format!("{tls}/{file}"))
         });
@@ -198,7 +206,7 @@ impl Layout {
             "sh",
             "-ec",
             &format!(
-                "chown -R etcd:etcd /var/lib/etcd {tls}; chmod 700 {} {tls}; chmod 600 {tls}/member.key; \
+                "ln -s {tls}/ca.crt {tls}/client-ca.crt; chown -R etcd:etcd /var/lib/etcd {tls}; chmod 700 {} {tls}; chmod 600 {tls}/member.key; \
                  systemctl daemon-reload; systemctl enable --quiet {unit}; systemctl start --no-block {unit}",
                 self.data,
                 unit = self.unit
@@ -235,6 +243,7 @@ impl Older {
             layout.install(host, &ca, &members.join(","))?;
         }
         let client = &site.hosts()[0];
+        client.root_text(&["sh", "-ec", RENEWERS])?;
         let [certificate, key] = ca.issue(client)?;
         let home = client.root_directory().join("root");
         for (name, text) in [

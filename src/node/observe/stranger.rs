@@ -8,7 +8,7 @@ use std::{
     path::Path,
 };
 
-use crate::{account, bounded, port::unit_of, proto::EtcdProcess, root::Root};
+use crate::{account, bounded, port::unit_of, proto::EtcdProcess, root::Root, unit};
 
 /// Where cron has its jobs.
 const CRON: [&str; 3] = ["/etc/cron.d", "/var/spool/cron/crontabs", "/var/spool/cron"];
@@ -51,9 +51,14 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
         String::from_utf8(bounded::read(&path).ok()?.bytes).ok()
     });
     let user = fs::metadata(place).map(|found| found.uid());
+    let unit = unit_of(&text("cgroup"));
     Some(EtcdProcess {
         pid,
-        unit: unit_of(&text("cgroup")),
+        unit: if is_contained || runs_only(&unit, pid) {
+            unit
+        } else {
+            String::new()
+        },
         executable: executable.display().to_string(),
         user: user
             .map(|uid| account::user_name(root, uid))
@@ -63,6 +68,12 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
         configuration: configuration.unwrap_or_default(),
         is_contained,
     })
+}
+
+/// Whether a unit exists for this etcd. One such as cron or supervisor runs other things too, and must never be stopped for it.
+fn runs_only(name: &str, pid: u32) -> bool {
+    name.contains("etcd")
+        || unit::facts(&[name.to_owned()]).is_ok_and(|facts| facts[0].main_pid == pid)
 }
 
 /// Words that end with a zero byte each.

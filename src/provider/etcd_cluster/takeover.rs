@@ -1,14 +1,17 @@
 //! What is asked of members that another tool runs, before they are taken over.
 
+use std::path::Path;
+
 use futures::future::join_all;
-use host::proto::{EtcdQuery, ObserveRequest};
+use host::proto::{EtcdQuery, FileQuery, ObserveRequest};
 use planner::{
     check::Stage,
     etcd_cluster::{Desired, Origin, Trust, View},
     facts::{EtcdFact, Fact},
+    name::NodeKey,
 };
 
-use crate::{facts::from_response, on_hosts::Target};
+use crate::{facts::from_response, hosts::Hosts, on_hosts::Target, report::HostError};
 
 /// Asks each by its own certificate how it is, and of which cluster.
 pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View) {
@@ -23,18 +26,23 @@ pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View)
             return None;
         }
         let origin = Origin::find(desired, key, host).ok()?;
+        let root = origin.roots.last()?.clone();
         let query = EtcdQuery {
             endpoint: desired.client_url(node),
-            ca_path: origin.roots.last()?.clone(),
+
             certificate_path: origin.server.certificate,
             key_path: origin.server.key,
             ..EtcdQuery::default()
         };
-        let request = ObserveRequest {
-            etcd: vec![query],
-            ..ObserveRequest::default()
+        let answer = async move {
+            let ca_path = read_roots(&target.hosts, key, root).await?.0;
+            let request = ObserveRequest {
+                etcd: vec![EtcdQuery { ca_path, ..query }],
+                ..ObserveRequest::default()
+            };
+            target.hosts.observe(key, request).await
         };
-        Some(async move { (key, target.hosts.observe(key, request).await) })
+        Some(async move { (key, answer.await) })
     });
     for (key, answer) in join_all(queries).await {
         let etcd = match answer {
@@ -48,4 +56,40 @@ pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View)
             host.etcd = etcd;
         }
     }
+}
+
+/// Path and text of a file with roots that such a member trusts. The helper follows no link, and etcd-ansible names one.
+pub(super) async fn read_roots(
+    hosts: &Hosts,
+    key: &NodeKey,
+    mut path: String,
+) -> Result<(String, String), HostError> {
+    for _ in 0..2 {
+        let files = vec![FileQuery {
+            path: path.clone(),
+            content: true,
+        }];
+        let request = ObserveRequest {
+            files,
+            ..ObserveRequest::default()
+        };
+        let file = hosts
+            .observe(key, request)
+            .await?
+            .files
+            .pop()
+            .unwrap_or_default();
+        if file.link_target.is_empty() {
+            let Some(text) = file.content else { break };
+            return Ok((path, text));
+        }
+        path = Path::new(&path)
+            .with_file_name(file.link_target)
+            .display()
+            .to_string();
+    }
+    Err(HostError::Refused {
+        why: format!("{path}, which its member trusts, is no file that can be read"),
+        hint: "put a copy of the root certificate there, and apply again.".to_owned(),
+    })
 }

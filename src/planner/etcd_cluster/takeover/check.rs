@@ -106,6 +106,7 @@ pub(in crate::etcd_cluster) fn check(
          certificates and clients stay as they are.",
         desired.version, desired.user
     ));
+    changes.push(format!("Until take_over is taken out, the members accept every certificate of {}, also those of other clusters.", desired.issuer.name));
     if !options.is_empty() {
         let options: Vec<String> = options.into_iter().collect();
         changes.push(format!("Options that change: {}.", options.join("; ")));
@@ -149,6 +150,17 @@ fn unfit(
         return Some((
             format!("{drop_in} would change its new unit, which has the name of the former one"),
             hint,
+        ));
+    }
+    let is_taken = |port: &u16| {
+        host.ports.get(port).is_some_and(|fact| {
+            !fact.claimed_by.is_empty() || (fact.listening && fact.unit != origin.unit)
+        })
+    };
+    if let Some(port) = desired.metrics_port.filter(is_taken) {
+        return Some((
+            format!("port {port} is taken"),
+            "Choose another metrics_port.".to_owned(),
         ));
     }
     let Some(etcd) = host.etcd.as_ref().filter(|etcd| etcd.reachable) else {
@@ -265,13 +277,15 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
             || name.starts_with("log")
             || ["name", "data-dir", "config-file", "force-new-cluster"].contains(&name)
     };
-    let options = options_of(process)
-        .into_iter()
-        .filter(|(name, _)| !is_own(name));
+    let options = options_of(process).into_iter().filter(|(name, _)| {
+        // Clients may depend on where it listens, and security on the names that it lets in.
+        !is_own(name) || name.starts_with("listen-") || name.contains("allowed-")
+    });
+    let items = |list: &str| list.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
     let differs = |(name, is): (String, String)| {
         let wanted = wanted.iter().find(|(other, _)| *other == bare(&name));
         match wanted.map(|(_, value)| value.trim_matches('"')) {
-            Some(should) if should == is || is.is_empty() => None,
+            Some(should) if items(should) == items(&is) || is.is_empty() => None,
             Some(should) => Some(format!("{name} is {is}, then {should}")),
             None => Some(format!("{name} is {is}, then its default")),
         }
@@ -283,11 +297,7 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
 const SOON_DAYS: i64 = 30;
 
 /// Warns of kept certificates that end soon. The older tool renews those that they are copies of, if any.
-pub(in crate::etcd_cluster) fn warn(
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
+pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if desired.trust != Trust::Kept {
         return;
     }
@@ -340,6 +350,22 @@ pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problem
                 ),
             );
         }
+        let is_readdressed = wanted.nodes.iter().any(|(key, node)| {
+            prior.nodes.get(key).is_some_and(|was| {
+                was.host == node.host
+                    && (was.address, &was.advertise) != (node.address, &node.advertise)
+            })
+        });
+        for (attribute, _) in [
+            ("user", prior.user != wanted.user),
+            ("nodes", is_readdressed),
+        ]
+        .into_iter()
+        .filter(|(_, changes)| *changes)
+        {
+            problems.error(&[attribute], "User and addresses cannot change yet",
+"The certificates of the older tool belong to them. Take take_over out, apply, and make this change after it.");
+        }
         let joins = wanted.nodes.iter().find(|(key, node)| {
             let before = prior.nodes.get(key);
             before.is_none_or(|before| before.host != node.host && before.address != node.address)
@@ -370,6 +396,6 @@ pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problem
         &place,
         format!("Members of {name} go to certificates of {}", wanted.issuer.name),
         "Clients need the root of that CA before, beside the one that they trust, and certificates from it: \
-         afterwards no other is accepted. An etcd_client_certificate has both.",
+         afterwards no other is accepted. An etcd_client_certificate gives them one.",
     );
 }

@@ -181,6 +181,7 @@ fn a_plan_says_what_changes() {
         2 (10.0.1.12): etcd-k8s-2.service stays, /var/lib/etcd/etcd-k8s-2 stays.
         3 (10.0.1.13): etcd-k8s-3.service stays, /var/lib/etcd/etcd-k8s-3 stays.
         Each is restarted once, one at a time, the leader last, and runs etcd 3.5.35 as etcd then. Data, URLs, certificates and clients stay as they are.
+        Until take_over is taken out, the members accept every certificate of main, also those of other clusters.
         Options that change: quota-backend-bytes is 8589934592, then 2147483648.
         Other tools do something for etcd by cron, and go on: 10.0.1.12: /etc/cron.d/etcd-backup.
         Hint: Remove what backs up or renews the former member.
@@ -481,4 +482,36 @@ fn a_kept_certificate_that_ends_soon_is_told() {
         told(12),
         "Cluster k8s: certificates of the older tool end in 12 days"
     );
+}
+
+#[test]
+fn listeners_and_limits_that_go_are_told_and_a_taken_port_is_refused() {
+    let desired = Desired {
+        metrics_port: Some(9100),
+        ..wanted(1)
+    };
+    let mut seen = older(&desired);
+    host_mut(&mut seen, "1").processes[0].configuration +=
+        "  allowed-cn: member\nlisten-client-urls: https://0.0.0.0:2379\n";
+    let said = told(&desired, &seen);
+    assert!(
+        said.contains("listen-client-urls is https://0.0.0.0:2379, then https://10.0.1.11")
+            && said.contains("allowed-cn is member"),
+        "{said}"
+    );
+    host_mut(&mut seen, "1")
+        .ports
+        .entry(9100)
+        .or_default()
+        .listening = true;
+    assert!(told(&desired, &seen).contains("port 9100 is taken"));
+}
+
+#[test]
+fn kept_certificates_keep_their_user_and_names() {
+    let (mut other, mut problems) = (wanted(3), Problems::default());
+    other.user = "other".to_owned();
+    other.nodes.get_mut(&key("1")).expect("a node").advertise = "other.example".to_owned();
+    refuse(&wanted(3), &other, &mut problems);
+    assert_eq!(problems.0.len(), 2, "{problems:?}");
 }

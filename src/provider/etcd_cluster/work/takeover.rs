@@ -1,6 +1,6 @@
 //! Taking over members that another tool runs.
 
-use host::proto::{CopiedFile, FileQuery, ObserveRequest, TakeOverRequest};
+use host::proto::{CopiedFile, TakeOverRequest};
 use planner::{
     etcd_cluster::{self as cluster, Note, Origin, Phase, names},
     item::Item,
@@ -8,7 +8,9 @@ use planner::{
 };
 
 use super::{ClusterWork, held};
-use crate::{common::ensured, executor::Ensure, report::HostError};
+use crate::{
+    common::ensured, etcd_cluster::takeover::read_roots, executor::Ensure, report::HostError,
+};
 
 impl ClusterWork<'_> {
     /// Copies the certificates of a member, and writes down what runs it. It serves meanwhile, and whatever would stand
@@ -20,7 +22,10 @@ impl ClusterWork<'_> {
         self.ensure(key, cluster::before_takeover(self.desired))
             .await?;
         self.ask_to_take_over(key, &origin, false).await?;
-        let older = self.texts(key, &origin.roots).await?;
+        let mut older = Vec::new();
+        for path in &origin.roots {
+            older.push(read_roots(self.hosts, key, path.clone()).await?.1);
+        }
         let roots = cluster::kept_roots(&self.desired.name, &older, root);
         let request = self.request(vec![Item::File(roots)]);
         self.write_down(key, Note::Found(origin), request).await
@@ -63,6 +68,7 @@ impl ClusterWork<'_> {
             group: names::GROUP.to_owned(),
             mode,
         });
+        let files = cluster::files(self.desired, key, &self.desired.nodes[key], Phase::Existing);
         let request = TakeOverRequest {
             owner: self.owner(),
             id: self.desired.id.clone(),
@@ -70,7 +76,7 @@ impl ClusterWork<'_> {
             from: origin.data.clone(),
             to: names::data(name, key),
             copies: copies.collect(),
-            replaced: vec![names::configuration(name, key)],
+            replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
         };
         let response = self
@@ -80,28 +86,5 @@ impl ClusterWork<'_> {
             })
             .await?;
         Ok(ensured(response.outcome()))
-    }
-
-    /// Reads files on the host of a node.
-    async fn texts(&self, key: &NodeKey, paths: &[String]) -> Result<Vec<String>, HostError> {
-        let files = paths.iter().map(|path| FileQuery {
-            path: path.clone(),
-            content: true,
-        });
-        let request = ObserveRequest {
-            files: files.collect(),
-            ..ObserveRequest::default()
-        };
-        let response = self.hosts.observe(key, request).await?;
-        let text = |file: host::proto::FileFact| {
-            let path = file.path;
-            file.content.ok_or_else(|| HostError::Refused {
-                why: format!("{path}, which its member trusts, is no file that can be read"),
-                hint: format!(
-                    "if it is a link, put a copy of what it leads to at {path}, and apply again."
-                ),
-            })
-        };
-        response.files.into_iter().map(text).collect()
     }
 }
