@@ -108,6 +108,7 @@ pub(crate) use status::{raised, raiser, why_not_healthy};
 pub use step::{Plan, Step};
 pub use survivor::FORGETS_OTHERS;
 pub use takeover::options_of;
+pub(crate) use takeover::warn as warn_of_kept_certificates;
 pub use upgrade::{at, former_version, path, ways_back};
 pub use user::as_it_runs;
 

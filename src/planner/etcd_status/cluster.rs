@@ -11,14 +11,15 @@ use super::{
 };
 use crate::{
     etcd_cluster::{
-        Desired, Role, called_member, names, quorum, raised, raiser, unknown_members,
-        why_not_healthy,
+        Desired, Role, Trust, called_member, kept_stem, names, quorum, raised, raiser,
+        unknown_members, warn_of_kept_certificates, why_not_healthy,
     },
     facts::{EtcdFact, Fact, HostFacts},
     monitoring::NEARLY_FULL_PERCENT,
     name::NodeKey,
     observed::Observed,
     on_hosts::OnHosts as _,
+    problem::Problems,
 };
 
 /// A cluster.
@@ -195,6 +196,14 @@ impl Cluster {
             );
             problems.push(Problem::new(Health::Warning, sentence));
         }
+        let mut ending = Problems::default();
+        warn_of_kept_certificates(desired, seen, &mut ending);
+        problems.extend(
+            ending
+                .0
+                .into_iter()
+                .map(|found| Problem::new(Health::Warning, found.summary)),
+        );
         let drift = self.drift.iter().cloned();
         problems.extend(drift.map(|sentence| Problem::new(severity(&sentence), sentence)));
         problems
@@ -289,7 +298,11 @@ fn member(desired: &Desired, seen: &Observed, key: &NodeKey) -> Member {
 fn next_expiry(desired: &Desired, seen: &Observed) -> Option<Expiry> {
     let of_host = |key: &NodeKey, host: &HostFacts| {
         let expiry = |role: Role| {
-            let stem = names::certificate_stem(&desired.name, key, role.as_str());
+            let stem = if desired.trust == Trust::Kept && role != Role::Client {
+                kept_stem(&desired.name, key, role)
+            } else {
+                names::certificate_stem(&desired.name, key, role.as_str())
+            };
             let fact = host.certificates.get(&format!("{stem}.crt"))?;
             let is_certificate = fact.present && fact.error.is_empty();
             is_certificate.then(|| Expiry {

@@ -202,6 +202,7 @@ mod tests {
 
     use super::*;
     use crate::{
+        etcd_cluster::Trust,
         etcd_cluster::fixture::{desired, etcd_mut, host_mut, lose, observed, stop, unit_mut},
         etcd_status::fixture::schedule,
     };
@@ -276,6 +277,26 @@ mod tests {
             warning   3 (10.0.1.13) is unreachable: connection timed out
                         ssh 10.0.1.13 uptime
         "#]],
+        );
+    }
+
+    #[test]
+    fn certificates_that_members_kept_are_watched() {
+        let desired = Desired {
+            trust: Trust::Kept,
+            ..desired(3)
+        };
+        let mut seen = observed(&desired);
+        let host = host_mut(&mut seen, "1");
+        let kept = host
+            .certificates
+            .entry("/etc/etcd/ssl/etcd-k8s-1-kept-peer.crt".to_owned())
+            .or_default();
+        (kept.present, kept.not_after_ms) = (true, host.now_ms + 2 * 86_400_000);
+        let said = diagnosis("k8s", &diagnose(&desired, &seen, &[schedule()]));
+        assert!(
+            said.contains("certificates of the older tool end in 2 days"),
+            "{said}"
         );
     }
 }

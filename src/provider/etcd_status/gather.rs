@@ -234,6 +234,13 @@ impl Seen {
         let others = others.filter_map(|(object, seen)| object.attached(seen));
         let mut problems = self.problems.clone();
         problems.extend(others.flat_map(|one| one.problems()));
+        // Hosts that were wiped, or the wrong directory, must not pass a check.
+        if self.objects.is_empty() && problems.is_empty() {
+            problems.push(Problem {
+                health: Health::Unknown,
+                sentence: "no cluster and no CA was found".to_owned(),
+            });
+        }
         Fleet::new(Instant(now_ms()), clusters, authorities, problems)
     }
 

@@ -8,7 +8,8 @@ mod check;
 mod find;
 mod plan;
 
-pub(super) use check::{announce, check, refuse, warn};
+pub(crate) use check::warn;
+pub(super) use check::{announce, check, refuse};
 pub use find::options_of;
 pub(super) use plan::plan;
 
