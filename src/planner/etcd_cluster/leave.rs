@@ -35,6 +35,15 @@ pub(super) fn joining(before: &Desired, wanted: &Desired) -> Desired {
     joining
 }
 
+/// What a cluster tolerates before it grows, and after each promotion; `None` if it does not grow.
+pub(super) fn growth(before: &Desired, wanted: &Desired) -> Option<String> {
+    let (from, to) = (before.nodes.len(), wanted.nodes.len());
+    let tolerated = (from..=to).map(|voters| format!("{} of {voters}", voters - quorum(voters)));
+    let tolerated = tolerated.collect::<Vec<_>>().join(", then ");
+    (from < to)
+        .then(|| format!("grow to {to} voters, one at a time; failures tolerated: {tolerated}"))
+}
+
 /// Nodes that are on other machines from now on.
 pub(super) fn moves(before: &Desired, wanted: &Desired) -> Vec<NodeKey> {
     let joining = wanted.joining(before).into_iter();
@@ -466,5 +475,17 @@ mod tests {
         assert_eq!(cluster.lost(&cluster, &seen), []);
         unlist(&mut seen, "3");
         assert_eq!(cluster.lost(&cluster, &seen), [key("3")]);
+    }
+
+    #[test]
+    fn a_plan_says_that_growth_goes_through_two_voters() {
+        let view = View {
+            before: Some(desired(1)),
+            ..View::of(desired(3), observed(&desired(1)))
+        };
+        assert_eq!(
+            Desired::outlook(&view).steps[0],
+            "grow to 3 voters, one at a time; failures tolerated: 0 of 1, then 0 of 2, then 1 of 3"
+        );
     }
 }

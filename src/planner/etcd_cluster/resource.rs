@@ -10,7 +10,7 @@ use super::{
     drift::drift,
     from_kept,
     kept::Trust,
-    leave::{former, is_saved, joining, moves},
+    leave::{former, growth, is_saved, joining, moves},
     membership::{Standing, standing},
     not_applied::not_applied,
     observed::Observed,
@@ -220,12 +220,13 @@ impl OnHosts for Desired {
         let plan = plan(&at(wanted, &path[0]), &seen);
         let later = path[1..].iter();
         let later = later.flat_map(|version| announced(&at(wanted, version)));
+        let growth = before.and_then(|before| growth(before, wanted));
         let proof = (!wanted.replaced.is_empty()).then(|| PROOF.to_owned());
         let not_applied = before.map(|before| before.not_applied(&view.wanted, &view.seen));
         Outlook {
-            steps: plan
-                .sentences()
+            steps: growth
                 .into_iter()
+                .chain(plan.sentences())
                 .chain(later)
                 .chain(proof)
                 .collect(),
