@@ -82,5 +82,21 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
     taken.expect_ok();
     taken.expect_says("2 to import, 0 to add, 0 to change, 0 to destroy");
     newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
+
+    // Hosts that know of nothing any more are not "well".
+    for host in site.hosts() {
+        host.root_text(&[
+            "sh",
+            "-c",
+            "rm /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json",
+        ])?;
+    }
+    let anywhere = code(SEE, "## 5.", "shell")?.concat();
+    let of_hosts = anywhere
+        .lines()
+        .find(|line| line.contains("--host"))
+        .ok_or("a command for hosts")?;
+    let nothing = follow(&newcomer, of_hosts)?;
+    assert_eq!(nothing.code, 3, "{nothing}");
     site.down()
 }
