@@ -281,7 +281,7 @@ impl Refusal {
                 "see what {host} runs when {user} logs in: the script that starts the helper asks for it once, so something else answers there."
             ),
             Self::Chatty => format!(
-                "the login scripts of {user} on {host} print too much where nobody reads; let them be silent without a terminal."
+                "the login scripts of {user} on {host} print too much in a non-interactive session; make them silent without a terminal."
             ),
             Self::Unknown => {
                 format!("run `ssh {user}@{host} sudo -n true` by hand and see what it says.")

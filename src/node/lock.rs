@@ -106,7 +106,11 @@ pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Res
             Ok(None) if Instant::now() < deadline => pause(),
             Ok(None) => {
                 let by = fs::read_to_string(&path).unwrap_or_default();
-                let shown = if by.is_empty() { "somebody else" } else { &by };
+                let shown = if by.is_empty() {
+                    "another operation"
+                } else {
+                    &by
+                };
                 let mut failed =
                     Failed::new(Kind::Locked, name, format!("{name} is locked by {shown}"))
                         .hint("Wait until that is done; the lock ends with its holder.");

@@ -103,7 +103,8 @@ impl Tree {
             return Ok(Secret::new(content.bytes));
         }
         let shown = path.display().to_string();
-        let message = format!("{shown} has a second name, and may be a file of somebody else");
+        let message =
+            format!("{shown} has more than one hard link, and may be another user's file");
         Err(Failed::new(Kind::Conflict, shown, message).hint("Put a copy of it in its place."))
     }
 
@@ -418,7 +419,7 @@ fn mounted(path: &Path) -> Failed {
 
 fn unfollowed(path: &Path) -> Failed {
     let shown = path.display();
-    let message = format!("{shown} is a link, and somebody else could let it lead elsewhere");
+    let message = format!("{shown} is a link, and another user could change its target");
     Failed::new(Kind::Conflict, shown.to_string(), message).hint(format!(
         "Put what it leads to in its place on this host (`readlink -f {shown}` names that), then do this again."
     ))

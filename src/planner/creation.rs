@@ -37,9 +37,9 @@ pub(crate) fn goes_on(
     if let Some(journal) = journal {
         problems.warning(
             &["name"],
-            format!("A creation of {what} {name} that was begun goes on"),
+            format!("Resuming an unfinished creation of {what} {name}"),
             format!(
-                "{} began it, and no state is known to have it. If it is somebody else's, choose another \
+                "{} began it, and no state is known to have it. If it is not yours, choose another \
                  name: what is made here will be in this state.",
                 journal.by
             ),
@@ -54,8 +54,8 @@ pub(crate) fn forgotten(what: &str, host: &str, anew: &str, problems: &mut Probl
         &[],
         format!("{what}: the ledger on {host} does not know it any more"),
         format!(
-            "Its files are there and are left as they are: without a ledger they count as somebody \
-             else's. Nothing was changed.\nHint: Put /var/lib/etcd-node/ledger.json on {host} back from \
+            "Its files are there and are left as they are: without a ledger the provider does not treat them as \
+             its own. Nothing was changed.\nHint: Put /var/lib/etcd-node/ledger.json on {host} back from \
              a backup (its copy is /etc/etcd-node/ledger.json), and plan again.{anew}"
         ),
     );

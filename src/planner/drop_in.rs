@@ -65,7 +65,7 @@ pub(crate) fn warning(
     (
         format!("{what}: {name} on {host} starts something else than was written"),
         format!(
-            "Because of {} it starts `{}`{user}. A drop-in belongs to whoever made it: no apply \
+            "Because of {} it starts `{}`{user}. The provider does not manage this drop-in: no apply \
              removes it.\nHint: Remove it on {host}, then run `systemctl daemon-reload` and \
              `systemctl restart {name}`.",
             drop_ins.join(" and "),

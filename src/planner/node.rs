@@ -203,7 +203,7 @@ fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
             problems.error(
                 &["nodes", key, "advertise"],
                 "Members cannot reach this address",
-                format!("{advertise} {why}, and it is what others are told."),
+                format!("{advertise} {why}, and it is the advertised address."),
             );
         }
     }

@@ -58,7 +58,7 @@ pub(crate) fn is_roots(
             &[attribute],
             format!("{directory} on {name} is not root's alone"),
             format!(
-                "Whoever can write there could exchange {path}. Choose a place where only root can. Nothing was \
+                "Any user with write access there could replace {path}. Choose a place where only root can. Nothing was \
                  changed."
             ),
         );

@@ -19,15 +19,15 @@ pub(crate) fn key_attributes(needs: &str) -> Vec<Attribute> {
         Attribute::optional(
             "recipients",
             Type::list(Type::String),
-            "Who can decrypt the backups: recipients of [age](https://age-encryption.org), which `age-keygen` prints. \
+            "Public keys that the backups are encrypted for: recipients of [age](https://age-encryption.org), which `age-keygen` prints. \
              Keep the identities off the hosts: then a host can write backups and not read them. Either this or \
              `kms_key_id`.",
         ),
         text(
             "kms_key_id",
             &format!(
-                "Id, ARN or alias of an AWS KMS key that guards the key of each backup. {needs} `kms:Encrypt`, and whoever \
-                 restores `kms:Decrypt`."
+                "Id, ARN or alias of an AWS KMS key that guards the key of each backup. {needs} `kms:Encrypt`, and a \
+                 restore needs `kms:Decrypt`."
             ),
         ),
         text("kms_endpoint", "URL of a KMS that is not AWS' own."),

@@ -103,7 +103,8 @@ pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<S
                 ca.target(key).host,
                 fact.root_fingerprint
             ),
-            hint: "run plan again; if it stays, somebody made another CA in its place.".to_owned(),
+            hint: "run plan again; if the error persists, the CA was replaced by another one."
+                .to_owned(),
         });
     }
     Err(last.unwrap_or_else(|| HostError::Refused {

@@ -206,8 +206,8 @@ pub(crate) fn account_attributes() -> Vec<Attribute> {
         Attribute::computed(
             "drift",
             texts(),
-            "What differs on the hosts, in sentences; planned as empty, so a plan shows it and an \
-             apply mends it.",
+            "What differs on the hosts, in sentences; planned as empty, so a plan shows any drift and \
+             an apply repairs it.",
         ),
         Attribute::computed(
             CHANGE_PLAN,
@@ -272,7 +272,7 @@ pub(crate) async fn remove(
                     tracing::info!(host, path = kept, "data was moved aside");
                     diagnostics.warning(
                         format!("Data is kept on {host}"),
-                        format!("It was moved to {kept}.{holds} Delete it when nobody needs it."),
+                        format!("It was moved to {kept}.{holds} Delete it when you no longer need it."),
                     );
                 }
             }

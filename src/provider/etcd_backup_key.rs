@@ -144,13 +144,13 @@ impl Resource for EtcdBackupKey {
                         Type::String,
                         "Its name in KMS, without `alias/`. Cannot change.",
                     ),
-                    arns("encrypters", "ARNs of those who take backups, such as the role of the hosts."),
+                    arns("encrypters", "ARNs of the principals that take backups, such as the role of the hosts."),
                     Attribute::required(
                         "decrypters",
                         Type::list(Type::String),
-                        "ARNs of those who restore. Nobody else can read a backup, not even an administrator of the account.",
+                        "ARNs of the principals that restore. No other principal can read a backup, not even an administrator of the account.",
                     ),
-                    days("rotation_days", "Days between two rotations, 90 to 2560. Backups of before stay readable. Default: `365`."),
+                    days("rotation_days", "Days between two rotations, 90 to 2560. Earlier backups stay readable. Default: `365`."),
                     days("deletion_days", "Days within which a deletion can be taken back, 7 to 30. Default: `30`."),
                     Attribute::optional(
                         "deletion_protection",
@@ -164,7 +164,7 @@ impl Resource for EtcdBackupKey {
                     Attribute::computed(
                         "drift",
                         Type::list(Type::String),
-                        "What somebody changed, in sentences; planned as empty, so a plan shows it and an apply mends it.",
+                        "Changes made outside the provider, in sentences; planned as empty, so a plan shows any drift and an apply repairs it.",
                     ),
                 ],
                 blocks: Vec::new(),

@@ -73,7 +73,7 @@ impl DataSource for EtcdBackups {
                         "All of them, the newest first. `path` is what `restore.from` of a cluster takes, `taken_at` is in \
                          RFC 3339, and `size` is that of the encrypted file in bytes. `rehearsed_at` is when it was restored to see that \
                          it can be, or `null`. With `rehearsal_failed`, the file `.unrestored` beside it says why. \
-                         `revision_at_least` is told of the newest 100 whose manifests can be read.",
+                         `revision_at_least` is reported for the newest 100 whose manifests can be read.",
                     ),
                     Attribute::computed(
                         "newest",

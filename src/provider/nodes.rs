@@ -20,11 +20,11 @@ const MEMBERS: [(&str, &str); 9] = [
 
 /// What `nodes` says in the docs.
 pub(crate) const DESCRIPTION: &str = "The hosts by node key: a map of objects. The key (1 to 16 \
-    lower-case letters and digits) stands in names of units and paths for life. Members of an \
+    lower-case letters and digits) is a permanent part of unit names and paths. Members of an \
     object:\n\
     - `host` (string, required): name or address that SSH connects to.\n\
     - `address` (string): IP address that is listened on; required if `host` is a name. Default: `host`.\n\
-    - `advertise` (string): name or address that others are told. Default: the address.\n\
+    - `advertise` (string): name or address advertised to peers and clients. Default: the address.\n\
     - `port` (number): SSH port. Default: `22`.\n\
     - `user` (string): SSH user. Default: the provider's.\n\
     - `ssh_profile` (string): name of an `ssh_profile` block of the provider.\n\

@@ -82,7 +82,7 @@ pub(crate) fn blocks() -> Vec<NestedBlock> {
                 Attribute::optional(
                     "insecure",
                     Type::Bool,
-                    "Take any certificate. Whoever is in between reads and changes everything.",
+                    "Accept any certificate. An attacker on the network path can then read and change all traffic.",
                 ),
                 Attribute::optional(
                     "node_endpoints",

@@ -43,7 +43,7 @@ pub(crate) fn attributes() -> Vec<Attribute> {
         Type::String,
         "Directory on the machine that runs this, beside the bucket or instead of one.",
     )];
-    attributes.extend(bucket::key_attributes("Whoever runs this needs"));
+    attributes.extend(bucket::key_attributes("The caller needs"));
     attributes
 }
 

@@ -195,7 +195,7 @@ impl Transfer<'_> {
             };
             if restarts < self.upload.restarts && error.is_transient() {
                 restarts += 1;
-                warn!(node, storage, attempt = restarts, error = %error.kind(), "upload is begun anew");
+                warn!(node, storage, attempt = restarts, error = %error.kind(), "restarting the upload");
                 delays.wait().await;
                 self.let_copies_end().await;
                 continue;

@@ -290,7 +290,7 @@ impl Error {
                 "choose another tag: this one keeps its content for ever.".to_owned()
             }
             Self::OtherContent { reference, .. } => format!(
-                "choose another tag, or allow {reference} to be overwritten; whoever installs from it then gets the new content."
+                "choose another tag, or allow {reference} to be overwritten; any installation from it then gets the new content."
             ),
             Self::RateLimited { errand, .. } => {
                 format!("wait, or log in to {}: users have higher limits.", errand.host)

@@ -211,7 +211,7 @@ fn a_creation_on_other_ports_spares_what_had_a_quorum() -> Outcome {
     site.write("main.tf", &site.with("version = \"3.6.16\"")?)?;
     for run in [site.plan()?, site.apply()?] {
         assert_eq!(run.code, 1, "{run}");
-        run.expect_says("The creation of cluster demo was begun otherwise");
+        run.expect_says("An unfinished creation of cluster demo used other settings");
         run.expect_says("set version = \"3.5.35\"");
     }
     expect_all_healthy(&site);
@@ -219,7 +219,7 @@ fn a_creation_on_other_ports_spares_what_had_a_quorum() -> Outcome {
     site.write("main.tf", &text)?;
     let apply = site.apply()?;
     apply.expect_ok();
-    apply.expect_says("A creation of cluster demo that was begun goes on");
+    apply.expect_says("Resuming an unfinished creation of cluster demo");
     assert!(!apply.text.contains("incomplete"), "{apply}");
     assert!(first.etcdctl(&["get", "key"])?.contains("value"));
     site.expect_no_change()?;
@@ -257,7 +257,7 @@ resource "etcd_cluster" "demo" {
     site.write("main.tf", &text)?;
     let apply = site.apply()?;
     apply.expect_ok();
-    apply.expect_says("A creation of cluster demo that was begun goes on");
+    apply.expect_says("Resuming an unfinished creation of cluster demo");
     assert_eq!(
         site.state(CLUSTER)?["id"],
         id,

@@ -174,7 +174,7 @@ fn a_cluster_whose_certificates_have_all_expired_comes_back_in_one_apply() -> Ou
     })?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("the peer certificate has expired, and nobody trusts it");
+    plan.expect_says("the peer certificate has expired, and is no longer accepted");
     site.apply()?.expect_ok();
     assert!(member.etcdctl(&["get", "key"])?.contains("kept"));
     site.expect_no_change()?;

@@ -239,7 +239,7 @@ fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed
         x509::first_in_pem(text(ROOT)).ok_or_else(|| refused("there is no root".to_owned()))?;
     let found = digest::bytes(&root);
     if !fingerprint.is_empty() && found != fingerprint {
-        let why = format!("their root is {found}, and everybody trusts {fingerprint}");
+        let why = format!("their root is {found}, but the trusted root is {fingerprint}");
         return Err(refused(why));
     }
     x509::leads_to(text(INTERMEDIATE).as_bytes(), &root).map_err(refused)?;
@@ -270,7 +270,7 @@ fn refuse_another(place: &Path, directory: &str, files: &Files) -> Result<(), Fa
     let message = format!("{directory} holds the keys of another CA");
     Err(
         Failed::new(Kind::Conflict, directory, message).hint(format!(
-            "If nobody needs them, move {directory} away on this host, and apply again."
+            "If you no longer need them, move {directory} away on this host, and apply again."
         )),
     )
 }

@@ -103,5 +103,5 @@ fn check_space(root: &Root) -> Result<(), Failed> {
         shown.to_string(),
         format!("{free} MiB are free for {shown}, and the build needs {wanted} MiB"),
     )
-    .hint("Make room on the build host; nothing was begun."))
+    .hint("Make room on the build host; the build did not start."))
 }

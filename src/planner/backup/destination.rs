@@ -131,7 +131,7 @@ impl Keys {
                 let summary = if given.is_some() {
                     "Two kinds of keys"
                 } else {
-                    "Backups would be readable for everybody"
+                    "Backups would not be encrypted"
                 };
                 problems.error(
                     &["recipients"],

@@ -68,9 +68,13 @@ impl BackupKey {
             problems.error(&["alias"], "Invalid alias", detail);
         }
         if self.decrypters.is_empty() {
-            let detail = "Name who restores, such as the role of your CI: nobody else can read what this key guards, not even \
+            let detail = "Name the principals that restore, such as your CI role: no other principal can decrypt with this key, not even \
                           an administrator of the account.";
-            problems.error(&["decrypters"], "Nobody could read the backups", detail);
+            problems.error(
+                &["decrypters"],
+                "No principal could decrypt the backups",
+                detail,
+            );
         }
         for (attribute, arns) in [
             ("encrypters", &self.encrypters),
@@ -135,7 +139,7 @@ impl BackupKey {
         }
         let found: Option<Value> = serde_json::from_str(&seen.policy).ok();
         if found.map(sorted) != Some(sorted(self.policy(&seen.arn))) {
-            drift.push("the policy says something else about who may do what".to_owned());
+            drift.push("the key policy differs from the configured one".to_owned());
         }
         match seen.rotation_days {
             None => drift.push("the key is never rotated".to_owned()),
@@ -243,7 +247,7 @@ mod tests {
         assert_eq!(told(|_| {}), "");
         assert_eq!(
             told(|key| key.decrypters.clear()),
-            "Nobody could read the backups"
+            "No principal could decrypt the backups"
         );
         assert_eq!(told(|key| key.encrypters[0].clear()), "Not an ARN");
         assert_eq!(told(|key| key.deletion_days = 1), "Invalid number of days");

@@ -310,10 +310,7 @@ mod tests {
         assert_eq!(told(|_| {}), Vec::<String>::new());
         assert_eq!(told(|config| config.s3 = None), [": Backups go nowhere"]);
         let open = told(|config| config.keys = Keys::default());
-        assert_eq!(
-            open,
-            ["recipients: Backups would be readable for everybody"]
-        );
+        assert_eq!(open, ["recipients: Backups would not be encrypted"]);
         let both = told(|config| config.keys.kms_key_id = Some("alias/a".to_owned()));
         assert_eq!(both, ["recipients: Two kinds of keys"]);
         let reserved = told(|config| config.name = "final".to_owned());

@@ -201,7 +201,7 @@ fn read_mode(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
             &["key_mode"],
             "Invalid mode of a key",
             format!(
-                "\"{text}\" is none of {}: the owner reads the key, at most its group too, and nobody else.{near}",
+                "\"{text}\" is none of {}: only the owner, and optionally the group, may read the key.{near}",
                 modes.join(", ")
             ),
         );

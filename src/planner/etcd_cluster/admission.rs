@@ -166,7 +166,7 @@ fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Pr
             format!("Host {} has no address {}", node.host, node.address),
             format!(
                 "etcd could not listen there. The host has {}. Set address = \"…\" in node \
-                 \"{key}\"; what other hosts are told is advertise.",
+                 \"{key}\"; advertise sets the address that other hosts connect to.",
                 host.addresses.join(", ")
             ),
         );
@@ -233,7 +233,7 @@ fn way_out(owner: &str, host: &str) -> String {
         return String::new();
     };
     format!(
-        " If {owner} is in no state and nobody wants it, take it over with `tofu import \
+        " If {owner} is in no state and you no longer need it, take it over with `tofu import \
          {kind}.ADDRESS {name}@{host}` and destroy it."
     )
 }

@@ -40,7 +40,7 @@ pub(super) fn check_begun(
         if is != should {
             problems.error(
                 &[attribute],
-                format!("The creation of cluster {} was begun otherwise", desired.name),
+                format!("An unfinished creation of cluster {} used other settings", desired.name),
                 format!(
                     "Its member on {called} was started with {attribute} {is}, and this one has {should}. To \
                      complete it, {way}, and apply; change that afterwards. Nothing was changed."

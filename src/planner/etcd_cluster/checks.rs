@@ -195,7 +195,7 @@ const CHECKS: [Check<View>; 27] = [
             problems.error(
                 &["issuer"],
                 "The cluster is on its way to another CA",
-                "Some members trust that one alone by now, and would let in nobody with a certificate of this one. Name it as the \
+                "Some members already trust only the new CA, and would reject certificates from this one. Name the new CA as the \
                  issuer again, and apply; then change back. Nothing was changed.",
             );
         }

@@ -180,7 +180,7 @@ pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
             &["restore"],
             "Members leave by an apply of their own",
             format!(
-                "Node \"{}\" leaves, and would go on with the data of before while the others get that of the backup. Restore \
+                "Node \"{}\" leaves, and would keep its old data while the others get that of the backup. Restore \
                  first, with all nodes as they were; name those whose hosts are lost in gone_nodes. Nothing was changed.",
                 gone.key
             ),
@@ -326,7 +326,7 @@ mod tests {
         }
         let blocked = plan(&wanted, &seen).blocked;
         let reason =
-            "3 (10.0.1.13) cannot leave: no member that sees a quorum told the member list";
+            "3 (10.0.1.13) cannot leave: no member that sees a quorum returned the member list";
         assert!(blocked[0].starts_with(reason), "{blocked:?}");
     }
 

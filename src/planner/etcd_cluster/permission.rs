@@ -139,7 +139,7 @@ mod tests {
         let mut wanted = desired.clone();
         wanted.options.set("snapshot-count", "20000");
         expect![[r#"
-            blocked: 1 (10.0.1.11) needs a restart, but no member that sees a quorum told the member list and the alarms (etcdserver: user name not found)
+            blocked: 1 (10.0.1.11) needs a restart, but no member that sees a quorum returned the member list and the alarms (etcdserver: user name not found)
         "#]].assert_eq(&planned(&wanted, &seen));
     }
 }

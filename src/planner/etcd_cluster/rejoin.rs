@@ -204,7 +204,7 @@ fn is_misled(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostF
 fn obstacle(desired: &Desired, observed: &Observed) -> Option<String> {
     if let Some(stranger) = unknown_members(desired, observed).first() {
         return Some(format!(
-            "the member list has {}, which is no node of this cluster; if nobody needs it, remove it \
+            "the member list has {}, which is no node of this cluster; if you do not need it, remove it \
              with `etcdctl member remove {:x}`",
             called(stranger),
             stranger.id

@@ -154,7 +154,7 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
     {
         let begun = mark.trigger.as_deref().unwrap_or_default();
         return blocked(vec![format!(
-            "a restore of {} was begun and not finished, so members may have data of different times. Give the \
+            "a restore of {} is unfinished, so members may have data from different times. Give the \
              cluster the block restore with trigger = \"{begun}\" again, or a backup with a new trigger, and apply",
             mark.backup
         )]);
@@ -177,7 +177,7 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
             Ok(_) => return None,
             Err(reason) => {
                 return blocked(vec![format!(
-                    "{reason}. The backup waits for that, or that member would go on with the data of before. Give nodes as \
+                    "{reason}. The backup waits for that, or that member would keep its old data. Give nodes as \
                      they were, restore, and change them by another apply"
                 )]);
             }

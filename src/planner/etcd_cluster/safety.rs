@@ -57,7 +57,7 @@ pub enum Unsafe {
     #[error("the members do not agree on one cluster and one leader")]
     Split,
     /// Members that see a quorum did not tell their list or the alarms.
-    #[error("no member that sees a quorum told the member list and the alarms ({why})")]
+    #[error("no member that sees a quorum returned the member list and the alarms ({why})")]
     Unanswered {
         /// What they said instead.
         why: String,

@@ -29,7 +29,7 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
                 called(member)
             ),
             format!(
-                "{}. No apply removes what it did not add.\nHint: If nobody needs it, run `etcdctl member \
+                "{}. No apply removes what it did not add.\nHint: If you do not need it, run `etcdctl member \
                  remove {:x}`.",
                 if member.is_learner {
                     "It is a learner, and etcd takes one at a time"
@@ -180,7 +180,7 @@ mod tests {
             sleeps,
             &expect![[r"
             Cluster k8s: etcd-k8s-2.service on 10.0.1.12 starts something else than was written
-            Because of /etc/systemd/system/etcd-k8s-2.service.d/limit.conf it starts `/bin/sleep 1000` as etcd. A drop-in belongs to whoever made it: no apply removes it.
+            Because of /etc/systemd/system/etcd-k8s-2.service.d/limit.conf it starts `/bin/sleep 1000` as etcd. The provider does not manage this drop-in: no apply removes it.
             Hint: Remove it on 10.0.1.12, then run `systemctl daemon-reload` and `systemctl restart etcd-k8s-2.service`."]],
         );
     }
@@ -225,7 +225,7 @@ mod tests {
             &expect![[r"
             Cluster k8s: the member list has member abc (), which is no node
             It counts for the quorum. No apply removes what it did not add.
-            Hint: If nobody needs it, run `etcdctl member remove abc`."]],
+            Hint: If you do not need it, run `etcdctl member remove abc`."]],
         );
     }
 

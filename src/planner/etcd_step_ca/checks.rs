@@ -98,8 +98,8 @@ fn earlier(desired: &Desired, observed: &Observed, problems: &mut Problems) {
                 &["name"],
                 format!("What an earlier creation of CA {name} left is removed first"),
                 format!(
-                    "{} began it on {called} with other settings and did not finish it. Nobody has \
-                     certificates from it. Its keys are kept in /etc/deleted there.",
+                    "{} began it on {called} with other settings and did not finish it. No certificates \
+                     from it are in use. Its keys are kept in /etc/deleted there.",
                     journal.by
                 ),
             ),

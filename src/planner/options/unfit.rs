@@ -52,7 +52,7 @@ impl Options {
                 );
                 refuse(
                     "cipher-suites",
-                    "Nobody could connect with these suites",
+                    "No client could connect with these suites",
                     detail,
                 );
             }

@@ -42,7 +42,7 @@ pub(super) const FLAGS: &[Flag] = &[
     Flag {
         name: "timeout",
         value: "SECONDS",
-        about: "how long a host is waited for (default: 5)",
+        about: "how long to wait for a host (default: 5)",
     },
 ];
 

@@ -73,7 +73,7 @@ pub(super) fn check(values: &Value) -> Diagnostics {
     }
     let secrets = secrets(values);
     if has_any(&secrets) && values.get("secrets_version").is_null() {
-        let detail = "Write-only attributes stand in no state, so nobody sees when they change. Set secrets_version = 1, \
+        let detail = "Write-only attributes are not stored in the state, so the provider cannot detect changes to them. Set secrets_version = 1, \
                       and another number whenever one of them changes.";
         let place = Path::attribute("secrets_version");
         diagnostics.push(Diagnostic::error("The secrets have no version", detail).at(place));

@@ -90,7 +90,7 @@ impl Kind for EtcdBackupSchedule {
         let mut diagnostics = Diagnostics::new();
         diagnostics.warning(
             format!("Backups of cluster {cluster} stay"),
-            format!("They lie in {location}, and no new ones are taken. Delete them when nobody needs them."),
+            format!("They are in {location}, and no new ones are taken. Delete them when you no longer need them."),
         );
         diagnostics
     }

@@ -38,7 +38,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "issuer",
             issuer::ty(),
             "A CA instead of a cluster: `etcd_step_ca.NAME.issuer`. Its keys are looked at every 5 minutes, saved when they \
-             have changed, and kept for a year. Whoever can decrypt them is let into all that trusts the CA: give them \
+             have changed, and kept for a year. Anyone who can decrypt them can access everything that trusts the CA: give them \
              recipients of their own.",
         ),
         Attribute::optional_computed(
@@ -68,7 +68,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         Attribute::optional(
             "secrets_version",
             Type::Number,
-            "Needed with write-only attributes, which stand in no state: they are written to the hosts when this number \
+            "Needed with write-only attributes, which are not stored in the state: they are written to the hosts when this number \
              changes.",
         ),
     ];
@@ -138,7 +138,7 @@ fn rehearsal() -> NestedBlock {
         Attribute::required(
             "node",
             Type::String,
-            "Node whose host does it, while all members are healthy. It must be able to decrypt, so whoever breaks into it can \
+            "Node whose host does it, while all members are healthy. It must be able to decrypt, so an attacker on that host can \
              read backups.",
         ),
         text("schedule", "When, as `schedule` of the backups. One that was missed or has failed follows a later backup. Default: `Sun 04:00`."),text(

@@ -80,7 +80,7 @@ pub(super) async fn take(
     };
     diagnostics.warning(
         format!("The last snapshot of cluster {name} is kept"),
-        format!("It lies in {location}. Delete it when nobody needs it."),
+        format!("It is in {location}. Delete it when you no longer need it."),
     );
     Ok(diagnostics)
 }

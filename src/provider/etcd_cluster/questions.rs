@@ -199,7 +199,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
             if wanted.is_none() && context.downloads.is_believed() {
                 let file = release.file_name();
                 let warning = Diagnostic::warning(
-                    format!("Nobody but the mirror says what {file} is"),
+                    format!("Only the mirror's checksum verifies {file}"),
                     format!(
                         "This provider does not know its SHA-256, so it believes the checksum file of the mirror.\nHint: \
                          Put a line with the SHA-256 that the project publishes and {file} into a file, and set \
@@ -261,7 +261,7 @@ pub(super) async fn ask_backup(
             Diagnostic::error(format!("There is no member {survivor}"), detail)
         } else {
             Diagnostic::warning(
-                format!("Cluster {name} goes on with the data of member {survivor} alone"),
+                format!("Cluster {name} continues with the data of member {survivor} alone"),
                 "What that member had not got yet is lost, and all others get its data. This is for a quorum that is lost \
                  for good.",
             )

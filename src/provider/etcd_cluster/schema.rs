@@ -128,7 +128,7 @@ fn wanted() -> Vec<Attribute> {
             "defragmentation_hour",
             Type::Number,
             "Hour of the day (UTC) at which timers on the hosts give free space in the databases back to the disk, one \
-             member after the other. A member answers nobody meanwhile, so it is done only if a third of its file is free, \
+             member after the other. A member serves no requests meanwhile, so it is done only if a third of its file is free, \
              no change is under way, and all members are healthy; the leader hands over before. Default: none. An apply does \
              it in any case before a database is full.",
         ),

@@ -160,7 +160,7 @@ impl DataSource for EtcdDiscovery {
         Schema {
             version: 0,
             block: Block {
-                description: "What this provider made on hosts, whichever state it stands in, and the configuration that \
+                description: "What this provider made on hosts, whichever state it is in, and the configuration that \
                               imports it. `terraform-provider-etcd discover HOST...` prints the same."
                     .to_owned(),
                 attributes: vec![

@@ -100,7 +100,7 @@ impl DataSource for EtcdStatus {
                     computed(
                         "health",
                         Type::String,
-                        "The worst of all: `ready`, `warning` (it serves, and somebody should look), `unknown` (it could \
+                        "The worst of all: `ready`, `warning` (it serves, but needs attention), `unknown` (it could \
                          not be asked) or `critical`.",
                     ),
                     computed(

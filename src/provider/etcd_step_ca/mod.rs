@@ -33,7 +33,7 @@ impl Kind for EtcdStepCa {
 
     const MAY: &'static str = "restart step-ca";
 
-    const KEPT: &'static str = " The key of the root is in it: whoever has that is let into everything that still trusts \
+    const KEPT: &'static str = " The key of the root is in it: anyone with that key can access everything that still trusts \
                                 this CA.";
 
     fn schema() -> Schema {

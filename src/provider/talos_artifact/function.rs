@@ -24,7 +24,7 @@ impl Function for SchematicId {
             summary: "The id that an Image Factory gives to a schematic",
             description: "Computes the id of a schematic without asking a factory. What a factory refuses \
                           (an unknown field, a value of another type) is refused here too. A factory \
-                          that knows who asks gives other ids, because it writes the owner into the \
+                          that authenticates its users gives other ids, because it writes the owner into the \
                           schematic.",
         }
     }

@@ -181,7 +181,7 @@ impl LockedImage {
                     Err(TryLockError::WouldBlock) => {
                         let by = fs::read_to_string(&path).unwrap_or_default();
                         let by = if by.is_empty() {
-                            "somebody else".to_owned()
+                            "another operation".to_owned()
                         } else {
                             by
                         };

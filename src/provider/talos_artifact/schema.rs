@@ -16,7 +16,7 @@ pub(super) fn schema() -> Schema {
                           imager on a host of yours, and brought to storages and a registry. The block \
                           needs `provider = etcd`, because its name does not begin with `etcd_`. There is no \
                           import: after the loss of a state, the files that are there are taken over by \
-                          their size, and never removed, because who wrote them stood in the state."
+                          their size, and never removed, because only the state recorded which resource wrote them."
                 .to_owned(),
             attributes: attributes(),
             blocks: blocks(),

@@ -41,11 +41,10 @@ pub(super) fn proxmox_block() -> NestedBlock {
         name: "proxmox",
         nesting: Nesting::List,
         block: Block {
-            description:
-                "Put the image on a storage of the Proxmox cluster. May stand several times. A \
-                          storage tells the size of a file and nothing of its content: one that \
-                          somebody replaces with another of the same size is not noticed."
-                    .to_owned(),
+            description: "Put the image on a storage of the Proxmox cluster. May be repeated. A \
+                          storage reports the size of a file but not its content, so \
+                          the provider cannot detect a replacement of the same size."
+                .to_owned(),
             attributes: vec![
                 Attribute::required(
                     "storage",
@@ -92,8 +91,8 @@ pub(super) fn outputs() -> Vec<Attribute> {
         ),
         text(
             "installer_image_digest",
-            "Reference of the installer by digest, which nobody can move. Where the factory's own installer \
-             is used, an apply asks the factory for it; null if it does not tell.",
+            "Reference of the installer by digest, which is immutable. Where the factory's own installer \
+             is used, an apply asks the factory for it; null if the factory does not report it.",
         ),
         text(
             "sha256",

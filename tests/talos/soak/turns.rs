@@ -124,7 +124,7 @@ fn two_applies_of_a_factory_image_give_one_upload() -> Outcome {
         scene.proxmox.count("POST", "/upload") == 1
     })?;
     let other = Apply::start(&second)?;
-    other.until_it_says("somebody else has the image in hand: waiting")?;
+    other.until_it_says("another operation has locked the image: waiting")?;
     scene.proxmox.release_tasks();
     one.end()?;
     other.end()?;

@@ -86,7 +86,7 @@ pub(super) fn certificates(
         }
         if certificate.ends_ms() <= host.now_ms {
             found.push(drift(
-                format!("the {role} certificate has expired, and nobody trusts it"),
+                format!("the {role} certificate has expired, and is no longer accepted"),
                 remedy,
             ));
         } else if is_late(certificate, host.now_ms) {

@@ -606,9 +606,9 @@ fn a_list_that_nobody_told_disrupts_nobody() {
         tuned,
         mute,
         &expect![[r#"
-            blocked: 2 (10.0.1.12) needs a restart, but no member that sees a quorum told the member list and the alarms (member list: permission denied)
-            blocked: 3 (10.0.1.13) needs a restart, but no member that sees a quorum told the member list and the alarms (member list: permission denied)
-            blocked: 1 (10.0.1.11) needs a restart, but no member that sees a quorum told the member list and the alarms (member list: permission denied)
+            blocked: 2 (10.0.1.12) needs a restart, but no member that sees a quorum returned the member list and the alarms (member list: permission denied)
+            blocked: 3 (10.0.1.13) needs a restart, but no member that sees a quorum returned the member list and the alarms (member list: permission denied)
+            blocked: 1 (10.0.1.11) needs a restart, but no member that sees a quorum returned the member list and the alarms (member list: permission denied)
         "#]],
     );
 }

@@ -327,7 +327,7 @@ fn a_stranger_in_the_list_is_named_and_nobody_joins() {
         3,
         moved,
         &expect![[r#"
-        blocked: 2 (10.0.1.12) cannot join: the member list has member 8e9e0032 (https://10.0.1.99:2380), which is no node of this cluster; if nobody needs it, remove it with `etcdctl member remove 8e9e0032`
+        blocked: 2 (10.0.1.12) cannot join: the member list has member 8e9e0032 (https://10.0.1.99:2380), which is no node of this cluster; if you do not need it, remove it with `etcdctl member remove 8e9e0032`
     "#]],
     );
 }

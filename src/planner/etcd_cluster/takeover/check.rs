@@ -167,7 +167,7 @@ fn unfit(
         let why = host
             .etcd
             .as_ref()
-            .map_or("nobody asked it", |etcd| &etcd.error);
+            .map_or("it was not queried", |etcd| &etcd.error);
         let hint = format!(
             "See that it is well, and that it lets in its own server certificate {} as a client's.",
             origin.server.certificate
@@ -237,7 +237,7 @@ fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
             "The cluster has more members",
             format!(
                 "It is taken over whole, and no node has {}. Nothing was changed.\nHint: Add a node for each, or \
-                 remove those that nobody needs with `etcdctl member remove`.",
+                 remove those that you do not need with `etcdctl member remove`.",
                 others.join(", ")
             ),
         );
@@ -316,7 +316,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
             &["take_over"],
             format!("Cluster {}: certificates of the older tool end in {days} days", desired.name),
             format!(
-                "The first is one of {}, and nobody renews it.\nHint: Let all clients trust the CA {} too, take \
+                "The first is one of {}, and nothing renews it.\nHint: Let all clients trust the CA {} too, take \
                  take_over out, and apply before that day.",
                 desired.called(key),
                 desired.issuer.name

@@ -198,7 +198,7 @@ fn half_a_cluster_is_refused_with_the_rest_of_it() {
     expect![[r#"
         The cluster has more members
         It is taken over whole, and no node has member 8e9e0033 (https://10.0.1.13:2380). Nothing was changed.
-        Hint: Add a node for each, or remove those that nobody needs with `etcdctl member remove`.
+        Hint: Add a node for each, or remove those that you do not need with `etcdctl member remove`.
     "#]].assert_eq(&told(&half, &seen));
     let mut seen = older(&whole);
     relist(&mut seen, |members| members[2].is_learner = true);

@@ -117,7 +117,7 @@ fn refuses_suites_for_rsa_alone_where_tls_1_3_is_ruled_out() {
     assert_eq!(check("3.5.35", &[rsa]), [""; 0]);
     assert_eq!(
         check("3.5.35", &[rsa, ("tls-max-version", "TLS1.2")]),
-        ["error extra_options.cipher-suites: Nobody could connect with these suites"]
+        ["error extra_options.cipher-suites: No client could connect with these suites"]
     );
 }
 

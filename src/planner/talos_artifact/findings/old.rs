@@ -39,8 +39,8 @@ pub(in crate::talos_artifact) fn exchanged(
     let wrote = file.bytes.size_bytes;
     (*size != wrote).then(|| {
         format!(
-            "{}:{} on {} has {size} bytes, and this resource wrote {wrote}: somebody put another file \
-             there.",
+            "{}:{} on {} has {size} bytes, and this resource wrote {wrote}: the file was \
+             replaced.",
             file.storage, file.volume, file.node
         )
     })

@@ -46,7 +46,7 @@ pub(super) fn block() -> NestedBlock {
             "gone_nodes",
             Type::list(Type::String),
             "Keys of nodes whose hosts are lost for good. All others must answer, because a member that still ran could \
-             serve the former data; only for these nobody waits. One that comes back all the same joins anew. A new cluster \
+             serve the former data; the restore skips only these. One that comes back anyway rejoins the cluster. A new cluster \
              that names all nodes of a former one takes its place at the CA.",
         ),
         text("cluster", "Name of the cluster that the backup is of. Default: that of this one."),

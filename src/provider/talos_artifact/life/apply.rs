@@ -190,8 +190,8 @@ pub(in crate::talos_artifact) async fn update(
         for place in planner_artifact::forget_unreachable(&desired, &mut observed) {
             diagnostics.warning(
                 format!("{place} was forgotten"),
-                "Nobody wants it there any more, and its storage does not answer: it stays when that \
-                 comes back.",
+                "It is no longer configured there, and its storage does not answer: the file will remain when the \
+                 storage is back.",
             );
         }
     }

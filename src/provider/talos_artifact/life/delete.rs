@@ -71,7 +71,7 @@ pub(in crate::talos_artifact) fn plan_delete(
         diagnostics.warning(
             "Others may use what is removed",
             format!(
-                "Of other states nothing is known here. Whoever took over a file of this resource there \
+                "The provider cannot see other states. Any resource that took over a file of this resource there \
                  (\"A file of this name is there\"), and machines that boot from it, will miss it: {}.",
                 go.join(", ")
             ),

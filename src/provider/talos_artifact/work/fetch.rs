@@ -33,7 +33,7 @@ impl ArtifactWork<'_> {
         if answered != id.as_str() {
             return Err(Fault::Refused {
                 why: format!("the factory calls the schematic {answered}, and here it is {id}"),
-                hint: "a factory that knows who asks gives ids of its own: put its login into the \
+                hint: "a factory that authenticates its users gives ids of its own: put its login into the \
                        factory block of the provider, and plan again. Without a login this is a defect; \
                        please report it with the schematic."
                     .to_owned(),
@@ -164,7 +164,7 @@ impl ArtifactWork<'_> {
         let Some(found) = found else {
             return Err(Fault::Refused {
                 why: format!("there is no {text}"),
-                hint: "somebody deleted the image in the registry: apply its artifact again."
+                hint: "the image was deleted from the registry: apply its artifact again."
                     .to_owned(),
                 place: None,
             });

@@ -40,7 +40,7 @@ impl ArtifactWork<'_> {
                         place.volid(),
                         wanted.size_bytes
                     ),
-                    hint: "somebody else put another file there: give another file_name, or set \
+                    hint: "a different file already has this name: give another file_name, or set \
                            overwrite = true."
                         .to_owned(),
                     place: Some("file_name"),

@@ -176,7 +176,7 @@ impl<'a> ArtifactWork<'a> {
         if let Err(images::Error::Busy { by }) = &slot
             && !self.has_waited.swap(true, Ordering::Relaxed)
         {
-            tracing::info!(by, "somebody else has the image in hand: waiting");
+            tracing::info!(by, "another operation has locked the image: waiting");
         }
         Ok(slot?)
     }
@@ -206,7 +206,7 @@ impl<'a> ArtifactWork<'a> {
         self.warn(Diagnostic::warning(
             format!("{what} stays"),
             "Another resource of this configuration uses it. If that one has taken it over as a file that \
-             was there, it will not remove it either: delete the file by hand when nobody needs it.",
+             was there, it will not remove it either: delete the file by hand when you no longer need it.",
         ));
     }
 }
