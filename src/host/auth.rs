@@ -154,7 +154,7 @@ impl Login<'_> {
         let hashes = match self.handle.best_supported_rsa_hash().await {
             Ok(Some(Some(hash))) => vec![hash],
             Ok(Some(None)) => vec![],
-            // The server does not say: servers of before 2016 do not know them either.
+            // The server does not say: servers older than 2016 lack them too.
             Ok(None) | Err(_) => vec![HashAlg::Sha512, HashAlg::Sha256],
         };
         self.rsa_hashes = Some(hashes.clone());

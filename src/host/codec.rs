@@ -1,7 +1,7 @@
 //! Answers of helpers, with every text in them fit to be shown.
 //!
 //! A host may lie, and any user of it can name a process or a file. So no text of an answer reaches the
-//! rest of the provider as it was sent: each message passes here, whoever asked. What is compared or parsed
+//! rest of the provider as it was sent: each message passes here on any call. What is compared or parsed
 //! and not shown, such as a certificate, is named by the test `generated`, which writes `gen/texts.rs`.
 
 use std::{collections::HashMap, hash::BuildHasher, marker::PhantomData};

@@ -10,7 +10,7 @@ use crate::{
     refusal::Refusal,
 };
 
-/// Why there is no helper to talk to on a host. Cheap to clone: all who wait for a host get it.
+/// Why there is no helper to talk to on a host. Cheap to clone: each caller for a host gets it.
 ///
 /// `Display` is a fragment without its source; [`Error::hint`] is the next step.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -83,7 +83,7 @@ pub enum Error {
     Login {
         /// The host.
         host: String,
-        /// Who.
+        /// The user.
         user: String,
         /// Each identity and what came of it.
         tried: Vec<String>,
@@ -128,7 +128,7 @@ pub enum Error {
     Start {
         /// The host.
         host: String,
-        /// Who logged in.
+        /// The login user.
         user: String,
         /// What it was.
         refusal: Refusal,
@@ -158,7 +158,7 @@ fn quoted(output: &str) -> String {
 /// Why the key of a host cannot be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostKeyError {
-    /// Nobody has vouched for it.
+    /// Nothing has vouched for it.
     #[error("the host key of {host} is not known: it shows {kind} {fingerprint}")]
     Unknown {
         /// As in known hosts, with the port if it is not 22.

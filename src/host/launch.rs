@@ -71,7 +71,7 @@ pub(crate) enum Trust {
     Hash,
 }
 
-/// Who starts it and how.
+/// Its user and how it starts.
 pub(crate) struct Launch<'a> {
     pub(crate) host: &'a str,
     pub(crate) user: &'a str,
@@ -204,7 +204,7 @@ impl Launch<'_> {
         let sudo = match (self.user, self.sudo_password) {
             ("root", _) => String::new(),
             (_, None) => "sudo -n -- ".to_owned(),
-            // -k: a password that is remembered would leave ours for whoever reads next.
+            // -k: a password that is remembered would leave ours for the next reader.
             (_, Some(_)) => format!("sudo -S -k -p {prompt} -- "),
         };
         let mut command = format!(

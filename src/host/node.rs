@@ -67,12 +67,12 @@ const PROBE: Duration = Duration::from_secs(5);
 /// The client of the helper's interface.
 pub type Client = NodeClient<InterceptedService<Channel, Operator>>;
 
-/// Puts on every call who makes it.
+/// Adds the operator to every call.
 #[derive(Clone, Debug)]
 pub struct Operator(MetadataValue<Ascii>);
 
 impl Operator {
-    /// `text` names who works on the hosts; other than printable ASCII becomes `?`.
+    /// `text` names the operator; other than printable ASCII becomes `?`.
     pub(crate) fn new(text: &str) -> Self {
         let text: String = text
             .chars()
@@ -481,7 +481,7 @@ impl NodeError {
         )
     }
 
-    /// Whether the same call can succeed soon without anybody doing anything.
+    /// Whether the same call can succeed soon without intervention.
     pub fn is_transient(&self) -> bool {
         match &self.kind {
             NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. } => true,

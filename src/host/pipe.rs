@@ -103,7 +103,7 @@ impl Pipe {
     }
 }
 
-/// Carries the output until the program ends or nobody reads any more.
+/// Carries the output until the program ends or its reader is gone.
 async fn pump(
     mut read: ChannelReadHalf,
     write: ChannelWriteHalf<Msg>,

@@ -1,4 +1,4 @@
-//! One connection per host and login, shared by all who work on it.
+//! One connection per host and login, shared by all its callers.
 //!
 //! Connects on first use, to many hosts side by side, and once per host however many ask. Notices
 //! dead connections and makes new ones; repeats only what can succeed by itself.
@@ -32,9 +32,9 @@ const ATTEMPTS: u32 = 3;
 /// chance, so that many connections do not return in step.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Who was silent for the whole deadline is waited for only so long in the minute after: each look at the
-/// hosts of a cluster would wait for the one that is off. One that is back answers the second packet, which
-/// is sent a second after the first (RFC 6298, section 2).
+/// A host that timed out gets only this long in the minute after: otherwise each observation of a cluster
+/// would wait for the one that is off. One that is back answers the second packet, which is sent a second
+/// after the first (RFC 6298, section 2).
 const BRIEF: Duration = Duration::from_secs(2);
 const REMEMBERED: Duration = Duration::from_mins(1);
 
@@ -71,7 +71,7 @@ struct Known {
 #[derive(Default)]
 struct State {
     node: Option<Node>,
-    /// The last failure and when it was known: for those who had asked before.
+    /// The last failure and when it was known: for callers already waiting.
     failed: Option<(Instant, Error)>,
 }
 
@@ -90,8 +90,8 @@ pub struct Lease {
 }
 
 impl Pool {
-    /// `operator` names who works on the hosts ("tofu apply by root@ci, pid 4711"); it is told to
-    /// the helpers for their log and locks.
+    /// `operator` names this run ("tofu apply by root@ci, pid 4711"); it is told to the helpers
+    /// for their log and locks.
     pub fn new(helpers: HelperSource, operator: &str) -> Self {
         Self::make(helpers, operator, CACHE, None)
     }
@@ -232,7 +232,7 @@ impl Connections {
             let began = Instant::now();
             match self.attempt(target).await {
                 Ok(node) => return Ok(node),
-                // Whoever did not answer for the whole deadline will not in the next second.
+                // A host silent for the whole deadline won't answer in the next second.
                 Err(error @ Error::Timeout { .. }) => return Err(error),
                 // Nor will one that the network looked for in vain for seconds.
                 Err(error)

@@ -68,7 +68,7 @@ impl Profile {
     }
 }
 
-/// One way to prove who logs in.
+/// One way to authenticate.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Identity {
     /// A private key in a file.

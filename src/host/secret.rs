@@ -1,6 +1,6 @@
 //! A text that must not be seen: passwords, passphrases, private keys by value.
 //!
-//! It can be compared and hashed in memory, because connections are shared by who logs in how; it
+//! It can be compared and hashed in memory, because connections are shared by login details; it
 //! is wiped when dropped and has no `Display`.
 
 use std::{

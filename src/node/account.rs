@@ -87,8 +87,8 @@ fn group_of(desired: &User) -> &str {
     }
 }
 
-/// Enters `owner` among those that need a user and its group. Who needs the user of the name of the group needs
-/// that too: older builds made both as one.
+/// Enters `owner` among those that need a user and its group. An owner of the user named like the group needs
+/// the group too: older builds made both as one.
 pub(crate) fn enter(
     root: &Root,
     ledger: &mut Ledger,

@@ -21,7 +21,7 @@ use crate::{failure::Failed, ids::Ids};
 const UNFINISHED: &str = ".etcd-node-new";
 
 /// Writes `content` to `path` by rename in the same directory; owner and mode are right before the
-/// name is, so nobody ever reads a key that is not yet theirs alone.
+/// name is, so no other user can ever read a key.
 pub(crate) fn write(path: &Path, content: &[u8], ids: Ids, mode: u32) -> Result<(), Failed> {
     replace(path, |temporary| {
         let mut file = OpenOptions::new()

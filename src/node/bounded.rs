@@ -26,7 +26,7 @@ pub(crate) struct Content {
 /// # Errors
 /// Also for a link, anything else that is no file, and one that is too large.
 pub(crate) fn read(path: &Path) -> io::Result<Content> {
-    // A pipe that nobody writes to would hold up its opening.
+    // A pipe without a writer would hold up its opening.
     let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
     let opened = OpenOptions::new().read(true).custom_flags(flags).open(path);
     content(opened.map_err(|error| {

@@ -1,4 +1,4 @@
-//! Work that is finished even when whoever asked for it is gone.
+//! Work that is finished even when its caller is gone.
 
 use std::collections::BTreeMap;
 

@@ -119,7 +119,7 @@ async fn defragment(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
     client.defragment().await.map(|_| ()).map_err(failed)
 }
 
-/// It votes, sees a quorum, and nobody doubts its data.
+/// It votes, sees a quorum, and its data is undisputed.
 fn is_healthy(fact: &EtcdFact) -> bool {
     let is_corrupt = fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT");
     fact.reachable && fact.linearizable && !fact.is_learner && !is_corrupt

@@ -1,4 +1,4 @@
-//! Whom a file belongs to.
+//! The owner of a file.
 
 use std::{fs::Metadata, os::unix::fs::MetadataExt};
 

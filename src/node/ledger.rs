@@ -1,7 +1,7 @@
-//! What we made on this host and who uses it. Nothing that is not in it is replaced or removed.
+//! What we made on this host and its owners. Nothing that is not in it is replaced or removed.
 //!
-//! Whoever changes it holds the host's lock. A change is entered before it is made (`pending`) and
-//! confirmed afterwards, so that what a killed run leaves is known to be ours.
+//! A writer holds the host's lock. A change is entered before it is made (`pending`) and confirmed
+//! afterwards, so that what a killed run leaves is known to be ours.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,7 +23,7 @@ use crate::{
 pub(crate) const HOME: &str = "/var/lib/etcd-node";
 const FILE: &str = "/var/lib/etcd-node/ledger.json";
 /// Written after it, and read where it is gone or broken: without a ledger nothing on the host would
-/// be ours any more, and nobody could mend or remove it.
+/// be ours any more, and no run could mend or remove it.
 const COPY: &str = "/etc/etcd-node/ledger.json";
 const FORMAT: u32 = 1;
 
@@ -36,7 +36,7 @@ pub(crate) struct Ledger {
     serial: u64,
     /// Version of the helper that wrote it last.
     written_by: String,
-    /// Goes into hashes of secrets, which leave the host, so that nobody can guess by them.
+    /// Goes into hashes of secrets, which leave the host, so that they don't help guessing.
     salt: String,
     /// Resources by name: `etcd_cluster/k8s`.
     pub(crate) owners: BTreeMap<String, Owner>,
@@ -111,7 +111,7 @@ pub(crate) enum SharedKind {
 /// Whose a path is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Standing<'a> {
-    /// Nobody's that we know.
+    /// No known owner.
     Unknown,
     Own,
     Shared,
@@ -131,7 +131,7 @@ impl Ledger {
         }
     }
 
-    /// Reads it; a host without one is new. An older one that somebody put in its place knows less than
+    /// Reads it; a host without one is new. An older one that a person put in its place knows less than
     /// its copy, which then counts.
     pub(crate) fn load(root: &Root) -> Result<Self, Failed> {
         let copy = || record::read(&root.at(COPY), FORMAT);

@@ -1,4 +1,4 @@
-//! Locks that end with their holder: `flock` on a file that says who holds it.
+//! Locks that end with their holder: `flock` on a file that names the holder.
 
 use std::{
     collections::HashMap,
@@ -12,8 +12,8 @@ use std::{
 
 use crate::{failure::Failed, proto::failure::Kind, root::Root};
 
-/// Where lock files are; gone after a reboot, like their holders. It is root's alone: whoever can open a
-/// file can also lock it.
+/// Where lock files are; gone after a reboot, like their holders. It is root's alone: a user that opens
+/// a file can also lock it.
 pub(crate) const DIRECTORY: &str = "/run/etcd-node/locks";
 
 /// Name of the lock on what several resources share on a host.
@@ -28,7 +28,7 @@ pub(crate) const CERTIFICATE_WAIT: Duration = Duration::from_mins(1);
 /// How often a lock that is taken is tried: another process gives no sign when it lets go.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// How long a lock is tried at least: whoever looks which locks there are holds each for a moment.
+/// How long a lock is tried at least: a process that lists the locks holds each for a moment.
 const MOMENT: Duration = Duration::from_millis(100);
 
 /// A held lock; dropping it gives it back.
@@ -43,7 +43,7 @@ impl Drop for Lock {
     }
 }
 
-/// Locks that the caller holds by name, each with the token of who took it, until it says so or goes
+/// Locks that the caller holds by name, each with the token of its taker, until it says so or goes
 /// away.
 #[derive(Debug, Default)]
 pub(crate) struct Held(Mutex<HashMap<String, (String, Lock)>>);
@@ -117,7 +117,7 @@ pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Res
                 failed.0.holder.clone_from(&by);
                 return Err(failed);
             }
-            // The directory went away with somebody who left the host.
+            // The directory went away with an owner that left the host.
             Err(error) if error.kind() == io::ErrorKind::NotFound && Instant::now() < deadline => {
                 pause();
             }
@@ -126,7 +126,7 @@ pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Res
     }
 }
 
-/// `None` if somebody else has it.
+/// `None` if another run has it.
 fn attempt(directory: &Path, path: &Path, holder: &str) -> io::Result<Option<Lock>> {
     DirBuilder::new()
         .recursive(true)
@@ -147,7 +147,7 @@ fn attempt(directory: &Path, path: &Path, holder: &str) -> io::Result<Option<Loc
         Err(fs::TryLockError::WouldBlock) => return Ok(None),
         Err(fs::TryLockError::Error(error)) => return Err(error),
     }
-    // Whoever left the host last removed the file: then this is not the lock that others see.
+    // The last owner to leave removed the file: then this is not the lock that others see.
     let same = fs::metadata(path).is_ok_and(|now| {
         file.metadata()
             .is_ok_and(|own| (own.dev(), own.ino()) == (now.dev(), now.ino()))
@@ -205,8 +205,8 @@ pub(crate) fn all(root: &Root) -> Vec<(String, String)> {
     held
 }
 
-/// Removes the files of locks that nobody holds, and the directories if none is left. The caller
-/// holds the host's lock, and gives its file back last.
+/// Removes the files of free locks, and the directories if none is left. The caller holds the
+/// host's lock, and gives its file back last.
 pub(crate) fn leave(root: &Root) {
     let directory = root.at(DIRECTORY);
     let Ok(entries) = fs::read_dir(&directory) else {

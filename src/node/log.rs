@@ -1,5 +1,5 @@
-//! An append-only account of what was done on this host, when and by whom. For people; it holds no
-//! content and no secrets.
+//! An append-only account of the work on this host, with time and operator. For people; it holds
+//! no content and no secrets.
 
 use std::{
     fs,
@@ -16,7 +16,7 @@ const FILE: &str = "/var/lib/etcd-node/log.jsonl";
 /// One line.
 #[derive(Debug, Serialize)]
 pub(crate) struct Line<'a> {
-    /// Who asked, as the provider says it.
+    /// The operator, from the provider.
     pub(crate) operator: &'a str,
     pub(crate) call: &'a str,
     pub(crate) owner: &'a str,

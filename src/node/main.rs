@@ -164,7 +164,7 @@ fn printable(text: &str) -> String {
 
 fn answer(result: Result<String, String>) -> ExitCode {
     match result {
-        // Whoever reads may have seen enough.
+        // The reader may have seen enough.
         Ok(text) => {
             let _ = io::stdout().write_all(printable(&text).as_bytes());
             ExitCode::SUCCESS

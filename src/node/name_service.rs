@@ -17,7 +17,7 @@ use crate::{program, root::Root};
 const LIMIT: Duration = Duration::from_secs(10);
 
 /// Entries that were found, by the program that told them, table and key: each file of a member asks
-/// for its user. What was not found is asked for again, since somebody may have added it.
+/// for its user. What was not found is asked for again, since a person may have added it.
 static KNOWN: Mutex<BTreeMap<(PathBuf, String, String), Vec<String>>> = Mutex::new(BTreeMap::new());
 
 /// Fields of the entry of a name or number in `table`, `passwd` or `group`, as in the file of that

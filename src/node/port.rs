@@ -1,4 +1,4 @@
-//! Who listens on a port, by the kernel's tables.
+//! The listener on a port, by the kernel's tables.
 
 use std::{collections::HashMap, fs};
 

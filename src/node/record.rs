@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{atomic, failure::Failed, ids::Ids, proto::failure::Kind};
 
-/// Files of ours are root's: 0 on a host, and whoever runs the test in a test.
+/// Files of ours are root's: 0 on a host, and the current user in a test.
 pub(crate) fn root_ids() -> Ids {
     Ids {
         uid: rustix::process::geteuid().as_raw(),
@@ -64,7 +64,7 @@ pub(crate) fn write<T: Serialize>(path: &Path, value: &T) -> Result<(), Failed> 
     atomic::write(path, &text, root_ids(), 0o600)
 }
 
-/// Version that is written into files, for whoever finds a format that is too new.
+/// Version that is written into files, for a build that finds the format too new.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// What `etcd-node --version` prints. Other versions of the helper read the second word of it, and the

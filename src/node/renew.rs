@@ -3,10 +3,10 @@
 //! Cheap and local until two thirds of the life are over. Then the present certificate vouches for
 //! its successor at each URL of the issuer file, the last good one first; the key stays.
 //!
-//! That a renewal would succeed is tried long before ([`proof`]): a port that somebody closes must not wait for that day.
+//! That a renewal would succeed is tried long before ([`proof`]): a newly closed port must not wait for that day.
 //!
 //! The certificate of a CA has a name that no cluster gets. One that an older build made has it only after its next
-//! apply, so each run looks for it until it is there, and from then on nobody passes for the CA without it.
+//! apply, so each run looks for it until it is there, and from then on no server passes for the CA without it.
 
 use std::{
     collections::BTreeSet,
@@ -303,7 +303,7 @@ async fn answers(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result
             Err(why) => whys.push(why),
         }
     }
-    // The same at each look.
+    // The same every time.
     whys.sort();
     Err(whys.join("; "))
 }
@@ -405,7 +405,7 @@ async fn ask(due: &Due, url: &str) -> Result<String, String> {
     Ok(chain_pem)
 }
 
-/// Whoever poses as the CA could answer with a certificate of its own: a successor has the same root and
+/// An impostor of the CA could answer with a certificate of its own: a successor has the same root and
 /// the same names. It is also good now: with clocks that differ, the present one is better.
 fn check_successor(
     before: &CertificateFact,

@@ -1,7 +1,7 @@
 //! Data of a member out of a snapshot.
 //!
-//! The data directory belongs to the user of the member, who could put a link anywhere in it. So everything that happens
-//! in there is done by programs that run as that user.
+//! The data directory belongs to the member's user, which could put a link anywhere in it. So everything that happens in
+//! there is done by programs that run as that user.
 
 use std::{
     fs::{self, OpenOptions},
@@ -49,7 +49,7 @@ pub(crate) fn stage(
     let part = place.with_added_extension("part");
     enter(root, header, operator)?;
     let failed = |error: &std::io::Error| Failed::io("writing", &place, error);
-    // It holds all that the cluster knows, and nobody may open it meanwhile.
+    // It holds all that the cluster knows, so it stays private meanwhile.
     let mut options = OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     let mut file = options.open(&part).map_err(|error| failed(&error))?;

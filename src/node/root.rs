@@ -27,7 +27,7 @@ impl Root {
         self.0.join(path.trim_start_matches('/'))
     }
 
-    /// Where a path that somebody sent is: absolute, and without `..`, doubled or trailing slashes,
+    /// Where a path from a request is: absolute, and without `..`, doubled or trailing slashes,
     /// because the ledger knows each thing by one name.
     pub(crate) fn wanted(&self, path: &str) -> Result<PathBuf, Failed> {
         let plain = path.len() > 1

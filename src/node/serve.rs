@@ -96,7 +96,7 @@ async fn on(
         _ = gone.wait_for(|gone| *gone) => {}
         () = ended => {}
     }
-    // Whoever asked is gone; what was begun is finished all the same, and nobody else begins before.
+    // The caller is gone; what was begun is finished all the same, and no other run begins before.
     busy.idle().await;
     drop(holds);
     Ok(())

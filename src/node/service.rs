@@ -195,7 +195,7 @@ impl Node for Service {
         let (root, held, busy) = (self.root.clone(), Arc::clone(&self.held), self.busy());
         let wire::UnlockRequest { name, token } = request.into_inner();
         if busy.runs(&name) {
-            // Whoever asked gave up waiting for it; nobody else begins before it has ended.
+            // The caller gave up waiting for it; no other run begins before it has ended.
             tokio::spawn(async move {
                 busy.without(&name).await;
                 held.release(&name, &token);
@@ -204,7 +204,7 @@ impl Node for Service {
         }
         let task = tokio::task::spawn_blocking(move || {
             held.release(&name, &token);
-            // Whoever left the host while this was held could not take its file away.
+            // An owner leaving the host while this was held could not remove its file.
             if root.at(ledger::HOME).exists() {
                 return Ok(());
             }
@@ -528,7 +528,7 @@ impl Node for Service {
         let request = request.into_inner();
         let about = about.of("", &request.cluster);
         let result = backup::send(self.root.clone(), &request).await;
-        // It holds all that the cluster knows, so the host remembers who took it.
+        // It holds all that the cluster knows, so the host logs the operator.
         about.log(&self.root, &result);
         Ok(Response::new(result?))
     }

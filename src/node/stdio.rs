@@ -69,7 +69,7 @@ fn output() -> io::Result<Output> {
     })
 }
 
-/// The connection. It says when its other end, or whoever held it here, is gone.
+/// The connection. It says when its other end, or its holder here, is gone.
 pub(crate) struct Connection {
     input: Input,
     output: Output,
@@ -102,7 +102,7 @@ impl Connection {
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        // HTTP/2 gave up, for example on pings that nobody answered.
+        // HTTP/2 gave up, for example on unanswered pings.
         self.gone.send_replace(true);
     }
 }

@@ -82,7 +82,7 @@ fn copy(
     ensure::one_file(root, &request.owner, &request.id, &desired, operator)
 }
 
-/// Whether the data can be moved. Nobody is stopped for data that would stay where it is.
+/// Whether the data can be moved. No member stops for data that would stay where it is.
 fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let TakeOverRequest { from, to, .. } = request;
     let there = Tree::find(&root.at(to))?.is_some_and(|tree| tree.has(MEMBER.as_ref()));
@@ -160,7 +160,7 @@ fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Gives a file a name under which nobody reads it.
+/// Gives a file a name that no program reads.
 fn keep_beside(root: &Root, path: &str) -> Result<(), Failed> {
     let place = root.wanted(path)?;
     let failed = |error: &io::Error| Failed::io("moving", &place, error);

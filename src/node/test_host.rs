@@ -1,4 +1,4 @@
-//! A directory that stands for a host in tests: whoever runs them is its only user, so nothing needs
+//! A directory that stands for a host in tests: the tests' user is its only user, so nothing needs
 //! root.
 
 use std::{fs, os::unix::fs::symlink};

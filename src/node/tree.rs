@@ -244,7 +244,7 @@ impl Tree {
     pub(crate) fn stranger(&self) -> Option<PathBuf> {
         let own = self.directory.metadata().ok()?.uid();
         let mut found = None;
-        // What cannot be read now is nobody's.
+        // What cannot be read now is skipped.
         let _ = self.walk_own(&mut |entry| {
             if entry.found.st_uid != own && found.is_none() {
                 found = entry.path.strip_prefix(&self.path).map(Path::to_owned).ok();
@@ -533,7 +533,7 @@ mod tests {
         let exchange = &mut |entry: &Entry| {
             let inode = entry.found.st_ino;
             seen.push(inode);
-            // What its user does between a look at it and the work on it.
+            // What its user does between the check and the work on it.
             if entry.path.ends_with("data/member") {
                 fs::rename(&entry.path, home.path().join("away")).expect("renamed");
                 symlink(&theirs, &entry.path).expect("a link");

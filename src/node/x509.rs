@@ -18,7 +18,7 @@ use crate::{
     secret::Secret,
 };
 
-/// The same with a look at who issued it.
+/// The same with a check of its issuer.
 pub(crate) fn queried(root: &Root, query: &CertificateQuery) -> CertificateFact {
     let mut fact = fact(root, &query.path, &query.key_path);
     if fact.present && fact.error.is_empty() && !query.root_path.is_empty() {
@@ -135,7 +135,7 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
         .is_some_and(|key| key.subject_public_key_info() == leaf.public_key().raw);
 }
 
-/// From when on nobody trusts a certificate: it ends with the first one that it was signed through.
+/// When a certificate stops being valid: it ends with the first one that it was signed through.
 pub(crate) fn ends_ms(fact: &CertificateFact) -> i64 {
     match fact.chain_not_after_ms {
         0 => fact.not_after_ms,
@@ -272,7 +272,7 @@ mod tests {
             leaf(&other_issuer),
             format!("{}{other}", leaf(&other_issuer)),
             format!("{}{intermediate}", leaf(&other_issuer)),
-            // Nobody can check it without the intermediate.
+            // Checking it needs the intermediate.
             signed.clone(),
         ] {
             host.write(PATH, &foreign);

@@ -1,4 +1,4 @@
-//! Who may read, write and pass a path on a host.
+//! Rights to read, write and pass a path on a host.
 
 use crate::facts::FileFact;
 
@@ -24,7 +24,7 @@ pub(crate) fn exposed(
 }
 
 /// The same of root's directory that services pass. One that was there before us keeps its group, and the mode that
-/// others gave it, as long as every service can pass and nobody but root can replace what lies in it.
+/// others gave it, as long as every service can pass and only root can replace what lies in it.
 pub(crate) fn shut(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
     if fact.made {
         return exposed(path, fact, mode, "root", "root");

@@ -1,4 +1,4 @@
-//! Which bytes the archive of a release must have, whoever serves it.
+//! Which bytes the archive of a release must have, from any server.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -15,14 +15,14 @@ const DIGITS: usize = 64;
 pub struct Wanted {
     /// Lower-case hex.
     pub sha256: String,
-    /// Who says so, for sentences.
+    /// Its source, for sentences.
     pub origin: &'static str,
 }
 
 /// What is known of archives without asking where they come from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Archives {
-    /// The checksum file that a person trusts. Until the provider is configured nobody knows it, and nothing can be
+    /// The checksum file that a person trusts. Until the provider is configured it is unknown, and nothing can be
     /// held against an archive.
     own: Option<Arc<str>>,
     /// Those of etcd that one cluster names, or came from, by architecture.

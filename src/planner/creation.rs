@@ -11,10 +11,10 @@ use crate::{
 /// Facts of hosts by node.
 type Hosts = BTreeMap<NodeKey, Fact<HostFacts>>;
 
-/// A creation under this name that was begun and not handed back to anybody, whatever its configuration was.
+/// A creation under this name that was begun and never handed back, whatever its configuration was.
 ///
 /// The entry is written on all hosts before anything else, and goes with the first read of the object
-/// in a state: a host that has something of it and no entry says that somebody has it.
+/// in a state: a host that has something of it and no entry says that a state has it.
 pub fn unfinished(hosts: &Hosts) -> Option<&JournalFact> {
     let hosts = || hosts.values().filter_map(Fact::known);
     let journal = hosts().find_map(|host| host.journal.as_ref())?;
@@ -25,7 +25,7 @@ pub fn unfinished(hosts: &Hosts) -> Option<&JournalFact> {
     (!was_handed_back).then_some(journal)
 }
 
-/// Warns of a creation of the same configuration that was begun, and is gone on with.
+/// Warns of a creation of the same configuration that was begun, and is resumed.
 pub(crate) fn goes_on(
     what: &str,
     name: impl Display,
@@ -99,7 +99,7 @@ mod tests {
         assert_eq!(id([begun(), bare(), bare()]).as_deref(), Some("1"));
         let away = Fact::Unknown("it is off".to_owned());
         assert_eq!(id([begun(), away, begun()]).as_deref(), Some("1"));
-        // One entry is left of a cluster that somebody has.
+        // One entry is left of a cluster that a state has.
         let handed_back = host(Some("1"), None);
         assert_eq!(id([begun(), handed_back, bare()]), None);
     }

@@ -80,11 +80,11 @@ pub struct HostFacts {
     /// File systems by a path on them. Never kept: it changes by itself.
     #[serde(skip)]
     pub space: BTreeMap<String, SpaceFact>,
-    /// Why a renewal could not reach the CA from here; empty if it could, or if nobody tried. Never kept
+    /// Why a renewal could not reach the CA from here; empty if it could, or if untried. Never kept
     /// either.
     #[serde(skip)]
     pub ca_error: String,
-    /// Every etcd that runs there, whoever started it. Never kept: it matters only before a member is taken over.
+    /// Every etcd that runs there, ours or not. Never kept: it matters only before a member is taken over.
     #[serde(skip)]
     pub processes: Vec<Process>,
     /// Files of cron that do something for etcd. Never kept either.
@@ -255,7 +255,7 @@ pub struct CertificateFact {
     pub key_mode: u32,
     /// Owner of the key.
     pub key_user: String,
-    /// Why its chain does not lead to the root of its CA; empty if it does, or if nobody could tell.
+    /// Why its chain does not lead to the root of its CA; empty if it does, or if that is unknown.
     #[serde(default)]
     pub chain_error: String,
     /// Permission bits of the certificate.
@@ -276,7 +276,7 @@ pub struct CertificateFact {
 }
 
 impl CertificateFact {
-    /// From when on nobody trusts it: it ends with the first certificate that it was signed through.
+    /// When it stops being valid: it ends with the first certificate that it was signed through.
     pub fn ends_ms(&self) -> i64 {
         match self.chain_not_after_ms {
             0 => self.not_after_ms,
@@ -315,7 +315,7 @@ pub struct EtcdFact {
     /// How much of that is in use; the rest is free space in the file.
     #[serde(default)]
     pub database_used_bytes: u64,
-    /// Time within which nearly all writes to its log were on the disk, in milliseconds; 0 if nobody asked. Never kept.
+    /// Time within which nearly all writes to its log were on the disk, in milliseconds; 0 if not asked. Never kept.
     #[serde(skip)]
     pub disk_ms: u32,
     /// Revision of its store. Never kept.
@@ -404,9 +404,9 @@ pub struct CaFact {
 pub struct PortFact {
     /// Owner in the ledger that claims it.
     pub claimed_by: String,
-    /// Somebody listens.
+    /// It is in use.
     pub listening: bool,
-    /// Who.
+    /// The listener.
     pub process: String,
     /// In which unit.
     pub unit: String,
@@ -429,7 +429,7 @@ pub struct JournalFact {
     /// SHA-256 of its configuration.
     #[serde(rename = "wish")]
     pub fingerprint: String,
-    /// Who began it, and where.
+    /// Its user and place.
     pub by: String,
     /// It came to its end, and whether its object stands in a state is not known yet.
     #[serde(default)]

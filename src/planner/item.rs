@@ -38,7 +38,7 @@ pub enum Item {
         path: String,
         /// Where it leads.
         target: String,
-        /// A name that people look for, with several owners: one that somebody else has stays.
+        /// A name that people look for, with several owners: a foreign one stays.
         is_courtesy: bool,
     },
     /// Gives a file of the owner to a user, and leaves its content.

@@ -69,7 +69,7 @@ impl NodeKey {
         }
     }
 
-    /// A key that somebody may take instead of one that is none: `1` for `etcd-1`.
+    /// A key that the user may take instead of one that is none: `1` for `etcd-1`.
     pub fn near(text: &str) -> Option<Self> {
         let letters = text.to_lowercase();
         let letters: String = letters

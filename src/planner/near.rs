@@ -1,4 +1,4 @@
-//! What somebody probably meant who misspelt a word.
+//! What the user probably meant by a misspelt word.
 
 /// The word of `known` that is three edits away or less, the nearest one.
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {

@@ -168,7 +168,7 @@ pub fn owner<D: OnHosts>(name: &Name) -> String {
 pub struct View<D: OnHosts> {
     /// The configuration of the last apply; none before the first.
     pub before: Option<D>,
-    /// The configuration of now.
+    /// The current configuration.
     pub wanted: D,
     /// What was seen now, or at the last refresh.
     pub seen: Observed,

@@ -25,15 +25,15 @@ pub struct EtcdOption {
     names: [Option<&'static str>; 3],
     given: Given,
     value: Value,
-    /// What is written if nobody chooses, as it stands in the file; without one, etcd's own default holds.
+    /// What is written by default, as it stands in the file; without one, etcd's own default holds.
     default: Option<&'static str>,
     /// Whether a member reads it at every start, and not just at the first.
     needs_restart: bool,
-    /// What it is, for the documentation; why nobody can choose it, if so.
+    /// What it is, for the documentation; why no user can choose it, if so.
     about: &'static str,
 }
 
-/// Who gives an option its value.
+/// The source of an option's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Given {
     /// The user, by this attribute.

@@ -13,7 +13,7 @@ use crate::{
 const LOOKED_AT: &str = "/opt";
 
 /// What is wrong with a program, in a sentence. It is empty if the program is as it should be and `owner`
-/// is no user of it yet: whoever removed the last one that is known would take it away.
+/// is no user of it yet: removing its last known user would take it away.
 pub(crate) fn program(path: &str, host: &HostFacts, owner: &str) -> Option<String> {
     let Some(file) = host.files.get(path) else {
         return Some(format!("{path} is missing"));

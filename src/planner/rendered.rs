@@ -24,7 +24,7 @@ pub struct RenderedFile {
 }
 
 impl RenderedFile {
-    /// A file of root's that everybody may read.
+    /// A file of root's that any user may read.
     pub(crate) fn public(path: String, content: String) -> Self {
         Self {
             path,

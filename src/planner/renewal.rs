@@ -109,7 +109,7 @@ impl Renewal<'_> {
     }
 }
 
-/// Lifetime in seconds from which on a quarter of an hour between two looks is nothing.
+/// Lifetime in seconds from which on a quarter of an hour between two runs is nothing.
 const LONG_LIFE_S: u32 = 6 * 3600;
 
 /// How often timers look at a certificate, in minutes. The last third of its life has to be enough for a CA
@@ -128,7 +128,7 @@ pub(crate) fn lives_otherwise(certificate: &CertificateFact, lifetime_s: u32) ->
     (life - i64::from(lifetime_s) * 1000).abs() > LIFE_SLACK_MS
 }
 
-/// Two thirds of a life; the timers look every quarter of an hour, so a day later somebody must know.
+/// Two thirds of a life; the timers run every quarter of an hour, so a day later the user must know.
 pub(crate) fn is_late(certificate: &CertificateFact, now_ms: i64) -> bool {
     let life = certificate.ends_ms() - certificate.not_before_ms;
     let due = certificate.not_before_ms + life / 3 * 2;
@@ -140,7 +140,7 @@ pub(crate) fn is_late(certificate: &CertificateFact, now_ms: i64) -> bool {
 const TRIALS_MS: i64 = 3_600_000;
 
 /// That a certificate could not be renewed if it were due. No apply mends that, and each plan says it: on the day that
-/// somebody closes a port, and not when the certificate ends.
+/// a person closes a port, and not when the certificate ends.
 pub(crate) fn unrenewable(
     what: &str,
     certificate: &CertificateFact,

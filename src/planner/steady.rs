@@ -1,4 +1,4 @@
-//! Facts without what changes by itself on a host that nobody touches.
+//! Facts without what changes by itself on an untouched host.
 //!
 //! Core compares private bytes too: `plan -refresh-only -detailed-exitcode` gives 2 for other ones, and
 //! says that nothing changed. Facts that mean the same are therefore not stored anew.
@@ -10,8 +10,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// Whether facts of hosts differ only in what changes by itself: clocks, times of files and starts, who
-/// leads, certificates that renewed themselves.
+/// Whether facts of hosts differ only in what changes by itself: clocks, times of files and starts, the
+/// leader, certificates that renewed themselves.
 pub(crate) fn is_same(
     now: &BTreeMap<NodeKey, Fact<HostFacts>>,
     before: &BTreeMap<NodeKey, Fact<HostFacts>>,

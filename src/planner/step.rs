@@ -15,7 +15,7 @@ pub(crate) enum Class {
     Follows,
 }
 
-/// A step in the eyes of everybody who does not carry it out.
+/// A step as seen by code that does not carry it out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct About<'a> {
     /// The node whose steps it waits for; `None` for steps about several.

@@ -75,7 +75,7 @@ pub fn line(version: &Version) -> Option<&'static Line> {
         .flatten()
 }
 
-/// The release that somebody means by `v3.5.35`, `3.5.35-0` or `3.5`: a line alone is its newest patch.
+/// The release that the user means by `v3.5.35`, `3.5.35-0` or `3.5`: a line alone is its newest patch.
 pub fn plain(text: &str) -> Option<Version> {
     let text = text.trim().trim_start_matches(['v', 'V']);
     let numbers = text.split(['-', '+']).next()?;

@@ -96,7 +96,7 @@ fn first_sentence(text: &str) -> String {
     text[..end].replace('\n', " ")
 }
 
-/// Attributes of a block by who gives them, then its nested blocks, each with a heading of its own.
+/// Attributes of a block by their mode, then its nested blocks, each with a heading of its own.
 fn block(text: &mut String, block: &Block, parent: &str) {
     let groups = [
         ("Required", vec![Mode::Required]),

@@ -31,7 +31,7 @@ pub(crate) struct Handshake {
     pub(crate) ports: Option<RangeInclusive<u16>>,
 }
 
-/// Why there is nobody to talk to.
+/// Why there is no Core to talk to.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
     #[error(

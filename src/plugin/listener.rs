@@ -1,4 +1,4 @@
-//! Where the plugin listens, and who is connected.
+//! Where the plugin listens, and its callers.
 
 use std::{
     io,
@@ -119,7 +119,7 @@ impl Listener {
         }
     }
 
-    /// Accepts, with the TLS handshakes side by side. Who gets through is counted in `callers`.
+    /// Accepts, with the TLS handshakes side by side. Accepted clients count in `callers`.
     pub(crate) fn connections(
         self,
         tls: Option<TlsAcceptor>,
@@ -161,7 +161,7 @@ impl Listener {
     }
 }
 
-/// Who is connected.
+/// Open connections.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Callers {
     has_come: bool,

@@ -144,7 +144,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Lines {
         }
         event.record(&mut line);
         let text = compose(*event.metadata().level(), self.module, line.0);
-        // Nobody can be told that standard error is gone.
+        // Nowhere to report that standard error is gone.
         let _ = io::stderr().lock().write_all(text.as_bytes());
     }
 }

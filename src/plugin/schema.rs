@@ -38,7 +38,7 @@ pub struct Attribute {
     pub ty: Type,
     /// What it means, in markdown.
     pub description: String,
-    /// Who gives its value.
+    /// Source of its value.
     pub mode: Mode,
     /// Shown as `(sensitive value)`; lies in the state all the same.
     pub sensitive: bool,
@@ -46,7 +46,7 @@ pub struct Attribute {
     pub write_only: bool,
 }
 
-/// Who gives the value of an attribute.
+/// Source of the value of an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// The user must.

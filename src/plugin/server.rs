@@ -84,13 +84,13 @@ pub fn serve(provider: impl Provider, address: &str) -> ExitCode {
 }
 
 fn fail(error: &dyn std::error::Error) -> ExitCode {
-    // Nobody can be told that standard error is gone.
+    // Nowhere to report that standard error is gone.
     let _ = writeln!(io::stderr(), "{}", log::chain(error));
     ExitCode::FAILURE
 }
 
 async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Error> {
-    // Before anybody can know of this process: none of them may end it half-way.
+    // Before Core can know of this process: no signal may end it half-way.
     let mut signals = Signals::listen().map_err(Error::Signals)?;
     let handshake = match debug {
         Some(_) => Handshake::default(),

@@ -25,7 +25,7 @@ pub enum Value {
     Dynamic(Box<(Type, Self)>),
 }
 
-/// What is promised about an unknown value. Sending one binds whoever sends it.
+/// What is promised about an unknown value. Sending one binds the sender.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Refinement {
     /// `Some(false)`: it will not be null.

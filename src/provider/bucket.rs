@@ -1,4 +1,4 @@
-//! Where backups go and who can decrypt them: the block `s3`, and the attributes about keys beside it.
+//! Where backups go and their encryption: the block `s3`, and the attributes about keys beside it.
 
 use planner::{
     backup::{Keys, S3, S3Config},
@@ -12,7 +12,7 @@ use crate::{
     report,
 };
 
-/// Attributes that say who can decrypt. `needs` begins a sentence about the right to encrypt.
+/// Attributes for the encryption keys. `needs` begins a sentence about the right to encrypt.
 pub(crate) fn key_attributes(needs: &str) -> Vec<Attribute> {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     vec![

@@ -135,7 +135,7 @@ pub(crate) struct Order<'a> {
     pub(crate) subject: Subject,
     pub(crate) lifetime_s: u32,
     pub(crate) issuer: &'a Issuer,
-    /// Whom the CA signs for.
+    /// What the CA signs for.
     pub(crate) consumer: Consumer,
     /// How it is asked if others run it.
     pub(crate) foreign: Option<ForeignCa>,
@@ -211,7 +211,7 @@ pub(crate) async fn issue(
 /// How long the other nodes of a CA are waited for when one has signed.
 const OTHERS: Duration = Duration::from_secs(2);
 
-/// Asks all hosts of the CA side by side: the active one signs, and the others learn for whom, should they have to take
+/// Asks all hosts of the CA side by side: the active one signs, and the others learn the consumer, should they take
 /// over.
 async fn sign(ca: &Hosts, name: &Name, request: SignRequest) -> Result<SignResponse, HostError> {
     let asked = ca.keys().map(|key| {

@@ -50,7 +50,7 @@ pub(crate) trait Work: Send + Sync {
     }
 }
 
-/// What is left to do, by the facts of now.
+/// What is left to do, by the current facts.
 #[derive(Clone, Debug)]
 pub(crate) struct Next<S> {
     /// The steps that may run now; empty when nothing is left or everything waits.
@@ -72,14 +72,14 @@ pub(crate) enum Ensure {
     NotNeeded,
 }
 
-/// Whether the same step can succeed without anybody doing anything.
+/// Whether the same step can succeed without intervention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retry {
     /// A connection was cut, a lock is held: try again with growing pauses.
     Transient,
     /// The cluster is on its way: ask again until the deadline.
     NotYet,
-    /// Somebody has to do something first.
+    /// The user has to do something first.
     Permanent,
 }
 
@@ -350,7 +350,7 @@ async fn one<W: Work>(
 async fn stopped(limits: &Limits) {
     let mut stop = limits.stop.clone();
     if stop.wait_for(|stop| *stop).await.is_err() {
-        // Nobody is left who could ask.
+        // No sender is left to ask.
         std::future::pending::<()>().await;
     }
 }
@@ -358,7 +358,7 @@ async fn stopped(limits: &Limits) {
 /// Waits for `pause`, or less if the person asks to stop; the next pause is twice as long.
 async fn rest(pause: &mut Duration, limits: &Limits) {
     let mut stop = limits.stop.clone();
-    // Both ends are normal: time over, or a configuration to stop that the caller looks at.
+    // Both ends are normal: time over, or a stop request that the caller checks.
     let _ = tokio::time::timeout(*pause, stop.wait_for(|stop| *stop)).await;
     *pause = (*pause * 2).min(PAUSES.1);
 }

@@ -60,7 +60,7 @@ impl InState {
         let mut leaving = self.leaving.subscribe();
         if self.has(id) {
             let all = leaving.wait_for(|leaving| others.is_subset(leaving));
-            // Who is still missing stays.
+            // What is still missing stays.
             let _ = timeout(SIDE_BY_SIDE, all).await;
         }
         others.retain(|other| !self.leaving.borrow().contains(other));

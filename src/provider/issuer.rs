@@ -175,7 +175,7 @@ fn parse(value: &Value) -> Option<Handle> {
         .iter()
         .map(|url| url.as_str().map(str::to_owned));
     let urls = urls.collect::<Option<Vec<_>>>()?;
-    // Somebody wrote it by hand, for a CA on hosts that nobody here logs in to.
+    // The user wrote it by hand, for a CA on hosts that this run never enters.
     let is_foreign = nodes.is_empty() && !urls.is_empty();
     let (directory, port) = if is_foreign {
         value.get("root_fingerprint").as_str()?;

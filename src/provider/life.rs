@@ -41,7 +41,7 @@ pub(crate) fn ready(setup: &Setup) -> Result<Arc<Context>, Diagnostics> {
     }
 }
 
-/// The object as it was, with a warning that nobody could look.
+/// The object as it was, with a warning that it was not read.
 pub(crate) fn not_read(setup: &Setup, current: Current) -> Outcome {
     let mut diagnostics = Diagnostics::new();
     if matches!(setup, Setup::Unknown) {

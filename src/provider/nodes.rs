@@ -187,7 +187,7 @@ pub(crate) fn settle(prior: &Value, config: &Value) -> Value {
     }
 }
 
-/// Nodes of before whose machines may be replaced before anybody here is asked: who they are is known only after that.
+/// Prior nodes whose machines may be replaced before the provider is asked: their identity is known only after that.
 pub(crate) fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
     let before = prior.as_map().into_iter().flatten();
     let is_uncertain = |(key, was): &(&String, &Value)| {

@@ -41,7 +41,7 @@ impl Installation<'_> {
         let plain = || format!("/opt/bin/{name}");
         match (self.program, name) {
             (Program::Etcd, "etcd") => vec![link(format!("/opt/bin/etcd-{}", self.version), false)],
-            // Units name the path in full, so a program of somebody else may keep these.
+            // Units name the path in full, so a foreign program may keep these.
             (Program::Etcd | Program::Step, _) => vec![link(plain(), true)],
             (Program::StepCa, _) => vec![link(plain(), false)],
         }

@@ -172,7 +172,7 @@ pub(crate) fn read_archives(config: &Value, diagnostics: &mut Diagnostics) -> Ar
     })
 }
 
-/// "root@ci": who runs this process.
+/// "root@ci": this process's user.
 fn user() -> String {
     let uid = || std::fs::metadata("/proc/self").map_or(0, |own| own.uid());
     let user = ["LOGNAME", "USER"]
@@ -183,12 +183,12 @@ fn user() -> String {
     format!("{user}@{}", machine.trim())
 }
 
-/// "apply by root@ci pid 4711", for those who wait for a lock.
+/// "apply by root@ci pid 4711", for runs that wait for a lock.
 fn operator(user: &str) -> String {
     format!("apply by {user} pid {}", std::process::id())
 }
 
-/// "root@ci in /live/clusters/k8s", for those who meet a creation that was not finished.
+/// "root@ci in /live/clusters/k8s", for runs that meet a creation that was not finished.
 fn origin(user: &str) -> String {
     match env::current_dir() {
         Ok(directory) => format!("{user} in {}", directory.display()),

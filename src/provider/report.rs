@@ -120,7 +120,7 @@ impl HostError {
         }
     }
 
-    /// Whether the host could not be reached, which is a fact about it and no fault of anybody's.
+    /// Whether the host could not be reached, which is a fact about it and not a fault.
     pub(crate) fn is_unreachable(&self) -> bool {
         match self {
             Self::Connect { source, .. } => source.is_unreachable(),
@@ -335,7 +335,7 @@ pub(crate) fn run<S: Debug + Display, E: ToDiagnostic>(
 ) -> Diagnostic {
     use executor::Error;
     let mut diagnostic = match error {
-        // What was seen, and not the look at it, is why it stops.
+        // What was seen, not a failure to see, is why it stops.
         Error::Observe(error) if error.is_refusal() => {
             error.diagnostic(format!("{what}: stopped before the next step"))
         }

@@ -33,14 +33,14 @@ pub(crate) fn new_id() -> String {
     hex::encode(bytes)
 }
 
-/// How long the answer of a creation that came to its end may have been lost, in milliseconds: whoever
-/// sees that applies again at once.
+/// How long the answer of a creation that came to its end may have been lost, in milliseconds: a user
+/// seeing that applies again at once.
 const LOST_MS: i64 = 15 * 60 * 1000;
 
 /// Leaves out the entries of creations that came to their end, but for those of the same configuration that were
-/// begun at the same place just now and stand in no state of this run: there the answer may have been lost.
-/// Anybody else meets a thing that exists. A host without it says that it was deleted since, and that the
-/// entry is on one that was away then.
+/// begun at the same place just now and stand in no state of this run: there the answer may have been lost. Any
+/// other run meets a thing that exists. A host without it says that it was deleted since, and that the entry is
+/// on one that was away then.
 pub(crate) fn leave_made(facts: &mut Facts, origin: &str, fingerprint: &str, in_state: &InState) {
     let hosts = facts.values().filter_map(Fact::known);
     let owners = hosts.map(|host| host.owner.as_ref().map(|owner| owner.id.clone()));
@@ -77,7 +77,7 @@ pub(crate) struct Locked<'a> {
 /// Takes the lock of a resource on all hosts that can be reached, in an order that all agree on.
 ///
 /// # Errors
-/// [`HostError`] if somebody else has it, or if fewer than a majority can be reached.
+/// [`HostError`] if another run has it, or if fewer than a majority can be reached.
 pub(crate) async fn lock<'a>(
     hosts: &'a Hosts,
     name: &str,
@@ -102,7 +102,7 @@ pub(crate) async fn lock<'a>(
 /// which goes on later where a host is away.
 ///
 /// # Errors
-/// [`HostError`] if somebody else has it.
+/// [`HostError`] if another run has it.
 pub(crate) async fn lock_reached<'a>(
     hosts: &'a Hosts,
     name: &str,
@@ -153,10 +153,10 @@ impl Locked<'_> {
     }
 
     /// Sees that the lock is still held, and takes it again where the helper that held it went away:
-    /// what is done next must not meet somebody else's change.
+    /// what is done next must not meet another run's change.
     ///
     /// # Errors
-    /// [`HostError`] if somebody else took it meanwhile, or if fewer than a majority can be reached.
+    /// [`HostError`] if another run took it meanwhile, or if fewer than a majority can be reached.
     pub(crate) async fn keep(&self) -> Result<(), HostError> {
         let taken = join_all(self.order.iter().map(|key| self.take(key, 0))).await;
         let (mut count, mut away) = (0, None);
@@ -206,8 +206,8 @@ pub(crate) async fn begin(
     written.into_iter().collect()
 }
 
-/// Writes, as the last act of a creation, that it came to its end: from now on only who made it may take
-/// it for a creation of his, and only until it was read in a state.
+/// Writes, as the last act of a creation, that it came to its end: from now on only a run of the same
+/// origin may take it for its own, and only until it was read in a state.
 pub(crate) async fn hand_back(hosts: &Hosts, owner: &str, id: &str, fingerprint: &str) {
     for written in write(hosts, owner, id, fingerprint, MADE).await {
         if let Err(error) = written {
@@ -396,7 +396,7 @@ mod tests {
         let mut other = facts([made(), made(), made()]);
         leave_made(&mut other, "ops", "another", &nothing);
         assert_eq!(id(&other), None);
-        // It stands in a state, or whoever lost its answer would have seen that long ago.
+        // It stands in a state, or the user would have noticed a lost answer long ago.
         let in_state = InState::default();
         let object = Value::object([("id", Value::string("1"))]);
         in_state.note("etcd_cluster/k8s".to_owned(), &object);

@@ -36,7 +36,7 @@ const MOST: u64 = 100 << 30;
 /// Pieces that wait to be encrypted.
 const PIECES: usize = 32;
 
-/// Where it goes, beside the block `s3`, and who can decrypt it.
+/// Where it goes, beside the block `s3`, and its encryption.
 pub(crate) fn attributes() -> Vec<Attribute> {
     let mut attributes = vec![Attribute::optional(
         "directory",
@@ -260,7 +260,7 @@ async fn receive(
             if size > MOST {
                 return Err(Status::internal("it sends more than 100 GiB"));
             }
-            // Whoever writes has failed, and says why.
+            // The writer has failed, and says why.
             if sender.send(piece.to_vec()).await.is_err() {
                 break;
             }

@@ -14,7 +14,7 @@ use tf_plugin::{
 
 use crate::common::integer;
 
-/// Who logs in if nobody is named.
+/// The default login user.
 const USER: &str = "root";
 
 /// Private keys that are tried if no identity is named, as `ssh` does.
@@ -261,7 +261,7 @@ fn secret(value: &Value) -> Option<Secret> {
     value.as_str().map(|text| Secret::new(text.to_owned()))
 }
 
-/// A path with `~` for the home of whoever runs the provider.
+/// A path with `~` for the home of the provider's user.
 pub(crate) fn at_home(path: &str) -> PathBuf {
     let home = env::var_os("HOME").filter(|home| !home.is_empty());
     match (path.strip_prefix("~/"), home) {

@@ -1,4 +1,4 @@
-//! One call: what is asked of whom, and what it is for.
+//! One call: its request and target, and what it is for.
 
 use reqwest::Method;
 

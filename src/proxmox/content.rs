@@ -116,7 +116,7 @@ impl Client {
     /// A shared storage may list a file late, also on the node that wrote it.
     ///
     /// # Errors
-    /// [`Kind::NotListed`] or [`Kind::Size`] after a number of looks.
+    /// [`Kind::NotListed`] or [`Kind::Size`] after a number of polls.
     pub async fn read_back(
         &self,
         node: &str,

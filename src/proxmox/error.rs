@@ -237,7 +237,7 @@ impl Error {
         &self.left
     }
 
-    /// Who was asked.
+    /// The endpoint.
     pub fn endpoint(&self) -> &str {
         &self.endpoint
     }
@@ -247,7 +247,7 @@ impl Error {
         matches!(*self.kind, Kind::NotFound { .. })
     }
 
-    /// Whether the same call may succeed a moment later without anybody doing anything.
+    /// Whether the same call may succeed a moment later without intervention.
     pub fn is_transient(&self) -> bool {
         match &*self.kind {
             Kind::Unreachable { .. } | Kind::Cut { .. } => true,

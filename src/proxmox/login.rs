@@ -1,4 +1,4 @@
-//! Who logs in: an API token on every request, or a ticket that is renewed.
+//! The login: an API token on every request, or a ticket that is renewed.
 
 use std::time::{Duration, Instant};
 
@@ -86,8 +86,8 @@ impl Login {
         })
     }
 
-    /// A pass other than `refused`. `obtain` asks for a ticket with user and password; all who need
-    /// one at the same time wait for one call.
+    /// A pass other than `refused`. `obtain` asks for a ticket with user and password; concurrent
+    /// callers wait for one call.
     pub(crate) async fn pass<F, E>(
         &self,
         refused: Option<&Pass>,

@@ -5,10 +5,10 @@ use std::{
     time::Duration,
 };
 
-/// Delays between two looks at the same thing.
+/// Delays between two polls of the same thing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pace {
-    /// Before the second look.
+    /// Before the second poll.
     pub first: Duration,
     /// Between later looks, at most; each delay is half as long again as the one before.
     pub most: Duration,
@@ -50,8 +50,8 @@ pub(crate) struct Delays {
 }
 
 impl Delays {
-    /// Waits for the next delay, shortened by up to a quarter so that callers who met the same
-    /// fault at once do not come back at once.
+    /// Waits for the next delay, shortened by up to a quarter so that callers that met the
+    /// same fault at once do not come back at once.
     pub(crate) async fn wait(&mut self) {
         let quarter = self.next / 4;
         let share = RandomState::new().build_hasher().finish() % 1024;

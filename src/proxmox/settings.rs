@@ -1,4 +1,4 @@
-//! How a cluster is reached, who logs in, and whom to trust.
+//! How a cluster is reached, the login, and what to trust.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,7 +12,7 @@ pub struct Settings {
     /// Endpoint by node name, where a node is reached directly. An upload through another node is
     /// stored there and copied once more, and needs space on both.
     pub node_endpoints: BTreeMap<String, String>,
-    /// Who logs in.
+    /// The login.
     pub credentials: Credentials,
     /// Which certificates are taken.
     pub trust: Trust,
@@ -46,12 +46,12 @@ impl Settings {
     }
 }
 
-/// Who logs in.
+/// A login.
 #[derive(Clone, Debug)]
 pub enum Credentials {
     /// An API token: `USER@REALM!TOKENID=UUID`, as Proxmox shows it once.
     Token(Secret),
-    /// A user with a password, for whom tickets are obtained and renewed.
+    /// A user with a password, for obtaining and renewing tickets.
     UserPassword {
         /// `USER@REALM`.
         user: String,
@@ -70,6 +70,6 @@ pub enum Trust {
     CaPem(String),
     /// Exactly these. Each node has a certificate of its own, so there is one for each endpoint.
     Fingerprints(Vec<Fingerprint>),
-    /// Any: who is in the way reads and changes everything.
+    /// Any: an interceptor reads and changes everything.
     Insecure,
 }

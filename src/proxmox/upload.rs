@@ -30,7 +30,7 @@ pub struct Upload {
     /// Under which name.
     pub file_name: String,
     /// Whether a file of this name may be replaced. Proxmox itself never asks, and writes over the
-    /// old file: who reads it meanwhile sees a mixture.
+    /// old file: a concurrent reader sees a mixture.
     pub is_replacing: bool,
     /// How often a transfer that broke off is begun anew.
     pub restarts: u32,
@@ -51,7 +51,7 @@ pub struct Progress {
     pub total_bytes: u64,
 }
 
-/// Who wants to know how far a transfer is; called some times a second.
+/// A callback for a transfer's progress; called some times a second.
 pub type Watch = Arc<dyn Fn(Progress) + Send + Sync>;
 
 /// How often a watcher hears, and a stalled transfer is looked for.
@@ -346,7 +346,7 @@ impl Transfer<'_> {
     }
 
     /// A server that refuses an upload answers at once and closes the connection, and with that
-    /// the answer is often lost: a look at the storage tells what it said, and renews a ticket.
+    /// the answer is often lost: querying the storage tells what it said, and renews a ticket.
     async fn explain(&self) -> Result<(), Error> {
         let Upload {
             node,
@@ -406,7 +406,7 @@ impl Transfer<'_> {
                 (None, None) => Left::Nothing,
                 (Some(before), Some(after)) if *before == after => Left::Nothing,
                 (Some(_), None) => Left::Lost(self.volume_id.clone()),
-                // A whole one may be somebody else's, who sends the same file.
+                // A whole one may be from another run that sends the same file.
                 (None, Some(after)) if after.size_bytes != self.source.size_bytes() => {
                     self.remove().await
                 }

@@ -59,7 +59,7 @@ impl Refusal {
             return refusal;
         }
         let text = String::from_utf8_lossy(body);
-        // A page of a proxy helps nobody.
+        // A page of a proxy is no help.
         let text = if text.trim_start().starts_with('<') {
             ""
         } else {

@@ -31,7 +31,7 @@ pub struct Artifact {
     pub artifact_type: String,
     /// What the file is, as a media type.
     pub media_type: String,
-    /// Name of the file for whoever pulls it.
+    /// Name of the file after a pull.
     pub file_name: String,
     /// Notes of the artifact. Part of its digest: no times here.
     pub annotations: BTreeMap<String, String>,

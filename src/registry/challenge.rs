@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// One way to prove who asks.
+/// One way to authenticate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Challenge {
     /// Name and password with each request.

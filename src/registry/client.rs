@@ -1,4 +1,4 @@
-//! One client for all registries: who asks, how often, how long.
+//! One client for all registries: logins, retries, timeouts.
 
 use std::{
     collections::HashMap,
@@ -273,7 +273,7 @@ impl Registries {
             .client(&endpoint)
             .request(call.method.clone(), call.url.clone())
             .headers(call.headers.clone());
-        // What is secret to the registry is told to nobody else, also not where an upload is to go.
+        // What is secret to the registry goes to no other server, also not where an upload is to go.
         if is_same_server(&call.url, &endpoint.base) {
             let host = call.repository.host();
             if let Some(value) = self.inner.tokens.get(host, &call.scopes()) {
@@ -292,7 +292,7 @@ impl Registries {
         }
         let sent = request.send();
         let result = if is_watched {
-            // Whoever sends a body watches it.
+            // A body's sender watches it.
             sent.await
         } else {
             let patience = self.settings().patience;
@@ -357,7 +357,7 @@ impl Registries {
         Err(answer::error(response, call.errand(), credentials.who()).await)
     }
 
-    /// Who we are in this call. Looked up once for each repository: helpers are slow and may ask their owner.
+    /// The login of this call. Looked up once for each repository: helpers are slow and may ask their owner.
     async fn credentials(&self, call: &Call<'_>) -> Result<Credentials, Error> {
         let mut known = self.inner.credentials.lock().await;
         if let Some(known) = known.get(call.repository) {
@@ -373,7 +373,7 @@ impl Registries {
         Ok(found)
     }
 
-    /// Who we are in this call, for messages.
+    /// The login of this call, for messages.
     pub(crate) async fn who(&self, call: &Call<'_>) -> String {
         let known = self.inner.credentials.lock().await;
         known
@@ -411,7 +411,7 @@ fn is_passing(status: StatusCode) -> bool {
 }
 
 /// The pause after `failures` failures: doubled each time, between a half and the whole of it by `random` (0 to 1), so
-/// that many who failed together do not come back together.
+/// that calls that failed together do not come back together.
 fn pause(settings: &Settings, failures: u32, random: f64) -> Duration {
     let whole = settings
         .first_pause

@@ -73,22 +73,22 @@ pub enum Error {
         /// The limit.
         seconds: u64,
     },
-    /// Who asks is not known there, or not let in.
+    /// The login is unknown there, or not let in.
     #[error("{errand}: {host} does not let in {who}{}", said(.message), host = .errand.host)]
     Unauthorised {
         /// What was asked.
         errand: RequestContext,
-        /// Who asked.
+        /// The login.
         who: String,
         /// What the registry says; may be empty.
         message: String,
     },
-    /// Who asks may not do this.
+    /// The login may not do this.
     #[error("{errand}: {host} denies it to {who}{}", said(.message), host = .errand.host)]
     Denied {
         /// What was asked.
         errand: RequestContext,
-        /// Who asked.
+        /// The login.
         who: String,
         /// What the registry says; may be empty.
         message: String,
@@ -101,7 +101,7 @@ pub enum Error {
         /// What the registry says; may be empty.
         message: String,
     },
-    /// The tag holds something else, and nobody said that it may be replaced.
+    /// The tag holds something else, and the caller did not allow replacing it.
     #[error("{reference} holds other content: {found}, not {wanted}")]
     OtherContent {
         /// The tag.

@@ -19,12 +19,12 @@ pub struct Transferred {
 
 type Listener = dyn Fn(Transferred) + Send + Sync;
 
-/// Who is told how far a transfer has come: after each piece, so the listener must be quick.
+/// Reports the progress of a transfer: after each piece, so the listener must be quick.
 #[derive(Clone, Default)]
 pub struct Progress(Option<Arc<Listener>>);
 
 impl Progress {
-    /// Nobody is told.
+    /// No listener.
     pub fn silent() -> Self {
         Self(None)
     }

@@ -45,9 +45,9 @@ enum Held {
 impl Registries {
     /// Puts `image` under the tag `to`, or under its digest if `to` has no tag.
     ///
-    /// The tag is looked at before anything is sent, and again just before it is written, because a registry has no
-    /// "only if absent": of two who push other content at the same time, the later sees the earlier unless both write in
-    /// the same moment. Blobs go first, so the tag never points to something incomplete.
+    /// The tag is read before anything is sent, and again just before it is written, because a registry has no "only if
+    /// absent": of two runs pushing other content at the same time, the later sees the earlier unless both write in the
+    /// same moment. Blobs go first, so the tag never points to something incomplete.
     pub async fn push(
         &self,
         image: &Image,

@@ -18,7 +18,7 @@ use crate::{
 /// Largest manifest that is read; registries accept 4 MiB everywhere (distribution-spec, "Pushing Manifests").
 const LARGEST_MANIFEST: usize = 8 * 1024 * 1024;
 
-/// What a tag holds, as far as one look tells.
+/// What a tag holds, as far as one read tells.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     /// Digest of the manifest.

@@ -25,7 +25,7 @@ use crate::{
 const LIFE: Duration = Duration::from_mins(1);
 /// Taken off a token's life, so that it does not end on its way; of a short life, half.
 const MARGIN: Duration = Duration::from_secs(10);
-/// Who we are to a token service that wants to know the program.
+/// Our name for a token service that wants to know the program.
 const CLIENT: &str = "terraform-provider-etcd";
 
 /// What may be done with a repository.

@@ -131,7 +131,7 @@ pub async fn back_up(
         file.complete()?;
     }
     if let (Some(bucket), None) = (places.bucket, &copies.lost) {
-        // Nobody else writes one of this name: what is there came from a try whose answer was lost.
+        // No other run writes one of this name: what is there came from a try whose answer was lost.
         bucket
             .create(&format!("{}{}", places.folder, name.manifest()), text)
             .await?;
@@ -143,7 +143,7 @@ pub async fn back_up(
     })
 }
 
-/// For whom the file is encrypted, and what the manifest says about it.
+/// The recipients of the file, and what the manifest says about it.
 async fn recipients(
     encryption: &Encryption,
     credentials: Option<&Credentials>,

@@ -103,7 +103,7 @@ impl Bucket {
             Err(Error {
                 kind: Kind::Exists, ..
             }) => Ok(Created::Exists),
-            // Whoever asks twice learns that this store tells nobody apart.
+            // A second call shows that this store cannot pick one writer.
             Err(Error {
                 kind: Kind::Unsupported,
                 ..

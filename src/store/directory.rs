@@ -1,4 +1,4 @@
-//! A directory that nobody else can write to.
+//! A directory that only its owner writes to.
 
 use std::{
     fs,

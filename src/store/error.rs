@@ -4,7 +4,7 @@ use std::error::Error as StdError;
 
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 
-/// What kind of failure it is, as far as somebody can do something about it.
+/// What kind of failure it is, as far as the user can do something about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// These credentials may not do this, or are none.

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 
 use crate::error::{Error, Kind};
 
-/// Why somebody cannot be a recipient.
+/// Why a text cannot be a recipient.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct InvalidRecipient(String);
@@ -75,7 +75,7 @@ impl Transient {
         Self(pq::Identity::generate())
     }
 
-    /// For whom others seal what only this opens.
+    /// The recipient for what only this opens.
     pub fn recipient(&self) -> String {
         self.0.to_public().to_string()
     }
@@ -118,7 +118,7 @@ impl Sealer {
     /// Parts have `part_size` bytes, but for the last one.
     ///
     /// # Errors
-    /// Somebody cannot be a recipient.
+    /// A recipient is invalid.
     pub(crate) fn new(
         recipients: &[String],
         part_size: usize,
@@ -137,10 +137,10 @@ impl Sealer {
         Ok(Self(writer))
     }
 
-    /// Writes the end of the file. Without it nobody can take what was written for the whole.
+    /// Writes the end of the file. Without it no reader takes what was written for the whole.
     ///
     /// # Errors
-    /// Nobody takes the parts any more.
+    /// The parts' receiver is gone.
     pub(crate) fn finish(self) -> io::Result<()> {
         let mut parts = self.0.finish()?;
         parts.hand_on()

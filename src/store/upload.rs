@@ -207,7 +207,7 @@ impl Upload {
         Ok((confirmed, wanted))
     }
 
-    /// Looks how the object stands in the list: whoever writes backups may not read them.
+    /// Checks the object in the list: a writer of backups may not read them.
     async fn check_size(&self) -> Result<(), Error> {
         let listed = self.bucket.list(&self.path).await?;
         let size = listed
@@ -226,7 +226,7 @@ impl Upload {
         ))
     }
 
-    /// Lets go of what has arrived. What stays behind in a store that cannot be reached is seen by nobody, and is
+    /// Lets go of what has arrived. What stays behind in a store that cannot be reached is invisible, and is
     /// removed by its rule for incomplete uploads.
     pub(crate) async fn abort(mut self) {
         self.sending.shutdown().await;

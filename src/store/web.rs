@@ -60,7 +60,7 @@ pub enum End {
     Broken(reqwest::Error),
 }
 
-/// At most the first `most` bytes of an answer: whoever was asked by mistake may send an image.
+/// At most the first `most` bytes of an answer: a server asked by mistake may send an image.
 pub async fn beginning(mut response: reqwest::Response, most: usize) -> (Vec<u8>, End) {
     let mut read = Vec::new();
     loop {

@@ -55,7 +55,7 @@ impl Proxy {
         self.port
     }
 
-    /// Nothing comes through any more on connections of before [`Proxy::mend`], and nobody is told.
+    /// Connections made before [`Proxy::mend`] carry no more data, and neither end is told.
     pub(super) fn stall(&self) {
         self.state.send_modify(|state| {
             state.stalls += 1;

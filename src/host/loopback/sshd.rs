@@ -88,7 +88,7 @@ fn place(path: &Path) -> String {
     public.clone()
 }
 
-/// Who runs the tests, and so logs in.
+/// The tests' user, which logs in.
 pub(super) fn user() -> String {
     let output = command("id")
         .arg("-un")
@@ -122,7 +122,7 @@ impl Sshd {
         fs::write(path.join("authorized_keys"), authorized).expect("a writable directory");
         let bin = path.join("bin");
         fs::create_dir(&bin).expect("a writable directory");
-        // For those who are not root: sudo that changes nobody's identity.
+        // For non-root users: sudo that changes no identity.
         let sudo = bin.join("sudo");
         fs::write(
             &sudo,
@@ -139,7 +139,7 @@ impl Sshd {
             let (mut child, port) = spawn(path, &host_keys, &bin, &lines);
             let mut has_ended = false;
             let log = || fs::read_to_string(path.join("log")).unwrap_or_default();
-            // Who answers on the port may be another test's, which took it in between.
+            // The sshd on the port may be another test's, which took it in between.
             wait_until("sshd listens", async || {
                 has_ended = child.try_wait().expect("our own child").is_some();
                 has_ended || log().contains("Server listening on 127.0.0.1")

@@ -235,7 +235,7 @@ async fn closed_ports_silent_servers_and_unknown_names_are_told_apart() {
     let hurry = |profile: &mut crate::Profile| profile.timing.connect = Duration::from_millis(300);
     let mut silent = target_with(&sshd, hurry);
     silent.port = proxy.port();
-    // Those who ask together wait together, not one after the other.
+    // Concurrent callers wait together, not one after the other.
     let began = tokio::time::Instant::now();
     for answer in join_all((0..10).map(|_| pool.node(&silent))).await {
         let error = answer.expect_err("nothing answers");

@@ -236,7 +236,7 @@ async fn recognises_what_sudo_says() {
     }
     let outsider = &lab.hosts()[2];
     let refused = refusal(&plain(outsider), helpers()).await;
-    // sudo asks who it is before it says who may.
+    // sudo authenticates before it authorises.
     assert!(
         matches!(
             refused,

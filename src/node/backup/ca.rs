@@ -117,7 +117,7 @@ pub(super) async fn attempt(
     Ok(done(text, path, true))
 }
 
-/// Whether the newest backup still lies there. Somebody may have emptied the store.
+/// Whether the newest backup still lies there. A person may have emptied the store.
 async fn is_there(places: &Places<'_>, folder: &str, object: &str) -> Result<bool, Failed> {
     match (places.bucket, places.directory) {
         (Some(bucket), _) => {

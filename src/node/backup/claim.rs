@@ -1,7 +1,7 @@
 //! Which host of a cluster takes the backup of a moment.
 //!
 //! Every host has the timer. The first that makes the claim of this moment in the bucket takes the backup; the others
-//! wait for it, and take over if it fails or dies. Who writes backups may not read them, so the list must tell all.
+//! wait for it, and take over if it fails or dies. A writer of backups cannot read them, so the list must tell all.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use planner::backup::{BackupName, CLAIMS, Job, complete};
 use store::{Bucket, Created, Error};
 use tokio::time::{Instant, sleep};
 
-/// Between two looks at the list while another host works.
+/// Between two reads of the list while another host works.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// The same in the beginning: most backups are small.
@@ -25,7 +25,7 @@ const FAILED: &str = "failed";
 pub(super) const UNCLAIMED: &str =
     "the store has no conditional writes: hosts take turns, and a slow backup may be taken twice";
 
-/// Who takes it.
+/// Which host takes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
     /// This host does, by the claim of this path.
@@ -36,7 +36,7 @@ pub(super) enum Turn {
     Taken(BackupName),
 }
 
-/// Waits until it is clear who takes the backup of the minute `minute_s`. `limit` is how long a host may need for one.
+/// Waits until a host is chosen for the backup of the minute `minute_s`. `limit` is how long a host may need for one.
 pub(super) async fn claim(
     bucket: &Bucket,
     folder: &str,
@@ -73,7 +73,7 @@ pub(super) async fn claim(
             .await?
             == Created::New
         {
-            // A store that makes it twice picks nobody: the hosts go one after the other.
+            // A store that makes it twice picks no host: the hosts go one after the other.
             let picks = bucket.create(&claim, Vec::new()).await? == Created::Exists;
             if !picks && job.order > 0 {
                 sleep(TURN * job.order).await;

@@ -57,7 +57,7 @@ fn text(job: &Job, record: &Record) -> String {
     text
 }
 
-/// Writes the figures of a schedule where everybody on the host can read them.
+/// Writes the figures of a schedule where any user on the host can read them.
 pub(super) fn write(root: &Root, job: &Job, record: &Record) -> Result<(), Failed> {
     let path = root.at(&metrics_file(&job.name));
     if let Some(directory) = path.parent() {

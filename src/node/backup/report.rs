@@ -1,4 +1,4 @@
-//! What a run tells: its log, its record, and the URLs that somebody watches.
+//! What a run tells: its log, its record, and the monitoring URLs.
 
 use std::{
     fs,
@@ -114,8 +114,8 @@ fn write(root: &Root, job: &Job, record: Record) {
     }
 }
 
-/// Calls the URL that somebody watches, if there is one. `None` if it went well or there is none; it is a secret, so
-/// nothing of it is told.
+/// Calls the monitoring URL, if there is one. `None` if it went well or there is none; it is a secret, so nothing of
+/// it is told.
 pub(super) async fn ping(secrets: &Secrets, is_success: bool) -> Option<String> {
     let url = if is_success {
         &secrets.success_url

@@ -231,7 +231,7 @@ async fn attempt(
     let job = &job;
     if let Some(bucket) = bucket.as_ref().filter(|_| !is_forced) {
         let minute_s = clock::now_ms() / 60_000 * 60;
-        // A holder ends itself after its limit, so nobody takes over from one that still works.
+        // A holder ends itself after its limit, so no host takes over from one that still works.
         let turn = claim::claim(bucket, &folder, job, minute_s, limit + BASE / 4).await;
         match turn {
             Ok(Turn::Ours(claim)) => held = Some(claim),

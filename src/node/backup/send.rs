@@ -17,7 +17,7 @@ use crate::{
 /// What the provider gets.
 pub(crate) type Stream = ReceiverStream<Result<ReadSnapshotResponse, Status>>;
 
-/// Begins a snapshot. It ends with whoever reads it.
+/// Begins a snapshot. It ends with its reader.
 ///
 /// # Errors
 /// No member can give one.

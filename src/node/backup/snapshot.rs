@@ -15,10 +15,10 @@ use crate::{
 /// Longest silence in the stream.
 const SILENCE: Duration = Duration::from_mins(1);
 
-/// Pieces of 32 KiB that wait for whoever takes them.
+/// Pieces of 32 KiB that wait for the receiver.
 pub(super) const PIECES: usize = 32;
 
-/// Reads a snapshot and hands it on in pieces, each as `wrap` makes it, until nobody wants it any more.
+/// Reads a snapshot and hands it on in pieces, each as `wrap` makes it, until the receiver is gone.
 ///
 /// # Errors
 /// The stream broke off.
@@ -51,7 +51,7 @@ pub(crate) async fn read<T>(
         });
         match next? {
             Some(piece) if piece.blob().is_empty() => {}
-            // The other end goes only when nobody wants the file any more, and says why itself.
+            // The other end goes only when the file is no longer wanted, and says why itself.
             Some(piece) if pieces.send(wrap(piece.blob().to_vec())).await.is_err() => return Ok(()),
             Some(_) => {}
             None => return Ok(()),

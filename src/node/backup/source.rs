@@ -130,7 +130,7 @@ fn choose(mut sources: Vec<Source>, here: &str) -> Result<Source, String> {
     })
 }
 
-/// Why a member gives no snapshot that anybody should rely on.
+/// Why a member gives no reliable snapshot.
 fn fault(fact: &EtcdFact) -> Option<String> {
     let is_corrupt = |alarm: &crate::proto::EtcdAlarm| {
         alarm.kind == "CORRUPT" && alarm.member_id == fact.member_id

@@ -107,7 +107,7 @@ impl ServerCertVerifier for Anybody {
     }
 }
 
-/// A client that trusts nobody and asks everybody, for the root of a CA whose fingerprint is known.
+/// A client that accepts any server unverified, for the root of a CA whose fingerprint is known.
 pub(super) fn of_anybody() -> Result<reqwest::Client, Failed> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let failed = |error: &dyn std::error::Error| {

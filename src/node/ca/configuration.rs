@@ -82,7 +82,7 @@ impl Configuration {
         self.dns_names.iter().any(|name| is_name_of_ca(name))
     }
 
-    /// The name that the CA's certificate must have for its own helper: one that nobody else gets, if there is one.
+    /// The name that the CA's certificate must have for its own helper: one that only the CA gets, if there is one.
     pub(super) fn own_name(&self) -> Result<&str, Failed> {
         self.dns_names
             .iter()
@@ -124,7 +124,7 @@ pub(super) fn render(request: &InitialiseCaRequest, provisioner_key: &KeyPair) -
         }
     }
     // No "db": without ACME it would remember used tokens only, and a standby could not share it.
-    // No "encryptedKey" with the provisioner: it would be published to everybody who asks.
+    // No "encryptedKey" with the provisioner: step-ca would publish it to any client.
     let configuration = json!({
         "root": format!("{directory}/{}", super::ROOT),
         "crt": format!("{directory}/{}", super::INTERMEDIATE),

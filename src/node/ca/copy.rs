@@ -55,7 +55,7 @@ const ROOM: usize = 1 << 20;
 /// Ends with this process, which serves one run of one provider.
 static OFFERED: LazyLock<Transient> = LazyLock::new(Transient::generate);
 
-/// Whom others seal keys for that are to come here.
+/// The recipient for sealing keys that come here.
 pub(crate) fn offer() -> String {
     OFFERED.recipient()
 }
@@ -249,7 +249,7 @@ fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed
         signs(pair, certificate, parts(pair.key), parts(pair.password))
     };
     tried(&INTERMEDIATE_PAIR).map_err(refused)?;
-    // Whoever keeps it elsewhere tries it there.
+    // A root key kept elsewhere is tried there.
     if files.contains_key(ROOT_PAIR.key) {
         tried(&ROOT_PAIR).map_err(refused)?;
     }

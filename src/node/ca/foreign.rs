@@ -105,7 +105,7 @@ pub(super) async fn sign(request: &SignRequest, ca: &ForeignCa) -> Result<SignRe
     })
 }
 
-/// The key of the provisioner, which the CA gives to everybody and the password opens.
+/// The key of the provisioner, which the CA gives to any client and the password opens.
 async fn signer(client: &Client, url: &str, ca: &ForeignCa) -> Result<Signer, Failed> {
     let name = &ca.provisioner;
     let refused = |why: String| {

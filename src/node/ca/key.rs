@@ -45,7 +45,7 @@ pub(super) const ROOT_PAIR: Pair = Pair {
 const POINT: usize = 65;
 
 /// Signs something with the key of the intermediate, and checks it with its certificate. Keys of other kinds, which
-/// somebody brought along, are not tried.
+/// the user supplied, are not tried.
 ///
 /// # Errors
 /// Why the CA could not sign.

@@ -1,4 +1,4 @@
-//! The CA on this host: made once, asked to sign, with a register of who has certificates from it.
+//! The CA on this host: made once, asked to sign, with a register of its consumers.
 
 mod client;
 mod configuration;

@@ -1,4 +1,4 @@
-//! Keys of provisioners as step-ca gives them to everybody: encrypted by a password.
+//! Keys of provisioners as step-ca publishes them: encrypted by a password.
 //!
 //! They are in the compact form of JWE (RFC 7516): a password makes the key (PBES2, RFC 7518, 4.8) that wraps the one of the
 //! content.

@@ -1,4 +1,4 @@
-//! Whose the files of a CA are, and who may read them.
+//! Owners and modes of the files of a CA.
 //!
 //! All are root's: step-ca can replace none. It runs as a user of its own, and what it signs with is open to the group
 //! of that user. The keys of the root and of the provisioner are not.
@@ -170,7 +170,7 @@ mod tests {
         let host = host();
         let found = || exposed(host.root(), PLACE);
         assert_eq!(found(), Vec::<String>::new());
-        // What only root may do besides is nobody's loss.
+        // What only root may do besides does no harm.
         set(&host, CONFIGURATION, 0o640);
         assert_eq!(found(), Vec::<String>::new());
         set(&host, "secrets/root_ca_key", 0o440);

@@ -1,4 +1,4 @@
-//! Who has certificates from a CA. Two clusters of one name under one CA would let each other in.
+//! The consumers of a CA. Two clusters of one name under one CA would let each other in.
 
 use std::{
     collections::BTreeMap,
@@ -30,7 +30,7 @@ pub(crate) struct Register {
     format: u32,
     written_by: String,
     pub(crate) consumers: BTreeMap<String, String>,
-    /// What they were made from, by name: whoever takes the CA away finds what nobody finished.
+    /// What they were made from, by name: removing the CA finds what was left unfinished.
     #[serde(default)]
     records: BTreeMap<String, String>,
 }

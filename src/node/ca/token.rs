@@ -15,7 +15,7 @@ use crate::{clock, digest, failure::Failed, secret::Secret};
 /// The helper that makes a token also uses it, at once and on the same host. step-ca grants a minute more.
 const LIFE_S: i64 = 10;
 
-/// What a token lets be signed, and by whom.
+/// What a token lets be signed, and its signer.
 pub(super) struct Grant<'a> {
     pub(super) provisioner: &'a str,
     pub(super) audience: &'a str,
@@ -60,7 +60,7 @@ impl Signer {
         })
     }
 
-    /// A key in JWK (RFC 7518, 6.2). Provisioners have one on P-256 unless somebody chose otherwise.
+    /// A key in JWK (RFC 7518, 6.2). Provisioners have one on P-256 unless the user chose otherwise.
     pub(super) fn read(jwk: &Secret) -> Option<Self> {
         #[derive(Deserialize)]
         struct Key {
@@ -87,8 +87,8 @@ impl Signer {
 
 /// A token that lets one request for exactly these names be signed, within seconds.
 ///
-/// step-ca remembers used tokens until it is restarted, and then refuses all that were made before. Whoever saw
-/// one could have no other key signed with it either.
+/// step-ca remembers used tokens until it is restarted, and then refuses all that were made before. A leaked
+/// token could get no other key signed with it either.
 pub(super) fn mint(signer: Option<&Signer>, grant: &Grant<'_>) -> Result<String, Failed> {
     let failed = || Failed::internal(grant.provisioner, "the provisioner's key cannot sign");
     let signer = signer.ok_or_else(failed)?;

@@ -71,7 +71,7 @@ pub(super) fn make(root: &Root, ledger: &Ledger, desired: &Directory) -> Result<
         atomic::protect_directory(&path, ids, desired.mode)?;
         return Ok(Outcome::Added);
     };
-    // What somebody put back as root cannot be written by the service.
+    // The service cannot write what a person put back as root.
     let content_was_given = desired.data && Tree::open(&path)?.give(ids)?;
     let was_there_before_us = ledger
         .shared
@@ -106,7 +106,7 @@ fn refuse_data_of_others(root: &Root, path: &str, found: &Metadata) -> Result<()
 }
 
 /// A directory that others made, and use too, keeps its group and mode, as far as services pass it and root alone can
-/// replace what lies in it: whoever else can do that runs programs as root, or gets keys and data of others.
+/// replace what lies in it: another user able to runs programs as root, or gets keys and data of others.
 pub(crate) fn open_to_services(path: &Path, found: &Metadata) -> Result<Outcome, Failed> {
     let (root, before) = (record::root_ids(), found.mode() & 0o7777);
     let others = if found.gid() == root.gid {

@@ -12,7 +12,7 @@ use crate::{
     root::Root,
 };
 
-/// Who has a file.
+/// A file's owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tenure {
     Own(ItemKind),
@@ -31,8 +31,7 @@ pub(crate) struct DesiredFile<'a> {
     pub(crate) mode: u32,
     pub(crate) content: &'a [u8],
     pub(crate) tenure: Tenure,
-    /// It changes only by us, so a hash tells whether somebody else did it. A certificate renews
-    /// itself.
+    /// Only the helper changes it, so a hash reveals outside edits. A certificate renews itself.
     pub(crate) is_hashed: bool,
 }
 

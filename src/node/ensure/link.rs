@@ -40,7 +40,7 @@ pub(crate) fn enter(
         }
         Standing::Own | Standing::Shared | Standing::Unknown => {}
     }
-    // What leads to a thing of ours is ours, whoever made it: alone it would lead nowhere.
+    // What leads to a thing of ours is ours, however made: alone it would lead nowhere.
     let is_new = ledger.standing(&desired.path, owner) == Standing::Unknown;
     if desired.shared {
         ledger.share(root, owner, &desired.path, SharedKind::Link, None);

@@ -149,7 +149,7 @@ fn apply(
             Ok(outcome)
         }
         Some(Desired::Link(desired)) => {
-            // One that is somebody else's was not entered.
+            // A foreign one was not entered.
             match ledger.standing(&desired.path, owner) {
                 Standing::Own | Standing::Shared => link::make(root, desired),
                 Standing::Unknown | Standing::Other(_) => Ok(Outcome::NotNeeded),

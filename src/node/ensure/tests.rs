@@ -278,7 +278,7 @@ fn a_link_that_leads_where_ours_should_is_taken_over() {
     lead("/lib/systemd/system/a.service");
     let entered = || put(&host, A, vec![link(WANTS, UNIT, false)]);
     assert_eq!(kind(entered()), Kind::Foreign);
-    // What `systemctl enable` makes, and what is left of a unit that somebody removed by hand.
+    // What `systemctl enable` makes, and what is left of a unit that a person removed by hand.
     lead(UNIT);
     assert_eq!(entered().expect("ours"), [Outcome::NotNeeded]);
     let ledger = Ledger::load(host.root()).expect("a ledger");

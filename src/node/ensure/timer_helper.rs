@@ -50,7 +50,7 @@ pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
     })
 }
 
-/// Puts the program into the cache where it is not: somebody who left the host may have taken the
+/// Puts the program into the cache where it is not: an owner leaving the host may have taken the
 /// cache along while we ran.
 fn keep(root: &Root, own: &Path, path: &str) -> Result<(), Failed> {
     let path = root.at(path);

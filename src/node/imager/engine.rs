@@ -32,7 +32,7 @@ const QUESTION: Duration = Duration::from_mins(1);
 const SELINUX: &str = "/sys/fs/selinux/enforce";
 
 /// By these an engine finds its registry logins, its daemon and its way out. They are handed on as
-/// whoever set the host up set them.
+/// the host's administrator set them.
 const KEPT_VARIABLES: [&str; 12] = [
     "CONTAINER_HOST",
     "CONTAINERS_CONF",

@@ -37,7 +37,7 @@ impl Events {
         (Self(sender), ReceiverStream::new(receiver))
     }
 
-    /// Ends when nobody listens any more.
+    /// Ends when the receiver is gone.
     pub(super) async fn closed(&self) {
         self.0.closed().await;
     }

@@ -2,7 +2,7 @@
 //! secrets. An imager prints its whole profile, with kernel arguments and an embedded machine
 //! configuration.
 
-/// Bytes of a line that are kept. Whoever prints more shows data.
+/// Bytes of a line that are kept. A longer line is data.
 const LENGTH: usize = 500;
 
 /// Words after which, and a colon or an equals sign, a secret stands.

@@ -1,4 +1,4 @@
-//! Images made by a builder in a container, and sent to whoever asked.
+//! Images made by a builder in a container, and sent to the caller.
 //!
 //! No resource needs a build on this host once it was read, so none has an owner in the ledger: what lies
 //! below `/var/lib/etcd-node/builds` is ours by its place alone, and goes with the build.

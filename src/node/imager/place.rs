@@ -35,7 +35,7 @@ impl Place {
         aws_lc_rs::rand::fill(&mut word).expect("the kernel gives random bytes");
         let name = hex::encode(word);
         let lock = lock::take(root, &lock_of(&name), operator, Duration::ZERO)?;
-        // Who leaves the host last removes our home, and looks for builds before.
+        // The last owner to leave removes our home, and looks for builds before.
         let _host = lock::host(root, operator)?;
         let (home, builds) = (root.at(ledger::HOME), root.at(BUILDS));
         let directory = builds.join(&name);
@@ -44,7 +44,7 @@ impl Place {
                 let mut private = DirBuilder::new();
                 private.recursive(true).mode(0o700).create(&directory)
             })
-            // Root in a container may be another user here (user namespaces); nobody else comes as far as
+            // Root in a container may be another user here (user namespaces); no other user can reach
             // this directory.
             .and_then(|()| fs::set_permissions(&directory, Permissions::from_mode(0o777)))
             .map_err(|error| Failed::io("making", &directory, &error))?;

@@ -36,7 +36,7 @@ pub(super) struct Call<'a> {
     /// Whether its standard output is listened to as well.
     pub(super) hears_output: bool,
     pub(super) until: Instant,
-    /// Who hears what it prints. It is killed when nobody does any more.
+    /// Receives its output. It is killed when the receiver is gone.
     pub(super) events: &'a Events,
 }
 

@@ -1,4 +1,4 @@
-//! Programs that everybody may run, in directories that everybody may pass.
+//! Programs that any user may run, in directories that any user may pass.
 
 use std::{
     collections::BTreeSet,

@@ -144,7 +144,7 @@ fn present(root: &Root, header: &InstallHeader) -> Result<Option<Vec<InstalledPr
     Ok(programs.collect())
 }
 
-/// What lies there and is in no ledger was lost by one if it is the same; else it is somebody's.
+/// What lies there and is in no ledger was lost by one if it is the same; else it is foreign.
 fn refuse_foreign(
     root: &Root,
     header: &InstallHeader,
@@ -164,7 +164,7 @@ fn refuse_foreign(
     }
 }
 
-/// Others run what is there: who comes new may mend it, not exchange it. Who uses it too may, for it came from a
+/// Others run what is there: a new owner may mend it, not exchange it. A present owner may, for it came from a
 /// mirror that lied.
 fn refuse_to_replace(
     ledger: &Ledger,

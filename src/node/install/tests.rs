@@ -228,7 +228,7 @@ fn what_another_owner_runs_is_not_exchanged() {
     let failed = send(&host, &header(&other, "etcd_cluster/b"), &other).expect_err("a runs it");
     assert_eq!(failed.0.kind(), Kind::Conflict);
     assert_eq!(host.read("/opt/etcd/3.5.35/etcd"), "the server");
-    // Whoever uses it as well has learnt that the archive was a wrong one.
+    // One of its owners has learnt that the archive was a wrong one.
     send(&host, &header(&archive, "etcd_cluster/b"), &archive).expect("shared");
     let exchanged = send(&host, &header(&other, "etcd_cluster/b"), &other).expect("exchanged");
     assert_eq!(exchanged.outcome(), Outcome::Updated);

@@ -8,8 +8,8 @@ use tokio::{net::TcpStream, time::timeout};
 /// The kernel asks again after a second: one packet may be lost.
 const LIMIT: Duration = Duration::from_millis(1500);
 
-/// Of ports as "address:port" those from which no answer comes, with the reason. That nobody listens is
-/// an answer.
+/// Of ports as "address:port" those from which no answer comes, with the reason. A refusal is an
+/// answer.
 pub(super) async fn cut_off(ports: &[String]) -> HashMap<String, String> {
     let dials = ports.iter().map(|port| async move {
         let why = match timeout(LIMIT, TcpStream::connect(port.as_str())).await {

@@ -19,7 +19,7 @@ use crate::digest;
 /// For each step of a handshake with a program on this host.
 const LIMIT: Duration = Duration::from_secs(2);
 
-/// Writes down the certificate that it is shown, and trusts nobody: the handshake ends with it.
+/// Writes down the certificate that it is shown, and rejects it: the handshake ends with it.
 #[derive(Debug)]
 struct Witness {
     schemes: Vec<SignatureScheme>,

@@ -1,4 +1,4 @@
-//! Every etcd that runs here, whoever started it, and what is done for it by the clock.
+//! Every etcd that runs here, ours or not, and what is done for it by the clock.
 
 use std::{
     collections::HashMap,

@@ -13,14 +13,14 @@ use crate::{
     root::Root,
 };
 
-/// Who holds the lock meanwhile.
+/// The lock's holder meanwhile.
 const OPERATOR: &str = "a person on this host";
 
 /// Takes what `owner` made under `id` off this host. Its data is kept; what it says is for a person.
 /// Must be called from a thread for blocking work.
 ///
 /// # Errors
-/// One sentence: nobody has that name and id here, an apply is at work, or something cannot be removed.
+/// One sentence: no owner has that name and id here, an apply is at work, or something cannot be removed.
 pub fn leave(owner: &str, id: &str) -> Result<String, String> {
     at(&Root::host(), owner, id).map_err(|failed| format!("{failed}. {}", failed.0.hint))
 }
@@ -60,7 +60,7 @@ fn at(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
     ))
 }
 
-/// A CA whose certificates are in use stays: another one in its place would be trusted by nobody.
+/// A CA whose certificates are in use stays: no client would trust another one in its place.
 fn refuse_in_use(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> {
     let directories = known
         .items

@@ -151,7 +151,7 @@ fn systemctl<'a>(words: &[&str], units: impl Iterator<Item = &'a String>) -> Res
     program::run("systemctl", &[words, &["--"], &units].concat()).map(drop)
 }
 
-/// Links to a unit whose file somebody removed before it was disabled.
+/// Links to a unit whose file a person removed before it was disabled.
 fn remove_wants(root: &Root, unit_path: &str) {
     let Some((directory, name)) = unit_path.rsplit_once('/') else {
         return;
@@ -286,7 +286,7 @@ fn mend_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Gives a directory that stays to root: its user may go, and somebody else get that user's number.
+/// Gives a directory that stays to root: its user may go, and another user get that user's number.
 fn disown(path: &Path) -> Result<(), Failed> {
     let root = record::root_ids();
     match lchown(path, Some(root.uid), Some(root.gid)) {

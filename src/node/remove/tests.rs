@@ -205,7 +205,7 @@ fn a_link_that_others_use_leads_to_the_newest_program_that_is_there() {
     assert_eq!(target, Path::new("/opt/etcd/3.5.35/etcdctl"));
 }
 
-/// Puts a link to a directory of somebody else, with a file in it, in the place of `path`.
+/// Puts a link to a foreign directory, with a file in it, in the place of `path`.
 fn lead_elsewhere(host: &TestHost, path: &str) {
     host.write("/srv/theirs/file", "theirs");
     let place = host.root().at(path);

@@ -114,7 +114,7 @@ pub(super) async fn by_timer(
 /// Adds to a certificate how its last trial went.
 pub(crate) fn recall(root: &Root, fact: &mut CertificateFact) {
     if let Some(proof) = Proof::load(root, &fact.path).filter(|proof| {
-        // It was about the certificate of before.
+        // It was about the previous certificate.
         fact.key_present && proof.tried_ms >= fact.not_before_ms
     }) {
         fact.renewal_error = proof.error;

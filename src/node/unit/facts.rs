@@ -65,7 +65,7 @@ fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
     let next_real_ms = clock::from_systemd(get("NextElapseUSecRealtime"));
     let next_elapse_ms = match clock::span_us(get("NextElapseUSecMonotonic")) {
         _ if next_real_ms != 0 => next_real_ms,
-        // In whole seconds: two looks at the same timer must say the same.
+        // In whole seconds: two reads of the same timer must say the same.
         Some(next_us) if is_active => {
             (now_ms + (next_us - monotonic_us) / 1000 + 500) / 1000 * 1000
         }

@@ -41,7 +41,7 @@ pub(crate) fn control(
     })
 }
 
-/// A unit that is another's, or nobody's that we know, is left alone.
+/// A unit of another or an unknown owner is left alone.
 pub(crate) fn check_owner(ledger: &Ledger, owner: &str, unit: &str) -> Result<(), Failed> {
     if ledger.units(owner).any(|own| own == unit) {
         return Ok(());
@@ -124,7 +124,7 @@ fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
     }
 }
 
-/// Whether starts of before must not count. Only a unit that systemd has in memory has any.
+/// Whether earlier starts must not count. Only a unit that systemd has in memory has any.
 fn forgets_failures(verb: Verb, before: &UnitFact) -> bool {
     let starts = matches!(verb, Verb::Start | Verb::Restart | Verb::EnableAndStart);
     starts && (before.active_state != "inactive" || before.restarts > 0)

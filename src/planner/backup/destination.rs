@@ -1,4 +1,4 @@
-//! Where backups go and who can decrypt them, as a person writes it.
+//! Where backups go and their encryption, as a person writes it.
 
 use super::job::{Encryption, Kms, S3};
 use crate::problem::Problems;
@@ -20,7 +20,7 @@ pub struct S3Config {
     pub ca_pem: Option<String>,
 }
 
-/// Who can decrypt backups, as a person writes it.
+/// The keys of backups, as a person writes it.
 #[derive(Clone, Debug, Default)]
 pub struct Keys {
     /// Recipients of `age`.
@@ -31,14 +31,14 @@ pub struct Keys {
     pub kms_endpoint: Option<String>,
 }
 
-/// Where a backup goes, and who can decrypt it.
+/// Where a backup goes, and its encryption.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
     /// The bucket, if copies go to one.
     pub s3: Option<S3>,
     /// The directory, if copies go to one.
     pub directory: Option<String>,
-    /// Who can decrypt them.
+    /// Their encryption.
     pub encryption: Encryption,
 }
 
@@ -113,7 +113,7 @@ impl S3Config {
 }
 
 impl Keys {
-    /// Who can decrypt what goes to `s3`, or to a directory if there is none; problems are collected.
+    /// Encryption of what goes to `s3`, or to a directory if there is none; problems are collected.
     pub fn checked(&self, s3: Option<&S3>, problems: &mut Problems) -> Option<Encryption> {
         match (&self.kms_key_id, self.recipients.is_empty()) {
             (None, false) => Some(Encryption::Recipients(self.recipients.clone())),

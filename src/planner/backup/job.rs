@@ -35,7 +35,7 @@ pub struct Job {
     pub tls: Tls,
     /// Configuration file of the member here.
     pub configuration_file: String,
-    /// Who can decrypt the snapshots.
+    /// Encryption of the snapshots.
     pub encryption: Encryption,
     /// The bucket, if copies go to one.
     pub s3: Option<S3>,
@@ -91,13 +91,13 @@ pub struct Tls {
     pub key_file: String,
 }
 
-/// Who can decrypt snapshots.
+/// Encryption of snapshots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Encryption {
-    /// Whoever has the identity of one of these `age` recipients.
+    /// Encrypted to these `age` recipients.
     Recipients(Vec<String>),
-    /// Whoever may decrypt with a KMS key.
+    /// Encrypted with a KMS key.
     Kms(Kms),
 }
 

@@ -1,4 +1,4 @@
-//! A KMS key for backups: who may do what with it, and what is not as it should be.
+//! A KMS key for backups: its permissions, and what is not as it should be.
 
 use serde_json::{Value, json};
 
@@ -34,9 +34,9 @@ const ROTATION: std::ops::RangeInclusive<i64> = 90..=2560;
 pub struct BackupKey {
     /// Its name, without `alias/`.
     pub alias: String,
-    /// ARNs of those who take backups.
+    /// ARNs of the backup writers.
     pub encrypters: Vec<String>,
-    /// ARNs of those who restore them.
+    /// ARNs of the backup readers.
     pub decrypters: Vec<String>,
     /// Days between two rotations.
     pub rotation_days: i64,

@@ -44,13 +44,13 @@ pub struct Manifest {
     pub limits: BTreeMap<String, u64>,
 }
 
-/// Who can decrypt a snapshot. It is an `age` file in both cases.
+/// Encryption of a snapshot. It is an `age` file in both cases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Sealed {
-    /// Whoever has the identity of one of these recipients.
+    /// Encrypted to these recipients.
     Recipients(Vec<String>),
-    /// Whoever may decrypt with a KMS key: it guards an identity that was made for this snapshot alone.
+    /// Encrypted with a KMS key: it guards an identity that was made for this snapshot alone.
     Kms {
         /// ARN of the key.
         key_id: String,

@@ -78,7 +78,7 @@ pub struct Config {
     pub schedule: Option<String>,
     /// Whether timers run.
     pub enabled: Option<bool>,
-    /// Who can decrypt.
+    /// Encryption keys.
     pub keys: Keys,
     /// Where copies go.
     pub s3: Option<S3Config>,
@@ -113,7 +113,7 @@ pub struct Desired {
     pub calendar: String,
     /// Whether timers run.
     pub is_enabled: bool,
-    /// Who can decrypt.
+    /// The encryption.
     pub encryption: Encryption,
     /// The bucket.
     pub s3: Option<S3>,
@@ -232,7 +232,7 @@ impl Desired {
     }
 }
 
-/// Who restores backups to see that they can be. A cluster lends a host for it only while it has one to spare.
+/// The host that rehearses restores. A cluster lends a host for it only while it has one to spare.
 fn read_rehearsal(
     config: &Config,
     cluster: &Cluster,

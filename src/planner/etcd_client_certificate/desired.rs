@@ -97,7 +97,7 @@ pub fn default_paths(cluster: &str) -> [String; 3] {
     ["ca.crt", "client.crt", "client.key"].map(|end| format!("{DIRECTORY}/etcd-{cluster}-{end}"))
 }
 
-/// Modes that keep a key from everybody but its owner and group.
+/// Modes that keep a key from all but its owner and group.
 const KEY_MODES: [(&str, u32); 4] = [
     ("0400", 0o400),
     ("0440", 0o440),

@@ -1,4 +1,4 @@
-//! A creation that was begun, and is gone on with, perhaps under another configuration.
+//! A creation that was begun, and is resumed, perhaps under another configuration.
 
 use super::{desired::Desired, names, observed::Observed, role::is_scope};
 use crate::problem::Problems;
@@ -51,7 +51,7 @@ pub(super) fn check_begun(
 }
 
 /// The cluster under the uid of its creation. Its certificates get names that no other one ever had; a creation
-/// that is gone on with keeps those that it began with, or its members would refuse each other.
+/// that is resumed keeps those that it began with, or its members would refuse each other.
 pub(super) fn identified(desired: &Desired, observed: &Observed, id: String) -> Desired {
     let mut manifests = desired
         .nodes

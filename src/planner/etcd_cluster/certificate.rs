@@ -9,9 +9,9 @@ use super::{
 };
 use crate::name::NodeKey;
 
-/// Mode of a certificate: it is shown to whoever asks.
+/// Mode of a certificate: it is shown to any client.
 pub const CERTIFICATE_MODE: u32 = 0o644;
-/// Mode of its key: nobody writes it, and the service user alone reads it.
+/// Mode of its key: it is read-only, and the service user alone reads it.
 pub const KEY_MODE: u32 = 0o400;
 
 /// What a certificate must say. Renewal never changes it, so it is right from the first day.

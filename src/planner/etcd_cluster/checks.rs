@@ -122,7 +122,7 @@ const CHECKS: [Check<View>; 27] = [
     row(&[Stage::Change], |view, problems| {
         readdress::refuse(&view.wanted, &view.seen, problems);
     }),
-    // Creations: once more after the lock was taken, because somebody else may have made it meanwhile.
+    // Creations: once more after the lock was taken, because another run may have made it meanwhile.
     row(CREATIONS, |view, problems| {
         if view.replaced.is_none() {
             check_begun(&view.wanted, &view.seen, view.own_id(), problems);
@@ -255,7 +255,7 @@ fn with_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     );
 }
 
-/// A host where somebody else's cluster has our name.
+/// A host where another cluster has our name.
 fn another(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let owner = |(key, fact): (_, &Fact<HostFacts>)| Some((key, fact.known()?.owner.clone()?));
     let owners = || observed.hosts.iter().filter_map(owner);

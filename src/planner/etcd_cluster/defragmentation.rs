@@ -16,7 +16,7 @@ pub fn units(cluster: &Name) -> [String; 2] {
     [format!("{stem}.timer"), format!("{stem}.service")]
 }
 
-/// Their files; none if nobody wants them.
+/// Their files; none if it is off.
 pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     let Some(hour) = desired.defragmentation_hour else {
         return Vec::new();

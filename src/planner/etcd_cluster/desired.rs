@@ -112,13 +112,13 @@ pub struct Desired {
     pub archives: Archives,
     /// The backup that its data comes from, if it does.
     pub restore: Option<Restore>,
-    /// Members of before that have no place in it. A change that begins knows them.
+    /// Former members that have no place in it. A change that begins knows them.
     pub former: Vec<Former>,
     /// Where members were that are elsewhere on their machines from now on. A change that begins knows it.
     pub former_places: BTreeMap<NodeKey, FormerPlace>,
     /// Its CA.
     pub issuer: Issuer,
-    /// The CA of before, if it is another one. A change that begins knows it.
+    /// The former CA, if it is another one. A change that begins knows it.
     pub former_issuer: Option<Issuer>,
     /// Both CAs, on the way from one to the other.
     pub overlap: Option<Overlap>,
@@ -439,7 +439,7 @@ fn port(
 }
 
 /// The ports as they are, defaults included, in the order client, peer, metrics. What is wrong is told at the last one
-/// that somebody wrote.
+/// that the user wrote.
 fn different_ports(config: &Config, ports: [Option<u16>; 3], problems: &mut Problems) {
     let named = [
         ("client_port", config.client_port),

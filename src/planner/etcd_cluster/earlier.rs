@@ -19,7 +19,7 @@ use crate::{
 pub struct Leftover {
     /// The node of the new creation whose host it is.
     pub key: NodeKey,
-    /// Who began it.
+    /// Its operator.
     pub by: String,
     /// What it wrote down there, if it came so far.
     pub manifest: Option<Manifest>,
@@ -153,7 +153,7 @@ fn value(desired: &Desired, left: &Leftover, look: Option<&Fact<HostFacts>>) -> 
     {
         return Some(format!("its member on {called} has a leader"));
     }
-    // What nobody can be asked about may have had a quorum with this one.
+    // A host that is not observed may have had a quorum with this one.
     let is_asked = |host: &String| desired.nodes.values().any(|node| node.host == *host);
     let away = manifest.nodes.iter().find(|(_, host, ..)| !is_asked(host));
     match away {

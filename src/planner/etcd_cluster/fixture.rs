@@ -386,7 +386,7 @@ pub(super) fn unlist(observed: &mut Observed, node: &str) {
     });
 }
 
-/// Somebody wrote another text over a file.
+/// A person wrote another text over a file.
 pub(super) fn edit(observed: &mut Observed, node: &str, path: &str, from: &str, to: &str) {
     let file = file_mut(observed, node, path);
     let text = file.content.as_deref().expect("a text").replace(from, to);

@@ -4,7 +4,7 @@ use super::{Phase, Role, desired::Desired, files, names, observed::Observed};
 use crate::{facts::FileFact, name::NodeKey};
 
 /// Nodes whose configuration is on their host although the ledger there knows nothing of it: it was lost,
-/// and its copy too. Everything there counts as somebody else's then, so nothing is done.
+/// and its copy too. Everything there counts as foreign then, so nothing is done.
 pub(super) fn forgotten<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     let is_forgotten = |key: &&NodeKey| {
         observed.host(key).is_some_and(|host| {
@@ -32,8 +32,8 @@ pub(super) fn orphaned<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a
 }
 
 /// The command that takes the member of a node off its host, with everything that is its alone and counts
-/// as somebody else's without a ledger: afterwards the node joins anew, and gets its data from the others.
-/// What others use too is taken over as it is, if it is as it should be.
+/// as foreign without a ledger: afterwards the node joins anew, and gets its data from the others. What
+/// others use too is taken over as it is, if it is as it should be.
 pub(super) fn clearing(desired: &Desired, key: &NodeKey) -> String {
     let cluster = &desired.name;
     let timers = Role::ALL.map(|role| format!("{}.timer", names::renewal(cluster, role.as_str())));

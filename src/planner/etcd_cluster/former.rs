@@ -1,4 +1,4 @@
-//! Members of before: those that have no place in the configuration of now, and those that have another one.
+//! Former members: those that have no place in the current configuration, and those that have another one.
 
 use crate::name::NodeKey;
 

@@ -1,7 +1,7 @@
 //! Certificates of an older tool, which members keep after they were taken over: clients know no others yet.
 //!
 //! A member shows one certificate to all clients, so these stay until every client trusts the CA of the cluster. Those of
-//! that CA are issued and renewed meanwhile, and nobody uses them but clients.
+//! that CA are issued and renewed meanwhile, and only clients use them.
 
 use super::{
     names,
@@ -47,8 +47,8 @@ pub fn server_name(client_name: &str, ca_file: &str) -> String {
     }
 }
 
-/// That file, from what the older tool trusts and the root of the cluster's CA. Anything but certificates is left out: who
-/// runs the older member chooses what is read.
+/// That file, from what the older tool trusts and the root of the cluster's CA. Anything but certificates is left out: the
+/// older member's user chooses what is read.
 pub fn roots(cluster: &Name, older: &[String], root: &str) -> RenderedFile {
     let mut all: Vec<&str> = Vec::new();
     let texts = older.iter().map(String::as_str).chain([root]);

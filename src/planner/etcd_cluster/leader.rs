@@ -1,10 +1,10 @@
-//! Who leads, before the one that does is disrupted.
+//! Moves leadership before a leader is disrupted.
 
 use super::{desired::Desired, observed::Observed, permission::denied, step::Step};
 use crate::name::NodeKey;
 
 /// Moves leadership to a healthy member before the one that has it is disrupted. Where this is not allowed
-/// a member that stops hands it over itself (`TryLeadershipTransferOnShutdown`), to whom it likes.
+/// a member that stops hands it over itself (`TryLeadershipTransferOnShutdown`), to any voter.
 pub(super) fn move_leader_first(
     desired: &Desired,
     observed: &Observed,

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{facts::MemberFact, name::NodeKey, on_hosts::OnHosts as _, problem::Problems};
 
-/// Nodes that the configuration of now has on no machine, or on another one.
+/// Nodes that the current configuration has on no machine, or on another one.
 pub(super) fn former(before: &Desired, wanted: &Desired) -> Vec<Former> {
     let gone = before.leaving(wanted).into_iter();
     gone.map(|key| {
@@ -77,7 +77,7 @@ fn healthy_ids(desired: &Desired, observed: &Observed) -> BTreeSet<u64> {
     healthy.filter_map(ids).chain(heard).collect()
 }
 
-/// Whether `id` may leave the list: those who stay must be a quorum of what is left.
+/// Whether `id` may leave the list: the others must be a quorum of what is left.
 ///
 /// # Errors
 /// [`Unsafe`] with the reason.
@@ -152,7 +152,7 @@ pub(super) fn is_saved(before: &Desired, wanted: &Desired) -> bool {
         && before.restore_trigger() != wanted.restore_trigger()
 }
 
-/// Refuses changes of membership that would cost the cluster, or that nobody could carry out.
+/// Refuses changes of membership that would cost the cluster, or that cannot be carried out.
 pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems) {
     let (former, joining) = (former(before, wanted), joining(before, wanted));
     let moves = moves(before, wanted);

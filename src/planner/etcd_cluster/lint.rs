@@ -70,7 +70,7 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
         Step::MoveLeader { to, .. } => {
             (!observed.is_healthy(to)).then(|| format!("{to} is not known to be healthy"))
         }
-        // Nobody may vote whose data goes, or of whom nothing is known.
+        // No member may vote if its data goes or its state is unknown.
         Step::StopMember { node } | Step::SetDataAside { node } => {
             (!absent(node)).then(|| "its member may be in the list".to_owned())
         }

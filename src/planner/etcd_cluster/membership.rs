@@ -50,7 +50,7 @@ fn is_named(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
         || former.is_some_and(|former| member.peer_urls.contains(&former.peer_url))
 }
 
-/// Members that belong to no node, and to none of before: somebody added them, or changed the peer URL of one of ours.
+/// Members that belong to no node, current or former: a person added them, or changed the peer URL of one of ours.
 pub(crate) fn unknown_members<'a>(
     desired: &Desired,
     observed: &'a Observed,
@@ -77,7 +77,7 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
     if is_named(desired, key, member) {
         return true;
     }
-    // Who answers on a host that is not the node's own is another one's member.
+    // An etcd on a host that is not the node's own is not its member.
     let answers = observed
         .member(key)
         .is_some_and(|etcd| etcd.member_id == member.id);

@@ -76,8 +76,8 @@ impl Observed {
             .is_some_and(|etcd| etcd.leader_id != 0 && etcd.leader_id == etcd.member_id)
     }
 
-    /// The same, led by none of the nodes. Who leads changes by itself: what is said before a change must
-    /// not depend on it.
+    /// The same, led by none of the nodes. The leader changes by itself: what is said before a change
+    /// must not depend on it.
     #[must_use]
     pub fn without_leader(&self) -> Self {
         let mut observed = self.clone();

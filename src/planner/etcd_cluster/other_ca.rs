@@ -30,7 +30,7 @@ use crate::{
 
 /// The cluster at each stage of its way to the wanted CA, by what its members were told to trust. The last one is wanted.
 ///
-/// Members that nobody can reach, or lets in, are left out: each gets what it lacks from a later plan, when it answers.
+/// Unreachable or refused members are left out: each gets what it lacks from a later plan, when it answers.
 pub fn stages(desired: &Desired, observed: &Observed) -> Vec<Desired> {
     let wanted = Desired {
         former_issuer: None,
@@ -156,8 +156,8 @@ fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
     }
 }
 
-/// Why the others cannot go on without a host that does not answer: its member serves all the same, and would be let in by
-/// nobody any more.
+/// Why the others cannot go on without a host that does not answer: its member serves all the same, and the others would
+/// refuse it.
 pub fn serves_unseen(desired: &Desired, observed: &Observed) -> Option<Refusal> {
     let hosts = observed.hosts.values().filter_map(Fact::known);
     let heard: BTreeSet<u64> = hosts.flat_map(|host| host.heard.iter().copied()).collect();
@@ -400,7 +400,7 @@ mod tests {
             .collect()
     }
 
-    /// All certificates of a member have ended, and it lets in nobody.
+    /// All certificates of a member have ended, and it refuses all.
     fn expire(seen: &mut Observed, node: &str) {
         let host = host_mut(seen, node);
         for fact in host

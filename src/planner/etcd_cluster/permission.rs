@@ -127,7 +127,7 @@ mod tests {
         .assert_eq(&planned(&wanted, &seen));
     }
 
-    /// 3.5.28 to 3.5.31 and 3.6 below 3.6.12 tell even their state to nobody but root.
+    /// 3.5.28 to 3.5.31 and 3.6 below 3.6.12 tell even their state only to root.
     #[test]
     fn health_that_is_not_told_is_no_drift_and_nothing_is_restarted() {
         let desired = desired(1);

@@ -57,7 +57,7 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
 
 /// Steps from `observed` to `desired`, in order; empty when nothing is left to do.
 ///
-/// At most one step disrupts a voter before the next look, because facts older than that no longer
+/// At most one step disrupts a voter before the next observation, because older facts no longer
 /// hold. Hosts that were not seen are left alone once the cluster exists; a cluster that is being
 /// made waits for all.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
@@ -260,7 +260,7 @@ fn renamed(
     steps
 }
 
-/// What enters a member in the list where it is from now on, if that has it elsewhere, or why nobody may.
+/// What enters a member in the list where it is from now on, if that has it elsewhere, or why it may not.
 fn updated(desired: &Desired, observed: &Observed, key: &NodeKey) -> Result<Option<Step>, String> {
     match (update(desired, observed, key), denied(desired, observed)) {
         (Some(_), Some([why, way])) => {
@@ -290,7 +290,7 @@ fn waits(desired: &Desired, observed: &Observed, key: &NodeKey, found: &[Finding
         manifest.started_with == fingerprint(desired, key, &desired.nodes[key])
             && !runs_another(desired, observed, key)
     });
-    // A member that does not serve, and whose files somebody broke, has nothing to lose.
+    // A member that does not serve, and whose files are broken, has nothing to lose.
     let is_broken = !finding.sentence.is_empty() && !observed.is_healthy(key);
     // One that is down alone starts with them: what it was stopped with may be why.
     let unit = names::unit(&desired.name, key);
@@ -331,7 +331,7 @@ fn rewritten(
 }
 
 /// Why a new cluster does not start: hosts that cannot reach its CA. Later that would show when the first
-/// certificate ends, years after somebody closed a port.
+/// certificate ends, years after a person closed a port.
 fn unrenewable(
     desired: &Desired,
     observed: &Observed,
@@ -364,8 +364,8 @@ fn creation(all: &[(&NodeKey, Vec<Finding>)], steps: &mut Vec<Step>) {
     }
 }
 
-/// Starting what is down disrupts nobody. What is waited for here is in nobody's way but that of
-/// steps that disrupt others.
+/// Starting what is down disrupts nothing. What is waited for here blocks only steps that
+/// disrupt others.
 fn starts(
     desired: &Desired,
     observed: &Observed,
@@ -459,7 +459,7 @@ fn restart(desired: &Desired, observed: &Observed, key: &NodeKey) -> Step {
     }
 }
 
-/// Restarts of voters, one at a time: first who is sick anyway, the leader last.
+/// Restarts of voters, one at a time: first the unhealthy ones, the leader last.
 fn restarts(
     desired: &Desired,
     observed: &Observed,

@@ -36,7 +36,7 @@ pub(super) fn check_quota(
     }
 }
 
-/// How full the database of a member is, if somebody should know.
+/// How full the database of a member is, if the user should know.
 pub(super) fn is_nearly_full(desired: &Desired, size_bytes: u64) -> bool {
     size_bytes.saturating_mul(100) >= desired.quota_bytes() * FULL_PERCENT
 }

@@ -41,7 +41,7 @@ pub fn cut_off(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Ve
     of_nodes.collect()
 }
 
-/// Nodes with their peer port, and who gets no answer there and why.
+/// Nodes with their peer port, and which nodes can't reach it and why.
 type Silent<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
 fn silent<'a>(desired: &'a Desired, observed: &'a Observed) -> Silent<'a> {

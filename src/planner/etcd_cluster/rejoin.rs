@@ -27,13 +27,13 @@ enum Need {
     Close(u64),
     /// It is a learner.
     Promote(u64),
-    /// It is a learner and its data is gone; until it is out, nobody else can join.
+    /// It is a learner and its data is gone; until it is out, no other can join.
     Relearn(u64),
     /// It is in no list.
     Add,
     /// It votes and its data is gone.
     Replace(u64),
-    /// Nobody can say.
+    /// Not known.
     Unknown,
 }
 
@@ -61,9 +61,9 @@ fn is_elsewhere(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
     member.is_learner && !member.peer_urls.contains(&url)
 }
 
-/// Nodes whose data seems lost. Hosts are not looked at in one moment: who was starting when its host was
-/// looked at may have a name in the list by the time that another member told it. Looked at once more, such
-/// a node has data, or has none for good.
+/// Nodes whose data seems lost. Hosts are not observed at once: a member that was starting when its host
+/// was observed may have a name in the list by the time that another member told it. Observed once more,
+/// such a node has data, or has none for good.
 pub fn without_data<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     let is_lost = |key: &&NodeKey| {
         let needs = observed
@@ -74,8 +74,8 @@ pub fn without_data<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a No
     desired.nodes.keys().filter(is_lost).collect()
 }
 
-/// Whether a host has nothing of its node, and nobody can say whether that may join: a removal that was
-/// cut off leaves such hosts, and installing there would help nobody.
+/// Whether a host has nothing of its node, and no quorum can say whether that may join: a removal that
+/// was cut off leaves such hosts, and installing there would not help.
 pub(super) fn is_idle(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let host = observed.host(key).filter(|host| host.owner.is_none());
     host.is_some_and(|host| need(desired, observed, key, host) == Need::Unknown)
@@ -152,7 +152,7 @@ pub(super) fn rejoin(desired: &Desired, observed: &Observed, nodes: &[&NodeKey],
 }
 
 /// Takes a member whose data is lost out of the list while a former one cannot leave for want of a quorum:
-/// what is dead is then no longer counted against those who serve.
+/// what is dead is then no longer counted against live members.
 pub(super) fn make_way(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Option<Step> {
     let is_allowed = denied(desired, observed).is_none();
     nodes.iter().filter(|_| is_allowed).find_map(|key| {
@@ -200,7 +200,7 @@ fn is_misled(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostF
         && wanted.and_then(|file| initial(&file.content)) != content.and_then(|text| initial(&text))
 }
 
-/// What stands in the way of anybody who would join.
+/// What stands in the way of any joining node.
 fn obstacle(desired: &Desired, observed: &Observed) -> Option<String> {
     if let Some(stranger) = unknown_members(desired, observed).first() {
         return Some(format!(

@@ -137,7 +137,7 @@ pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
     sha256(text.as_bytes())
 }
 
-/// The options in a file that was written here, or edited by somebody.
+/// The options in a file that was written here, or edited by hand.
 pub(crate) fn parse(text: &str) -> BTreeMap<String, String> {
     let mut options = BTreeMap::new();
     let mut block = String::new();

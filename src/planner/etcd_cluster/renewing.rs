@@ -1,4 +1,4 @@
-//! Certificates that are issued anew because somebody wants it.
+//! Certificates that are issued anew because the user wants it.
 
 use super::{desired::Desired, observed::Observed};
 use crate::{address::host_port, facts::Fact, name::NodeKey};

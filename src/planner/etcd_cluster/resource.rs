@@ -46,7 +46,7 @@ pub struct Answers {
     pub sizes: Observed,
     /// About ports and addresses that members are to get.
     pub places: Observed,
-    /// Who has the name of a new cluster at its CA.
+    /// The holder of a new cluster's name at its CA.
     pub registered: Option<Registered>,
     /// The backup that it gets its data from, and what is known of it.
     pub backup: Option<(String, Option<backup::Manifest>)>,
@@ -206,7 +206,7 @@ impl OnHosts for Desired {
                 };
             }
         };
-        // Who leads changes by itself: a plan must not.
+        // The leader changes by itself: a plan must not.
         let mut seen = view.seen.without_leader();
         if let Some(before) = before {
             // A host that is made in the same apply has nothing yet.

@@ -115,7 +115,7 @@ pub(super) fn at_creation(desired: &Desired, observed: &Observed) -> Option<Step
     })
 }
 
-/// The plan that replaces the data of a cluster that exists, if somebody asked for it and it was not done. `quiet` is what
+/// The plan that replaces the data of a cluster that exists, if the user asked for it and it was not done. `quiet` is what
 /// hosts lack for it.
 pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>) -> Option<Plan> {
     let marks = |key: &NodeKey| observed.manifest(key)?.restored;
@@ -171,7 +171,7 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
         return None;
     }
     if unfinished.is_none() && restore.survivor().is_none() {
-        // One that leaves would go on with the data of before, alone: it leaves while the others are a quorum.
+        // One that leaves would go on with the old data, alone: it leaves while the others are a quorum.
         match leave(desired, observed) {
             Ok(steps) if steps.is_empty() => {}
             Ok(_) => return None,

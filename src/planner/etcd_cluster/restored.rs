@@ -14,7 +14,7 @@ pub struct Restore {
     pub from: String,
     /// A new one replaces the data of a cluster that exists; without one only a creation restores.
     pub trigger: Option<String>,
-    /// Nodes whose hosts are lost for good, by key: nobody waits for them.
+    /// Nodes whose hosts are lost for good, by key: no step waits for them.
     pub gone: Vec<String>,
     /// What the cluster of the backup had in the names that let certificates in. A creation finds it out.
     pub scope: Option<String>,

@@ -50,7 +50,7 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 /// Whether a cluster may have a name in its certificates: names of roles only below its own, and none of a CA. Others
 /// let in by them.
 pub fn may_have(cluster: &str, name: &str) -> bool {
-    // DNS compares without regard to case, and so does who checks certificates.
+    // DNS compares without regard to case, and so does a certificate check.
     let name = name.to_ascii_lowercase();
     let name = name.trim_end_matches('.');
     // Also not to a cluster that is named like a CA.

@@ -1,4 +1,4 @@
-//! What a change does next, by the facts of now, and what stops it.
+//! What a change does next, by the current facts, and what stops it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,7 +107,7 @@ impl Run {
         Ok(())
     }
 
-    /// A disruptive step that nobody has agreed to.
+    /// A disruptive step that no plan announced.
     fn unannounced(&self, plan: &Plan) -> Option<Step> {
         let announced = self.announced.as_ref()?;
         let mut wave = plan.wave().into_iter();

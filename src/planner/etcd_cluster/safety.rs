@@ -83,7 +83,7 @@ pub(super) fn voters(desired: &Desired, observed: &Observed) -> usize {
 pub fn may_disrupt(desired: &Desired, observed: &Observed, node: &NodeKey) -> Result<(), Unsafe> {
     let own = observed.host(node).and_then(|host| host.etcd.as_ref());
     if let Some(etcd) = own.filter(|etcd| !etcd.reachable && !etcd.denied.is_empty()) {
-        // Nobody could tell whether it came back.
+        // Its return could not be observed.
         let why = etcd.denied.clone();
         return Err(Unsafe::Unanswered { why });
     }
@@ -95,7 +95,7 @@ pub fn may_disrupt(desired: &Desired, observed: &Observed, node: &NodeKey) -> Re
 }
 
 /// Whether `node` may be disrupted once `mended` are healthy: for announcing, never for doing. With
-/// nobody to mend there is no step before it, so then it is no.
+/// none to mend there is no step before it, so then it is no.
 pub(super) fn may_disrupt_later(
     desired: &Desired,
     observed: &Observed,
@@ -125,12 +125,12 @@ fn enough(
         .map(|key| known(key))
         .partition(Option::is_some);
     let told: BTreeSet<_> = told.into_iter().filter(|id| *id != own).collect();
-    // A single member has nobody to stand in for it: it is disrupted or never changed.
+    // A single member has no stand-in: it is disrupted or never changed.
     if voters == 1 || told.len() + untold.len() >= quorum(voters) {
         return Ok(());
     }
     if let Some(passage) = &desired.passage {
-        // Nobody is served until it is back, and nobody could join before: its own return must make the quorum.
+        // Service stops until it is back, and no node could join before: its own return must make the quorum.
         let is_expected = |key: &&NodeKey| passage.without.contains(*key);
         let mut unknown = unknown_members(desired, observed).into_iter();
         let is_enough = told.len() + untold.len() + 1 >= quorum(voters);
@@ -176,7 +176,7 @@ pub(super) fn told(desired: &Desired, observed: &Observed) -> Result<(), Unsafe>
     })
 }
 
-/// One cluster, one leader, and nobody who doubts the data.
+/// One cluster, one leader, and no doubt about the data.
 pub(super) fn agreed(desired: &Desired, observed: &Observed) -> Result<(), Unsafe> {
     let views: BTreeSet<(u64, u64)> = healthy(desired, observed)
         .map(|etcd| (etcd.cluster_id, etcd.leader_id))

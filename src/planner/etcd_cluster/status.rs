@@ -14,7 +14,7 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     let reasons: Vec<String> = others
         .iter()
         .map(|key| match observed.hosts.get(*key) {
-            // Why reads otherwise at each look, and a refresh warns of it.
+            // The reason differs each time, and a refresh warns of it.
             Some(Fact::Unknown(_)) => format!("{} is unreachable", desired.called(key)),
             _ => why_not_healthy(desired, observed, key),
         })
@@ -57,7 +57,7 @@ pub(crate) fn raised(desired: &Desired, observed: &Observed) -> BTreeSet<(u64, S
     known.flat_map(|etcd| etcd.alarms.clone()).collect()
 }
 
-/// Who raises an alarm, as sentences call it.
+/// An alarm's member, as sentences call it.
 pub(crate) fn raiser(desired: &Desired, observed: &Observed, id: u64) -> String {
     let is_it = |key: &&NodeKey| {
         observed

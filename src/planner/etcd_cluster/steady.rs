@@ -1,4 +1,4 @@
-//! Whether a look at a cluster says something new.
+//! Whether observing a cluster says something new.
 
 use super::{desired::Desired, drift::drift, observed::Observed, plan::plan, safety::agreed};
 use crate::steady;

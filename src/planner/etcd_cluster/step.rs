@@ -144,7 +144,7 @@ pub enum Step {
         /// The version that it runs from then on, if that is another one than before.
         version: Option<String>,
     },
-    /// Stops members that nobody lets in, and starts them side by side with what their files say now.
+    /// Stops members that others refuse, and starts them side by side with what their files say now.
     RestartTogether {
         /// All that answer.
         nodes: Vec<NodeKey>,
@@ -159,7 +159,7 @@ pub enum Step {
         /// Of which node.
         node: NodeKey,
     },
-    /// Takes a member of before out of the member list.
+    /// Takes a former member out of the member list.
     RetireMember {
         /// Its node, which is gone or on another host by now.
         node: NodeKey,
@@ -426,8 +426,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The steps that may run before the next look at the hosts: those of one node in order, nodes
-    /// side by side. A disruptive step is alone.
+    /// The steps that may run before the next observation: those of one node in order, nodes side
+    /// by side. A disruptive step is alone.
     pub fn wave(&self) -> Vec<Step> {
         let Some(first) = self.steps.first() else {
             return Vec::new();
@@ -443,7 +443,7 @@ impl Plan {
     }
 
     /// The steps as `change_plan` says them. Where several members are restarted, another one may lead by
-    /// then: the rule is said, and not who is last.
+    /// then: the rule is said, and not the order.
     pub fn sentences(&self) -> Vec<String> {
         let restarted = self.steps.iter().filter_map(|step| match step {
             Step::RestartMember { node, .. } => Some(node.as_str()),

@@ -13,7 +13,7 @@ use crate::name::NodeKey;
 /// etcd forgets all other members at a start with this option, and keeps what its log has.
 pub const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
 
-/// The plan for that. `is_begun` is whether it was cut off: then it is gone on with, whatever the members say meanwhile.
+/// The plan for that. `is_begun` is whether it was cut off: then it is resumed, whatever the members say meanwhile.
 /// `quiet` is what hosts lack.
 pub(super) fn go_on_alone(
     desired: &Desired,

@@ -43,7 +43,7 @@ pub(super) fn check_root(
         (Some(_), Some((found, wanted))) => {
             format!("{path} there is the root {found}, and this issuer has the root {wanted}")
         }
-        // A CA that is still to be made has no root that anybody could have already.
+        // A CA that is still to be made has no root that a host could have already.
         (None, _) => format!("{path} is there, and the issuer of this cluster is still to be made"),
     };
     problems.error(

@@ -116,7 +116,7 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
     );
 }
 
-/// Alarms stay until somebody disarms them, also when their cause is gone.
+/// Alarms stay until a person disarms them, also when their cause is gone.
 fn alarms(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
     for (id, kind) in raised(desired, observed) {
         let who = raiser(desired, observed, id);

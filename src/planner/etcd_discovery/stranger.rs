@@ -12,7 +12,7 @@ pub struct Stranger {
     pub member: String,
     /// Its unit; empty if it has none.
     pub unit: String,
-    /// Who made it.
+    /// Its tool.
     pub tool: Tool,
     /// Its data directory.
     pub data_directory: String,

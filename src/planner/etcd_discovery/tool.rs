@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Who made an etcd.
+/// What made an etcd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tool {
     /// A static pod of kubeadm, which the kubelet runs.

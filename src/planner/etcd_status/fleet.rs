@@ -14,7 +14,7 @@ use super::{
 pub struct Fleet {
     /// The worst of all.
     pub health: Health,
-    /// When it was looked at, by the clock of who asked.
+    /// When it was observed, by the observer's clock.
     pub seen_at: Instant,
     /// By name.
     pub clusters: Vec<Cluster>,

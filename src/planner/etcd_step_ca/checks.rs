@@ -42,7 +42,7 @@ const CHECKS: [Check<View>; 12] = [
         new.nodes.retain(|key, _| view.joining.contains(key));
         admit(&new, &view.seen, Some(&view.wanted.id), problems);
     }),
-    // Taken for gone, it would be made anew, and nobody would trust the new one.
+    // Taken for gone, it would be made anew, and no client would trust the new one.
     row(&[Stage::Read, Stage::Removal], forgotten),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_another),
     // A destroy must get past it.

@@ -13,7 +13,7 @@ use crate::{
 pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'a NodeKey> {
     let is_whole = |key: &&NodeKey| {
         let host = observed.host(key);
-        // One that somebody put back from a backup has no ledger.
+        // One that a person put back from a backup has no ledger.
         let is_known =
             |host: &HostFacts| host.owner.is_some() || desired.root_fingerprint.is_some();
         host.is_some_and(|host| is_known(host) && ca(desired, host).is_some())
@@ -27,7 +27,7 @@ pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'
     })
 }
 
-/// The CA on a host, if it could sign and has the root that everybody trusts.
+/// The CA on a host, if it could sign and has the root that clients trust.
 fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFact> {
     let root = desired.root_fingerprint.as_ref();
     host.ca.as_ref().filter(|ca| {

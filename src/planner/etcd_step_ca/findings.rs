@@ -62,7 +62,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     let is_copy = source.unwrap_or(&desired.active) != key;
     if !is_copy {
         if files == Files::Lost {
-            // A new root would be trusted by nobody who has certificates of the old one.
+            // Holders of the old root's certificates would not trust a new one.
             return vec![Finding {
                 sentence: format!("{directory} holds no CA any more"),
                 step: None,
@@ -219,7 +219,7 @@ fn runs_as_root(desired: &Desired, host: &HostFacts) -> bool {
     text.is_some_and(|text| !text.lines().any(|line| line.starts_with("User=")))
 }
 
-/// What a CA that was made cannot sign without, and nobody can make again.
+/// What a CA that was made cannot sign without, and no step can make again.
 fn lost(desired: &Desired, host: &HostFacts) -> Vec<Finding> {
     if host.owner.is_none() || is_ours(desired, host) {
         return Vec::new();

@@ -11,7 +11,7 @@ pub(super) fn misplaced(
     problems: &mut Problems,
 ) {
     for (key, node) in &desired.nodes {
-        // The keys are there: they were copied, or somebody put them back.
+        // The keys are there: they were copied, or a person put them back.
         if copies::source(desired, observed).is_some() {
             continue;
         }

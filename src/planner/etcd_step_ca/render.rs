@@ -3,7 +3,7 @@
 use super::{desired::Desired, names};
 use crate::rendered::RenderedFile;
 
-/// Ports below it are for those who may bind them.
+/// Ports below it need a privilege to bind.
 const FIRST_FREE_PORT: u16 = 1024;
 
 /// Runs as a user of its own that can read what it signs with, and write nothing. It gets no socket but those of IP:

@@ -1,4 +1,4 @@
-//! Is the root on the host the one that everybody trusts?
+//! Is the root on the host the one that clients trust?
 
 use super::{desired::Desired, names, observed::Observed};
 

@@ -11,7 +11,7 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     let called = desired.called(&desired.active);
     match observed.hosts.get(&desired.active) {
         None => format!("{called} was not looked at"),
-        // Why reads otherwise at each look, and a refresh warns of it.
+        // The reason differs each time, and a refresh warns of it.
         Some(Fact::Unknown(_)) => {
             format!("{called} is unreachable{}", successor(desired, observed))
         }

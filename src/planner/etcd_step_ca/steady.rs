@@ -1,4 +1,4 @@
-//! Whether a look at a CA says something new.
+//! Whether observing a CA says something new.
 
 use std::collections::BTreeMap;
 

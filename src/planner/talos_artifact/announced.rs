@@ -8,8 +8,8 @@ use super::{
 
 /// The first of `steps` that `announced` does not cover; `now` is what they were planned on.
 ///
-/// Facts that a plan could not have (a storage that was not looked at before) may make less of a step, or split it. They never make more of it, unless the
-/// configuration says so itself. What only prepares others is free: it changes nothing of anybody's.
+/// Facts that a plan could not have (a storage that was not looked at before) may make less of a step, or split it. They
+/// never make more of it, unless the configuration says so itself. What only prepares others is free: user data stays.
 pub fn unannounced<'a>(
     desired: &Desired,
     now: &Observed,
@@ -28,7 +28,7 @@ pub fn unannounced<'a>(
     steps.find(|step| !agreed.covers(step))
 }
 
-/// What somebody has read and agreed to.
+/// What the user has read and agreed to.
 struct Agreed<'a> {
     desired: &'a Desired,
     now: &'a Observed,

@@ -151,7 +151,7 @@ pub(super) struct World {
 pub(super) fn bytes(text: &str) -> Bytes {
     Bytes {
         sha256: sha256(text.as_bytes()),
-        // Another size each: by its size alone, nobody takes one for the other.
+        // Another size each: the size alone tells them apart.
         size_bytes: sha256(text.as_bytes())
             .bytes()
             .take(8)
@@ -258,7 +258,7 @@ impl World {
         self.files.insert(key, file);
     }
 
-    /// Whether it is refused outside, after a look at content that a plan has not: another file of
+    /// Whether it is refused outside, after reading content that a plan has not: another file of
     /// the name is there and the checksum tells, or another image under the tag.
     pub(super) fn fails(&self, step: &Step) -> bool {
         match step {

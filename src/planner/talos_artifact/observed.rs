@@ -43,7 +43,7 @@ pub struct Observed {
     /// it was killed.
     #[serde(default)]
     pub begun: BTreeSet<Begun>,
-    /// Why nothing can be seen of the Proxmox cluster in this look, though it answers.
+    /// Why nothing can be seen of the Proxmox cluster this time, though it answers.
     #[serde(skip)]
     pub refused: Option<Refused>,
     /// What the login lacks to put the image on storages where it is not, as a fragment, by storage and
@@ -198,8 +198,8 @@ impl Observed {
         registered.or(recorded).or_else(there)
     }
 
-    /// The bytes in the registry, where ours are there, or were lost there and made anew by somebody
-    /// else: all who share the registry have them from there.
+    /// The bytes in the registry, where ours are there, or were lost there and made anew by another
+    /// run: all users of the registry have them from there.
     fn registered(&self, desired: &Desired) -> Option<Bytes> {
         let place = desired.artifact.as_ref()?;
         let recorded = self.recorded.tag(place)?;

@@ -304,7 +304,7 @@ impl Recorded {
         });
     }
 
-    /// A storage that was shared is each node's own now: who saw the file may have it still.
+    /// A storage that was shared is each node's own now: nodes that saw the file may have it.
     fn split(&mut self, place: &super::step::FilePlace) {
         let (shared, mut files): (Vec<_>, Vec<_>) = self.files.drain(..).partition(|file| {
             file.is_shared && file.storage == place.storage && file.volume == place.volume

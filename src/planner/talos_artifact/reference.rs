@@ -105,7 +105,7 @@ pub fn default_tag(image: &Variant, installer_platform: &str, short: &str) -> St
 }
 
 /// Tag under which an image lies in a registry as an artifact: a function of its content alone, so
-/// that whoever wants the same finds it.
+/// that a run wanting the same finds it.
 pub fn artifact_tag(image: &Variant, id: &str, format: Format) -> String {
     let id = &id[..id.len().min(32)];
     let tag = format!("{}-{}-{format}-{id}", image.version, image.stem());

@@ -67,7 +67,7 @@ pub enum Step {
         /// A tag that leads to another image may be moved.
         replaces: bool,
     },
-    /// Asks for the digest of the factory's installer, which builds it if nobody asked before. Writes
+    /// Asks for the digest of the factory's installer, which builds it on the first request. Writes
     /// nothing.
     AskInstaller {
         /// The factory's reference.
@@ -94,7 +94,7 @@ pub enum Step {
         /// Where it should lead.
         digest: String,
     },
-    /// Removes a file that we wrote and nobody wants any more.
+    /// Removes a file that we wrote and no longer want.
     RemoveOld {
         /// Id of the storage.
         storage: String,

@@ -70,7 +70,7 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
                 );
             }
         }
-        // What it is set to otherwise holds anyway: that harms nobody.
+        // What it is set to otherwise holds anyway: that is harmless.
         if argument == "talos.unified_cgroup_hierarchy=0" && desired.variant.version.at_least(1, 11)
         {
             problems.warning(
@@ -169,8 +169,8 @@ fn reach(config: &Config, desired: &Desired, problems: &mut Problems) {
 fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     let version = &desired.variant.version;
     let image = &desired.variant.platform;
-    // With the imager, whoever names a platform chooses what is built. From a factory an installer is
-    // taken that nobody else made for these machines.
+    // With the imager, the named platform chooses what is built. From a factory comes an installer
+    // not otherwise made for these machines.
     if let Some(installer) = &desired.installer
         && matches!(desired.source, Source::Factory { .. })
         && installer.platform != *image

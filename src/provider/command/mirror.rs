@@ -36,7 +36,7 @@ pub(super) enum Error {
     File { path: PathBuf, source: io::Error },
 }
 
-/// With the next step of somebody who fills a mirror, and has no other one.
+/// With the next step of a user who fills a mirror, and has no other one.
 fn told(error: &download::Error) -> String {
     let hint = match error {
         download::Error::Fetch { .. } | download::Error::Status { .. } => {

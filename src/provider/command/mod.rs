@@ -165,7 +165,7 @@ pub fn run(words: &[&str]) -> ExitCode {
 }
 
 fn say(text: &str, code: u8) -> ExitCode {
-    // Whoever reads may have seen enough.
+    // The reader may have seen enough.
     let _ = io::stdout().write_all(text.as_bytes());
     ExitCode::from(code)
 }
@@ -183,7 +183,7 @@ fn place(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
 }
 
 fn complain(text: &str, code: ExitCode) -> ExitCode {
-    // Nobody can be told that standard error is gone.
+    // Nowhere to report that standard error is gone.
     let _ = io::stderr().write_all(text.as_bytes());
     code
 }

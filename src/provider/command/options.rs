@@ -12,7 +12,7 @@ pub(super) struct Flag {
     pub(super) about: &'static str,
 }
 
-/// What somebody typed after the name of a command.
+/// What the user typed after the name of a command.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Given<'a> {
     pub(super) words: Vec<&'a str>,

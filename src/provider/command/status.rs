@@ -54,7 +54,7 @@ pub(super) const FLAGS: &[Flag] = &[
     },
 ];
 
-/// Pause between two looks of `--watch`.
+/// Pause between two polls of `--watch`.
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// The state that the CLIs write without a backend.
@@ -101,7 +101,7 @@ pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
             } else {
                 "\n"
             };
-            // Whoever reads may have gone.
+            // The reader may have gone.
             let steps = seen.steps.join(
                 "
 ",
@@ -191,7 +191,7 @@ fn find(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     Ok(())
 }
 
-/// The clusters that somebody names, or all.
+/// The clusters that the user names, or all.
 fn only(fleet: Fleet, names: &[&str]) -> Result<Fleet, Problem> {
     if names.is_empty() {
         return Ok(fleet);
@@ -218,7 +218,7 @@ fn only(fleet: Fleet, names: &[&str]) -> Result<Fleet, Problem> {
     Ok(Fleet::new(fleet.seen_at, clusters, Vec::new(), Vec::new()))
 }
 
-/// Colours where somebody looks, and wants them.
+/// Colours on a terminal, unless turned off.
 pub(super) fn painted(text: String) -> String {
     let has_colours = io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none();
     if has_colours { coloured(&text) } else { text }

@@ -68,7 +68,7 @@ pub(crate) enum Error {
         /// Name of the archive.
         file: String,
     },
-    /// Nothing but the mirror itself would say what the archive must be, and anybody on the way could.
+    /// Nothing but the mirror itself would say what the archive must be, and an interceptor could.
     #[error("what {file} must hash to is not known, and {place} is read over plain HTTP")]
     Unverified {
         /// Name of the archive.
@@ -93,7 +93,7 @@ pub(crate) enum Error {
         found: String,
         /// What they should hash to.
         wanted: String,
-        /// Who says so: the configuration, the table, or the release's checksum file.
+        /// Its source: the configuration, the table, or the release's checksum file.
         origin: &'static str,
     },
     /// A file of the cache or of the source directory cannot be used.
@@ -189,7 +189,7 @@ impl Downloads {
         }
     }
 
-    /// Whether nobody but a mirror says what an archive is that is not known.
+    /// Whether only a mirror says what an archive is that is not known.
     pub(crate) fn is_believed(&self) -> bool {
         matches!(self.source, Source::Mirror(_))
     }

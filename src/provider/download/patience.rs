@@ -41,7 +41,7 @@ impl Patience {
     }
 }
 
-/// Whoever does not answer at all was waited for long enough already.
+/// A server that never answers was waited for long enough already.
 fn is_transient(error: &Error) -> bool {
     match error {
         Error::Fetch { source, .. } => !source.is_connect() && !source.is_timeout(),

@@ -30,7 +30,7 @@ impl Source {
         }
     }
 
-    /// Refuses a way on which anybody could exchange an archive together with its checksum.
+    /// Refuses a way where an attacker could exchange an archive and its checksum.
     pub(super) fn check_way(&self, release: &Release) -> Result<(), Error> {
         match self {
             Self::Mirror(base) if base.starts_with("http://") => Err(Error::Unverified {

@@ -251,7 +251,7 @@ async fn what_a_lying_mirror_says_of_its_archive_does_not_count() {
         text.contains(SHA256) && text.contains("the table"),
         "{text}"
     );
-    // Nobody else knows it, and anybody on the way could exchange both.
+    // No other source knows it, and an interceptor could exchange both.
     let asked = || asked.lock().unwrap_or_else(PoisonError::into_inner).len();
     let before = asked();
     for error in [

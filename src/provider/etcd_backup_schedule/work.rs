@@ -72,7 +72,7 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
                 .to_owned(),
         });
     }
-    // Who breaks into another host can delete nothing.
+    // An intruder on another host can delete nothing.
     secrets.deleting = secrets
         .deleting
         .filter(|_| job.desired.cleaner.as_ref() == Some(key));

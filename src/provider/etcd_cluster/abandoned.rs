@@ -23,7 +23,7 @@ fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Value, Tar
     Some((state, target))
 }
 
-/// Whether a cluster was begun and never had a quorum, so that nobody needs the CA for it.
+/// Whether a cluster was begun and never had a quorum, so that it does not need the CA.
 pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) -> bool {
     let Some((state, target)) = registered(context, consumer) else {
         return false;

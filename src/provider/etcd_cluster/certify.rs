@@ -1,4 +1,4 @@
-//! What a cluster is to its CA: whom it signs for, and for which names.
+//! What a cluster is to its CA: a consumer, and the names signed for it.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::{
     report::sentence,
 };
 
-/// Limit for a look at the register of a CA.
+/// Limit for reading the register of a CA.
 const LOOK: Duration = Duration::from_secs(20);
 
-/// Who has the name of the cluster in the register of its CA.
+/// The holder of the cluster's name in the register of its CA.
 ///
 /// # Errors
 /// Why no host of the CA can say so.

@@ -195,7 +195,7 @@ pub(super) fn complete(change: &Change, planned: &mut Value, archives: &Archives
     }
 }
 
-/// The user of the members of a new cluster that nobody chose; nothing if its name is wrong.
+/// The default user of the members of a new cluster; nothing if its name is wrong.
 fn own_user(name: &Value) -> Value {
     if name.is_unknown() {
         return Value::unknown();

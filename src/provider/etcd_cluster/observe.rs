@@ -135,7 +135,7 @@ pub(super) fn leftover(reach: &Reach) -> ObserveRequest {
     }
 }
 
-/// The same before a cluster is made, when nobody listens yet who would wonder about the call: also whether
+/// The same before a cluster is made, when no member listens yet that would notice the call: also whether
 /// members will reach each other.
 pub(super) fn first(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
@@ -155,7 +155,7 @@ pub(super) fn doubts(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     }
 }
 
-/// Whether files are there and who can read them, and what a user is.
+/// Whether files are there and their permissions, and what a user is.
 pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
     let query = |path| FileQuery {
         path,

@@ -24,7 +24,7 @@ use crate::{
     report,
 };
 
-/// Limit for a look at a host that a cluster is to get.
+/// Limit for observing a host that a cluster is to get.
 const LOOK: Duration = Duration::from_secs(20);
 
 pub(super) async fn ask(
@@ -36,7 +36,7 @@ pub(super) async fn ask(
     match stage {
         Stage::PlanCreation => {
             offered(target, &view.seen.hosts, diagnostics).await;
-            // A CA that is not made yet knows nobody.
+            // A CA not yet made has no consumers.
             if target.desired.issuer.fingerprint.is_some() {
                 view.answers.registered = registered(target, diagnostics).await;
             }
@@ -62,8 +62,8 @@ pub(super) async fn ask(
     }
 }
 
-/// Who has the name of the cluster at its CA. One that should be there and cannot be asked is warned of: it may be a
-/// value that only stands for an issuer.
+/// The holder of the cluster's name at its CA. One that should be there and cannot be asked is warned of: it may be
+/// a value that only stands for an issuer.
 async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> Option<Registered> {
     let desired = &target.desired;
     certify::registered(&target.ca, desired)
@@ -276,7 +276,7 @@ pub(super) async fn ask_backup(
         Err(error) => {
             let detail = format!("{} {}", report::sentence(&error.to_string()), error.hint());
             let summary = "The backup cannot be used now";
-            // Nobody agrees to lose data for a backup that is not there.
+            // No user agrees to lose data for a missing backup.
             let told = if is_new {
                 Diagnostic::warning(summary, detail.trim())
             } else {

@@ -1,4 +1,4 @@
-//! One look at each host for all that is asked of it.
+//! One observation per host for all that is asked of it.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -38,11 +38,11 @@ type Route = dyn Fn(&NodeConfig) -> Result<Target, BadTarget> + Send + Sync;
 pub(crate) struct Reach {
     pub(crate) pool: Pool,
     pub(crate) route: Box<Route>,
-    /// Limit for one look at a host.
+    /// Limit for observing a host.
     pub(crate) limit: Duration,
 }
 
-/// What somebody wants to know of.
+/// What a caller wants to know of.
 #[derive(Default)]
 pub(crate) struct Asked {
     /// Resources of states.
@@ -51,7 +51,7 @@ pub(crate) struct Asked {
     pub(crate) hosts: Vec<NodeConfig>,
 }
 
-/// Limit for one look at a host within a run of the provider.
+/// Limit for observing a host within a run of the provider.
 const LIMIT: Duration = Duration::from_secs(20);
 
 /// A host that was asked, or why it was not.
@@ -157,7 +157,7 @@ fn steps(ledgers: &Ledgers) -> Vec<String> {
 /// What runs on hosts.
 pub(crate) struct Survey {
     pub(crate) recorded: Vec<Recorded>,
-    /// Each etcd of somebody else, with its host.
+    /// Each foreign etcd, with its host.
     pub(crate) strangers: Vec<(String, Stranger)>,
     /// What other tools do for etcd by the clock, each line with its host.
     pub(crate) jobs: Vec<String>,
@@ -165,7 +165,7 @@ pub(crate) struct Survey {
     pub(crate) problems: Vec<Problem>,
 }
 
-/// Looks at everything that runs on hosts, whoever made it.
+/// Observes everything that runs on hosts, ours or not.
 pub(crate) async fn survey(reach: &Reach, hosts: &[NodeConfig]) -> Survey {
     let request = ObserveRequest {
         whole_ledger: true,
@@ -454,7 +454,7 @@ fn split(parts: Vec<Part>, answer: Answer) -> Vec<(Part, Answer)> {
         Err(_) => Default::default(),
     };
     if let Ok(response) = &mut answer {
-        // From several addresses, nobody knows which calls the members of which cluster.
+        // From several addresses, it is unclear which calls the members of which cluster.
         if response.sources.len() > 1 && parts.len() > 1 {
             response.sources.clear();
         }

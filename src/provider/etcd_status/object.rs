@@ -91,7 +91,7 @@ impl Object {
         }
     }
 
-    /// What a refresh looks at on the host of a node, and more for somebody who wants to know why.
+    /// What a refresh observes on the host of a node, and more for a diagnosis.
     pub(super) fn request(&self, key: &NodeKey, depth: Depth) -> ObserveRequest {
         match &self.desired {
             Desired::Cluster(desired) if depth == Depth::Causes => causes(desired, key),

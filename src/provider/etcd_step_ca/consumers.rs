@@ -1,4 +1,4 @@
-//! Who has certificates from a CA, and keeps it from being removed.
+//! The consumers of a CA, which keep it from being removed.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -34,7 +34,7 @@ pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> D
 /// Takes away what only failed creations left under the CA.
 ///
 /// # Errors
-/// Somebody has certificates from it.
+/// It still has consumers.
 pub(super) async fn let_go(
     context: &Arc<Context>,
     target: &Target<Desired>,

@@ -40,7 +40,7 @@ const STARTING: Duration = Duration::from_secs(30);
 /// Root and intermediate live for ten years.
 const LIFETIME_HOURS: u32 = 87_600;
 
-/// Limit for one look at the hosts.
+/// Limit for observing the hosts.
 const LOOK: Duration = Duration::from_secs(30);
 
 struct CaWork<'a> {
@@ -71,7 +71,7 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
     Ran {
         result,
         seen: work.last.into_inner().unwrap_or_default(),
-        // Nobody has a certificate from it yet.
+        // It has issued no certificate yet.
         exists: false,
         found: Vec::new(),
     }

@@ -65,7 +65,7 @@ async fn create_locked<K: Kind>(
     locked: &Locked<'_>,
     change: &Change,
 ) -> Result<Outcome, Diagnostics> {
-    // Whoever had the lock before may have made it meanwhile.
+    // The lock's previous holder may have made it meanwhile.
     let view = admitted::<K>(target, change).await?;
     let hosts = &target.hosts;
     let (owner, fingerprint) = (

@@ -46,7 +46,7 @@ use crate::{
     timeouts,
 };
 
-/// Limit for one look at the hosts within a change.
+/// Limit for observing the hosts within a change.
 const LOOK: Duration = Duration::from_secs(30);
 
 /// What a resource on hosts has of its own beside its planner.

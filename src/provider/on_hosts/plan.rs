@@ -199,7 +199,7 @@ async fn plan_change<K: Kind>(
     if has_steps {
         change_plan::announce(planned, prior, outlook.steps);
     }
-    // What the refresh said was of the configuration of before, even if an apply that was cut off has left nothing to do.
+    // What the refresh said was of the prior configuration, even if an apply that was cut off has left nothing to do.
     let is_changed = view.before.is_some_and(|before| before.is_other(desired));
     // An apply that goes a new way says what it met there.
     if has_steps || view.is_rerouted || is_changed {

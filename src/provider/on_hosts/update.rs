@@ -33,7 +33,7 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
         match try_update::<K>(setup, &part).await {
             Ok(outcome) => {
                 told.extend(outcome.diagnostics);
-                // What was announced is what the plan has more than the state of before.
+                // What was announced is what the plan has more than the prior state.
                 let plans = change.prior.get("change_plan").clone();
                 (change.prior, change.private) = (outcome.state, outcome.private);
                 change.prior.set("change_plan", plans);
@@ -140,7 +140,7 @@ async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     let next = "What was done stays; the next apply goes on from there.";
     if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
         let mut told = report::run(&what, &error, next);
-        // What is lost for good must not keep anybody from storing what lets it be destroyed, here and in what
+        // What is lost for good must not keep a run from storing what lets it be destroyed, here and in what
         // depends on it.
         let is_as_before = before
             .as_ref()
@@ -163,7 +163,7 @@ async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     Ok(stored::<K>(change, desired, ran, diagnostics))
 }
 
-/// The same after everything else, when nobody needs those hosts any more: they may be gone, and that is no failure.
+/// The same after everything else, when no step needs those hosts any more: they may be gone, and that is no failure.
 async fn leave_behind<K: Kind>(
     context: &Arc<Context>,
     change: &Change,

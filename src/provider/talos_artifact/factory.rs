@@ -25,13 +25,13 @@ use store::web as http;
 pub(crate) struct Settings {
     /// Where it is.
     pub(crate) url: FactoryUrl,
-    /// Who asks, where it wants to know. Sent to this factory only.
+    /// The login, where it needs one. Sent to this factory only.
     pub(crate) credentials: Option<Credentials>,
     /// Certificates to trust beside the system's, in PEM.
     pub(crate) ca: Option<String>,
 }
 
-/// Who asks.
+/// A login.
 #[derive(Clone, Debug)]
 pub(crate) enum Credentials {
     /// HTTP Basic.
@@ -280,8 +280,7 @@ impl Factory {
         })
     }
 
-    /// Registers a schematic; the factory's id of it, which is another one than ours where it knows who
-    /// asks.
+    /// Registers a schematic; the factory's id of it, which is not ours where it knows the account.
     pub(crate) async fn ensure_schematic(&self, canonical: &str) -> Result<String, Error> {
         let (url, response) = self
             .ask(Method::POST, "/schematics", Some(canonical))
@@ -325,8 +324,8 @@ impl Factory {
         Ok(found.into_iter().map(|found| found.name).collect())
     }
 
-    /// Fetches an image, which the factory builds first if nobody asked for it before. A transfer that
-    /// breaks off is begun anew.
+    /// Fetches an image, which the factory builds on the first request. A transfer that breaks off is
+    /// begun anew.
     pub(crate) async fn fetch(
         &self,
         path: &str,

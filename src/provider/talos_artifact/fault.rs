@@ -1,4 +1,4 @@
-//! Why a step or a look failed, and how a person is told.
+//! Why a step or an observation failed, and how to say so.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ pub(crate) enum Fault {
         /// The attribute where that is done.
         place: Option<&'static str>,
     },
-    /// Somebody else is at it.
+    /// Another run is at it.
     #[error("{0}")]
     Wait(String),
 }

@@ -1,4 +1,4 @@
-//! Images on this machine on their way from a factory to storages: fetched once, whoever wants them,
+//! Images on this machine on their way from a factory to storages: fetched once for all resources,
 //! unpacked where needed, and gone when they have arrived.
 
 use std::{
@@ -28,7 +28,7 @@ pub(crate) enum Error {
     /// Another process has it in hand.
     #[error("{by} works with the same image on this machine")]
     Busy {
-        /// Who.
+        /// The holder.
         by: String,
     },
     /// The bytes are not those that were wanted.
@@ -97,7 +97,7 @@ pub(super) fn begun(content: &str, cluster: Option<&str>) -> BTreeSet<Begun> {
 /// Images of configurations that were given up go after so long.
 const ABANDONED: Duration = Duration::from_hours(7 * 24);
 
-/// Clears away what nobody has had in hand for long. That something stays is no fault of who comes now.
+/// Clears away what no run has used for long. That something stays is no fault of this run.
 fn prune(images: &Path) {
     let is_old = |path: &Path| {
         let age = fs::metadata(path).and_then(|lock| lock.modified());

@@ -254,7 +254,7 @@ async fn storage(services: &Services, query: &Query) -> Result<StorageSeen, Faul
 }
 
 /// What the cluster does not have, if that is why it answers so: a node that is not in its list, or,
-/// as it says of nothing else, a storage. It tells that only whom it lets see the storage.
+/// as it says of nothing else, a storage. It tells that only users that may see the storage.
 async fn absent(client: &proxmox::Client, query: &Query, error: &proxmox::Error) -> Option<Absent> {
     if !error.is_not_found() {
         return None;

@@ -21,7 +21,7 @@ struct Has {
 
 #[derive(Debug, Default)]
 struct Table {
-    /// Content that is wanted at a place, by who wants it.
+    /// Content that is wanted at a place, by resource.
     wanted: BTreeMap<Begun, BTreeMap<String, String>>,
     /// Files that objects have, by their ids.
     had: BTreeMap<Begun, BTreeMap<String, Has>>,
@@ -41,8 +41,8 @@ impl Places {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Says what `who` wants, in place of what it wanted before. Gives a place where somebody
-    /// else wants other content.
+    /// Says what `who` wants, in place of what it wanted before. Gives a place where another
+    /// one wants other content.
     pub(super) async fn want(
         &self,
         who: &str,

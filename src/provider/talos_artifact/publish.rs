@@ -1,4 +1,4 @@
-//! What manifests say of our artifacts, so that whoever wants the same image finds it.
+//! What manifests say of our artifacts, so that a run wanting the same image finds it.
 
 use std::collections::BTreeMap;
 

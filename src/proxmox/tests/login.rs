@@ -53,7 +53,7 @@ async fn an_expired_ticket_is_renewed_for_reading_and_for_sending() -> Outcome {
     server.expire_tickets();
     client.list("pve01", "local", None).await?;
     assert_eq!(server.count("POST", "/access/ticket"), 2);
-    // It expires between the looks before an upload and the upload itself.
+    // It expires between the checks before an upload and the upload itself.
     let bytes = noise(3 << 20);
     let server = Arc::new(server);
     let opened = Arc::new(AtomicU32::new(0));

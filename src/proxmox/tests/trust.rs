@@ -1,4 +1,4 @@
-//! Whom the client talks to.
+//! The servers the client trusts.
 
 use proxmox::{Client, Kind, Trust};
 use proxmox_server::Server;

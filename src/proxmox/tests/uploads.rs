@@ -268,7 +268,7 @@ async fn what_the_server_finds_out_itself_has_the_same_kinds() {
         has_message_in_body: true,
         ..Spec::default()
     });
-    // Between the look and the upload, things change: the source is opened just before.
+    // Between the check and the upload, things change: the source is opened just before.
     let server = Arc::new(server);
     let cases: [(Change, &str); 4] = [
         (

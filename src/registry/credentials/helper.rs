@@ -8,7 +8,7 @@ use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
 use super::Credentials;
 use crate::secret::Secret;
 
-/// A keychain may ask its owner to unlock it; longer than that nobody is there.
+/// A keychain may ask its owner to unlock it; longer than that no user is there.
 const LIMIT: Duration = Duration::from_mins(1);
 /// The user name by which a helper says that the secret is an identity token.
 const TOKEN_USER: &str = "<token>";
@@ -42,7 +42,7 @@ pub enum HelperFailed {
         /// The first line that it printed.
         message: String,
     },
-    /// It said what nobody understands.
+    /// Its answer cannot be parsed.
     #[error("{program} answered something else than credentials")]
     Answer {
         /// The program.

@@ -23,7 +23,7 @@ pub struct Keychain {
 }
 
 impl Keychain {
-    /// Nowhere: all registries are used by nobody.
+    /// Nowhere: all registries are used anonymously.
     pub fn anonymous() -> Self {
         Self::default()
     }
@@ -57,7 +57,7 @@ impl Keychain {
         self
     }
 
-    /// Who we are to the registry of `repository`. Reads files and runs helpers anew each time.
+    /// The login for the registry of `repository`. Reads files and runs helpers anew each time.
     pub async fn credentials(&self, repository: &Repository) -> Result<Credentials, NoCredentials> {
         if let Some(given) = self.given.get(repository.host()) {
             return Ok(given.clone());

@@ -1,4 +1,4 @@
-//! Who we are to a registry, as docker and its relatives remember it.
+//! The login for a registry, as docker and its relatives remember it.
 
 mod file;
 mod helper;
@@ -10,10 +10,10 @@ pub use keychain::Keychain;
 
 use crate::secret::Secret;
 
-/// What proves who asks.
+/// A client's login.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Credentials {
-    /// Nothing: what everybody may do.
+    /// Nothing: anonymous access.
     Anonymous,
     /// A name and a password or access token.
     Basic {
@@ -29,7 +29,7 @@ pub enum Credentials {
 }
 
 impl Credentials {
-    /// Who that is, for messages.
+    /// Its name, for messages.
     pub(crate) fn who(&self) -> String {
         match self {
             Self::Anonymous => {

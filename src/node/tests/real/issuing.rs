@@ -114,7 +114,7 @@ async fn a_ca_signs_what_was_announced_for_whom_it_knows_and_nothing_else() {
         fact(&mut station).await.consumers,
         [consumer("k8s", "k8s-1")]
     );
-    // Tokens are used once, requests as often as somebody asks.
+    // Tokens are used once, requests as often as a caller asks.
     station.node.sign(good.clone()).await.expect("again");
 
     let other = SignRequest {

@@ -67,7 +67,7 @@ async fn programs_of_a_release_run_and_nothing_is_left_of_a_wrong_one() {
     station.down();
 }
 
-/// Nobody who works waits for so long.
+/// No working helper waits so long.
 const LONG: Duration = Duration::from_secs(30);
 
 #[tokio::test]

@@ -163,7 +163,7 @@ async fn a_certificate_is_renewed_with_the_same_key_and_names_by_whichever_node_
     assert_ne!(third.fingerprint, second.fingerprint);
     assert_eq!(names(&third), names(&first));
 
-    // Whoever answers under the CA's address with another root is not trusted.
+    // A server at the CA's address with another root is not trusted.
     let other = "/tmp/other.crt";
     station.root(&[
         "/opt/bin/step",

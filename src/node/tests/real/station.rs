@@ -26,7 +26,7 @@ use crate::proto::{
 
 /// Longest wait for anything that a host or a program does by itself.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Between two looks at what may have changed.
+/// Between two checks of what may have changed.
 const PAUSE: Duration = Duration::from_millis(50);
 /// Where the helper under test lies on the host.
 pub(crate) const HELPER: &str = "/usr/local/bin/etcd-node";
@@ -149,7 +149,7 @@ impl Station {
     }
 }
 
-/// A file of root's that everybody reads, without path and content.
+/// A file of root's that any user reads, without path and content.
 pub(crate) fn plain_file() -> File {
     File {
         user: "root".to_owned(),

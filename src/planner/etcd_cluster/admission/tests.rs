@@ -75,7 +75,7 @@ fn refuses_two_names_of_one_machine() {
         admitted(&observed, None),
         ["error nodes.2.host: Two nodes on one machine"]
     );
-    // Hosts that cannot say who they are may all be the same, or not.
+    // Hosts without a known identity may all be the same, or not.
     let mut observed = bare_hosts();
     for node in ["1", "2"] {
         host_mut(&mut observed, node).machine_id.clear();

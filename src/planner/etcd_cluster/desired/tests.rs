@@ -125,7 +125,7 @@ fn ports_are_ports_and_differ() {
     }
     let same = check(|config| config.peer_port = Some(2379));
     assert_eq!(same, ["error peer_port: Ports must differ"]);
-    // Nobody wrote the other one.
+    // The other one is a default.
     let other = check(|config| config.client_port = Some(2380));
     assert_eq!(other, ["error client_port: Ports must differ"]);
     let metrics = check(|config| config.metrics_port = Some(2380));

@@ -14,7 +14,7 @@ fn left(finished: &[&str]) -> Observed {
         } else {
             begun(&earlier, key)
         };
-        // At the new ports nobody answers.
+        // At the new ports nothing answers.
         host.etcd = None;
         host.journal = Some(JournalFact {
             id: earlier.id.clone(),

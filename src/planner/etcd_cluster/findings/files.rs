@@ -33,7 +33,7 @@ pub(super) fn written(
     let unit = host.units.get(&names::unit(&desired.name, key));
     for file in render::files(desired, key, node, phase) {
         let Some(fact) = host.files.get(&file.path) else {
-            // Nobody knows what the member read before it went.
+            // It is unknown what the member read before it went.
             let owes = !file.unit && bootstrapped && unit.is_some_and(UnitFact::is_up);
             let remedy = if owes {
                 Remedy::WriteAndRestart

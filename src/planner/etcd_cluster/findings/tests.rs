@@ -107,7 +107,7 @@ fn all_certificates_that_have_expired_are_issued_anew_in_one_apply() {
             .max()
             .expect("some")
             + 1;
-        // Nobody lets anybody in.
+        // Members refuse each other.
         silence(&mut seen, node);
     }
     expect![[r#"

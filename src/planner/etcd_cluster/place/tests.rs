@@ -32,7 +32,7 @@ fn members_on_their_machines_are_in_place() {
     assert_eq!(silent, [""; 0]);
 }
 
-/// Somebody exchanged the hosts of two nodes and left their addresses.
+/// The user exchanged the hosts of two nodes and left their addresses.
 fn swap(desired: &Desired, seen: &mut Observed) {
     *host_mut(seen, "2") = host(desired, &key("3"));
     *host_mut(seen, "3") = host(desired, &key("2"));

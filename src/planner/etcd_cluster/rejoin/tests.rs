@@ -173,7 +173,7 @@ fn a_learner_that_runs_with_other_options_is_restarted_first() {
         let path = "/etc/etcd/etcd-k8s-2-conf.yaml";
         edit(seen, "2", path, "10000", "10001");
         unit_mut(seen, "2").active_since_ms += 7_200_000;
-        // One voter is away: a learner is nobody's vote.
+        // One voter is away: a learner has no vote.
         lose(seen, "3");
     };
     check(
@@ -239,7 +239,7 @@ fn who_has_no_data_in_one_look_is_named_for_another() {
     let desired = desired(3);
     let mut seen = observed(&desired);
     assert!(without_data(&desired, &seen).is_empty());
-    // Listed by its name, and in none of its files: it may have begun between the two looks.
+    // Listed by its name, and in none of its files: it may have begun between observations.
     lose_data(&desired, &mut seen, "2");
     learner(&mut seen, "2", true);
     assert_eq!(without_data(&desired, &seen), [&key("2")]);

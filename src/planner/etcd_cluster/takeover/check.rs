@@ -293,7 +293,7 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
     options.filter_map(differs).collect()
 }
 
-/// Days before its end from which on a person is told of a certificate that nobody renews.
+/// Days before its end from which on a person is told of a certificate that nothing renews.
 const SOON_DAYS: i64 = 30;
 
 /// Warns of kept certificates that end soon. The older tool renews those that they are copies of, if any.

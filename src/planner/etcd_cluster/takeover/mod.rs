@@ -2,7 +2,7 @@
 //!
 //! Each member keeps its data, its URLs, and so its id; its certificates are kept too ([`super::kept`]). First those are
 //! copied and everything else is checked, on all hosts. Then one member after the other is stopped, and started again by a
-//! unit of this provider. What a host wrote down says how far it came, so a run that was cut off is gone on with.
+//! unit of this provider. What a host wrote down says how far it came, so a run that was cut off is resumed.
 
 mod check;
 mod find;

@@ -59,7 +59,7 @@ fn an_intermediate_gets_a_successor_before_certificates_outlive_it() {
     );
     // Certificates live for up to three years.
     check(ends(1200, 3000, true), &expect![[""]]);
-    // There is nobody to sign it, or nothing is won.
+    // No key can sign it, or nothing is won.
     check(ends(30, 3000, false), &expect![[""]]);
     check(ends(1000, 1000, true), &expect![[""]]);
 }

@@ -84,7 +84,7 @@ pub(super) fn files(
         }
     }
     found.extend(silent.findings(&index, target));
-    // What nobody looked at is as the record says.
+    // What was not observed is as the record says.
     unlooked.retain(|node| {
         recorded(desired, observed, &target.storage, node)
             .is_none_or(|file| !is_current(desired, observed, file))

@@ -1,4 +1,4 @@
-//! What our former applies wrote and nobody wants any more.
+//! What our former applies wrote and is no longer wanted.
 
 use super::{Finding, problem};
 use crate::{
@@ -46,8 +46,8 @@ pub(in crate::talos_artifact) fn exchanged(
     })
 }
 
-/// The step that removes a file of ours; none if it is gone, if somebody put another one there, or if
-/// its storage does not answer.
+/// The step that removes a file of ours; none if it is gone, if another file replaced it, or if its
+/// storage does not answer.
 pub(in crate::talos_artifact) fn remove(observed: &Observed, file: &RecordedFile) -> Option<Step> {
     let nodes = observed.storages.get(&file.storage);
     let seen = |node: &str| nodes.and_then(|nodes| nodes.get(node));
@@ -76,7 +76,7 @@ pub(in crate::talos_artifact) fn remove(observed: &Observed, file: &RecordedFile
     })
 }
 
-/// Takes files out of the record that nobody wants any more and that cannot be removed, because their
+/// Takes files out of the record that are no longer wanted and that cannot be removed, because their
 /// storage does not answer. Answers with their places.
 pub fn forget_unreachable(desired: &Desired, observed: &mut Observed) -> Vec<String> {
     let mut forgotten = Vec::new();

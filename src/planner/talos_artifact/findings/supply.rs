@@ -51,7 +51,7 @@ fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
         Source::Copy(_) => Ok(fetch(Origin::Handle)),
         Source::Factory { url, id, .. } => match in_registry(desired, observed) {
             Ok(Some(origin)) => Ok(fetch(origin)),
-            // Ours lie there, or nobody knows which bytes do.
+            // Ours lie there, or unknown bytes do.
             Err(waits) if observed.recorded.has_artifact(desired) => Err(waits),
             Err(waits) if observed.bytes(desired).is_none() => Err(waits),
             _ => match observed.schematic(url, id) {

@@ -123,7 +123,7 @@ fn push(wanted: &Installer, observed: &Observed, content: &str, replaces: bool) 
     }
 }
 
-/// The same image, built another time: whoever takes it from there has other bytes than we have.
+/// The same image, built another time: a pull from there gets other bytes than we have.
 fn other_build(place: &Tagged, seen: &TagSeen, bytes: Option<&Bytes>) -> Finding {
     Finding::refuses(
         &["artifact_repository"],
@@ -180,7 +180,7 @@ fn tag(
             });
         }
         match seen {
-            // Lost here, and made anew by somebody else: no reason to make it once more.
+            // Lost here, and made anew by another run: no reason to make it once more.
             Some(seen) if seen.content.as_deref() == Some(content) => {
                 Finding::step(Step::AdoptTag {
                     place: place.clone(),

@@ -72,7 +72,7 @@ impl Desired {
     }
 }
 
-/// What else a source says, where somebody wrote it by hand.
+/// What else a source says, where the user wrote it by hand.
 fn members(source: &Handle, problems: &mut Problems) {
     let is_known = |place: &&String| *place != Handle::OPEN;
     let mut wrong = |member: &str, given: &str, fault: &str| {
@@ -121,7 +121,7 @@ fn is_url(text: &str) -> bool {
     has_host && !text.contains(|letter: char| letter.is_whitespace() || letter.is_control())
 }
 
-/// A word of a source that somebody wrote by hand, or that a newer version gave out.
+/// A word of a source that the user wrote by hand, or that a newer version gave out.
 fn known_word<T>(
     member: &str,
     text: &str,

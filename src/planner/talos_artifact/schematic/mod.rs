@@ -19,7 +19,7 @@ use write::Tree;
 /// What is in an image besides Talos itself.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Schematic {
-    /// Who may use it; only factories with accounts know it.
+    /// Its account; only factories with accounts know it.
     pub owner: String,
     /// For boards that need one.
     pub overlay: Overlay,

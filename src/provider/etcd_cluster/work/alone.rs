@@ -18,7 +18,7 @@ use crate::{
 const PAUSE: Duration = Duration::from_millis(500);
 
 impl ClusterWork<'_> {
-    /// Starts the member of a node once without the others. Cut off, it is done again: nobody joins before its end.
+    /// Starts the member of a node once without the others. Cut off, it is done again: no node joins before its end.
     pub(super) async fn go_on_alone(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let restore = self.desired.restore.as_ref();
         let from = restore.map(|restore| restore.from.clone());

@@ -59,7 +59,7 @@ impl ClusterWork<'_> {
     /// Stops a member, and gives data, keys and unit to the user that it should have. If this is cut off, the next
     /// apply finds a member that is down, and lays all of it down anew.
     pub(super) async fn hand_to_user(&self, key: &NodeKey) -> Result<(), HostError> {
-        // While it still runs: what fails here stops nobody.
+        // While it still runs: a failure here stops no member.
         self.ensure(key, vec![cluster::user(self.desired)]).await?;
         let unit = names::unit(&self.desired.name, key);
         control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;

@@ -33,7 +33,7 @@ const DOUBTS: Duration = Duration::from_secs(10);
 /// on its way is waited for by asking it.
 const PROMPT: Duration = Duration::from_secs(20);
 
-/// Before it answers anybody, a member asks all others for the hash of their data (`corrupt.go`, `InitialCheck`), and
+/// Before it answers clients, a member asks all others for the hash of their data (`corrupt.go`, `InitialCheck`), and
 /// waits 15 s for each that does not answer yet for the same reason. One that is not started yet refuses at once.
 const APART: Duration = Duration::from_secs(1);
 
@@ -291,7 +291,7 @@ impl ClusterWork<'_> {
         Ok(ensured(response.outcome()))
     }
 
-    /// Takes a member of before out of the list. One that leads hands over first, or nobody would for an election.
+    /// Takes a former member out of the list. One that leads hands over first, or none would lead until an election.
     pub(super) async fn retire(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
         let via = self.spokesman(key)?;
         let (successor, leader) = {

@@ -41,7 +41,7 @@ use crate::{
     session::{self, Locked},
 };
 
-/// Limit for one look at a host.
+/// Limit for observing a host.
 const LOOK: Duration = Duration::from_secs(30);
 
 /// How long members may be without a leader after a step of the change itself. Elections take seconds.

@@ -24,7 +24,7 @@ pub(super) async fn go_to(job: Job<'_, Desired>, limits: Limits) -> Ran {
         if let Err(error) = trust_both(&job, &way.seen, overlap).await {
             return way.stop(Error::Observe(error));
         }
-        // Whoever trusts both CAs can ask every member how it is, and what stages there are depends on that.
+        // A client trusting both CAs can ask every member how it is, and what stages there are depends on that.
         let (facts, _) = observe::all(&job.target.hosts, &first, LOOK, false).await;
         way.seen = Observed::of(facts);
         if let Some(refusal) = cluster::serves_unseen(&first, &way.seen) {
@@ -91,7 +91,7 @@ async fn trust_both(
     try_join_all(written).await.map(|_| ())
 }
 
-/// Points the links of people to the root that counts, and takes away what nobody needs any more.
+/// Points the links of people to the root that counts, and takes away what is no longer needed.
 async fn clean(job: &Job<'_, Desired>, seen: &Observed) -> Result<(), HostError> {
     let root = certify::root(&job.target.hosts, &job.target.ca, &job.desired.issuer).await?;
     let links = |key: &NodeKey| {

@@ -172,7 +172,7 @@ async fn plan_update(
     if let (Setup::Ready(context), Some(config), true) = (setup, &read.config, is_other_content) {
         diagnostics.extend(offered(&context.services, config, desired).await);
     }
-    // The refresh looked at the places of before: what stands at those of now is said here too.
+    // The refresh observed the prior places: what stands at the new ones is said here too.
     let seen = match ready(setup) {
         Ok(context) => observe::all(&context, desired, &observed, Depth::Plan).await,
         Err(_) => observed,

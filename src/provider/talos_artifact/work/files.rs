@@ -25,7 +25,7 @@ impl ArtifactWork<'_> {
         Ok(client.map_err(Clone::clone)?)
     }
 
-    /// Takes over a file of somebody else, if it can be ours.
+    /// Takes over a foreign file, if it can be ours.
     pub(super) fn adopt(&self, place: &FilePlace) -> Result<Done, Fault> {
         let wanted = self.bytes()?;
         for node in &place.nodes {

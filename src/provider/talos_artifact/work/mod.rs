@@ -53,7 +53,7 @@ pub(super) struct ArtifactWork<'a> {
     slot: AsyncMutex<Option<LockedImage>>,
     /// The installer that the imager made, while it is needed.
     installer: AsyncMutex<Option<LockedImage>>,
-    /// Whether somebody else had an image in hand that this run needs.
+    /// Whether another run had an image in hand that this run needs.
     has_waited: AtomicBool,
     /// Work that is given instead of what the planner says: a removal.
     removal: Option<Vec<Step>>,
@@ -170,7 +170,7 @@ impl<'a> ArtifactWork<'a> {
         }
     }
 
-    /// The place of some content on this machine. Says once who has it.
+    /// The place of some content on this machine. Names its holder once.
     async fn lock(&self, content: &str) -> Result<LockedImage, Fault> {
         let slot = LockedImage::lock(content, &self.context.operator).await;
         if let Err(images::Error::Busy { by }) = &slot

@@ -70,7 +70,7 @@ impl ArtifactWork<'_> {
             let tag = last.recorded.tag(&wanted.place);
             tag.is_some_and(|tag| Some(&tag.content) == self.desired.installer_content().as_ref())
         });
-        // A tag of ours that somebody moved is moved back.
+        // A tag of ours that was moved is moved back.
         recorded || installer.is_some_and(|wanted| wanted.overwrite_tag)
     }
 
@@ -118,7 +118,7 @@ impl ArtifactWork<'_> {
     }
 }
 
-/// What came of a push. Where somebody else was quicker, the next look tells whether theirs is the same.
+/// What came of a push. Where another run was quicker, the next observation tells whether they match.
 fn settled(pushed: Result<Pushed, registry::Error>) -> Result<Done, Fault> {
     match pushed {
         Err(registry::Error::OtherContent { .. }) => Ok(Done::default()),

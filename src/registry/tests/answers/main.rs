@@ -34,7 +34,7 @@ fn repository(host: &str) -> Repository {
     format!("{host}/x/y").parse().expect("a repository")
 }
 
-/// The answer to a look at a tag that is there.
+/// The answer to a read of a tag that is there.
 fn found(content: &str) -> Answer {
     Answer::status(200).header("docker-content-digest", &Digest::of(content.as_bytes()))
 }

@@ -1,4 +1,4 @@
-//! Who is let in: by name and password, by token, by identity token, over TLS.
+//! Logins: by name and password, by token, by identity token, over TLS.
 
 use std::fs;
 

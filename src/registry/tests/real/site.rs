@@ -8,7 +8,7 @@ use registry::{
 };
 use tempfile::TempDir;
 
-/// Settings of a client that is nobody and does not wait long.
+/// Settings of an anonymous client that does not wait long.
 pub(crate) fn settings() -> Settings {
     Settings {
         keychain: Keychain::anonymous(),
@@ -17,7 +17,7 @@ pub(crate) fn settings() -> Settings {
     }
 }
 
-/// A client that is nobody.
+/// An anonymous client.
 pub(crate) fn anonymous() -> Registries {
     Registries::new(settings()).expect("the settings are right")
 }

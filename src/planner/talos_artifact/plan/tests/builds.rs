@@ -82,7 +82,7 @@ fn what_a_registry_has_is_taken_before_the_factory_is_asked() {
         upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve03
         ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&other.run(&desired));
     assert_eq!(other.told(&desired), "status: ready");
-    // Where the registry is silent, nobody knows which bytes it has.
+    // Where the registry is silent, its bytes are unknown.
     other.recorded = Recorded::default();
     other.registry_is_down = true;
     expect![[r#"

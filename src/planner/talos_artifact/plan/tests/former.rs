@@ -38,7 +38,7 @@ fn former_files_stay_if_that_is_wanted_or_something_is_missing() {
         ..newer.clone()
     }));
     assert_eq!(keeping.files.len(), 6);
-    // What is wanted nowhere any more is not kept for anybody.
+    // What is wanted nowhere any more is not kept.
     keeping.run(&read(&Config {
         keep_previous: true,
         proxmox: vec![proxmox("resources", &["pve01", "pve02"])],

@@ -148,7 +148,7 @@ fn what_the_login_may_not_do_is_refused_where_it_would_be_done() {
         (1, 0),
         "{found:?}"
     );
-    // What is in its place needs no privilege, and who had one and may not look any more has it still.
+    // What is in its place needs no privilege, and a node that may no longer be observed keeps it.
     world.run(&desired);
     assert_eq!(status(&desired, &lacking(&world)), "ready");
     let mut hidden = lacking(&world);

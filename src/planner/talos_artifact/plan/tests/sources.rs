@@ -39,7 +39,7 @@ fn another_factory_is_given_the_schematic_too() {
         told.contains(&format!("give schematic {id} to https://factory.example")),
         "{told}"
     );
-    // A record of before knew the id alone.
+    // An older record knew the id alone.
     let (desired, mut old) = applied(&config(), &["resources"]);
     old.recorded.schematic_factory = None;
     assert_eq!(old.told(&desired), "status: ready");
@@ -71,7 +71,7 @@ fn checksum_and_digest_are_known_also_where_nothing_is_put_anywhere() {
         )),
         "{digest:?}"
     );
-    // Whoever has an installer of their own is told that one's digest.
+    // With an own installer, the user gets that one's digest.
     let own = read(&installer(nowhere()));
     assert_eq!(observed.recorded.installer_digest(&own), None);
     // The factory is not asked again, also where it did not tell.
@@ -79,7 +79,7 @@ fn checksum_and_digest_are_known_also_where_nothing_is_put_anywhere() {
         known.digest = None;
     }
     assert_eq!(world.told(&desired), "status: ready");
-    // While it is silent, nobody waits for a digest.
+    // While it is silent, no step waits for a digest.
     world.recorded.factory_installer = None;
     world.factory_is_down = true;
     expect![[r#"
