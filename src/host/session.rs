@@ -29,6 +29,16 @@ use crate::{
     text,
 };
 
+/// GCM first: servers compute it in hardware, and archives and snapshots go through it.
+const CIPHERS: [cipher::Name; 6] = [
+    cipher::AES_256_GCM,
+    cipher::AES_128_GCM,
+    cipher::CHACHA20_POLY1305,
+    cipher::AES_256_CTR,
+    cipher::AES_192_CTR,
+    cipher::AES_128_CTR,
+];
+
 /// Safe too, and all that some hardened servers offer.
 const NIST_CURVES: [kex::Name; 3] = [
     kex::ECDH_SHA2_NISTP256,
@@ -264,9 +274,7 @@ impl Hop<'_> {
                 key: algorithms.to_vec().into(),
                 host_key_certificates: certificates.into(),
                 kex: [&Preferred::DEFAULT.kex, &NIST_CURVES[..]].concat().into(),
-                cipher: [&Preferred::DEFAULT.cipher, &[cipher::AES_128_GCM][..]]
-                    .concat()
-                    .into(),
+                cipher: CIPHERS.as_slice().into(),
                 ..Preferred::DEFAULT
             },
             window_size: WINDOW_BYTES,
