@@ -15,6 +15,11 @@ fn alias(key: &BackupKey) -> String {
     format!("alias/{}", key.alias)
 }
 
+/// The id in the ARN of a key. AWS takes both; services that imitate it change a key by its id alone.
+fn id(arn: &str) -> &str {
+    arn.rsplit('/').next().unwrap_or(arn)
+}
+
 impl Kms {
     /// Makes a key under its alias.
     ///
@@ -111,11 +116,11 @@ impl Kms {
         let seen = self.see_key(arn).await?;
         let state = seen.map_or_else(String::new, |seen| seen.state);
         if state == "PendingDeletion" {
-            let kept = self.0.cancel_key_deletion().key_id(arn).send().await;
+            let kept = self.0.cancel_key_deletion().key_id(id(arn)).send().await;
             kept.map_err(|error| Error::of(doing(), &error))?;
         }
         if state != "Enabled" {
-            let enabled = self.0.enable_key().key_id(arn).send().await;
+            let enabled = self.0.enable_key().key_id(id(arn)).send().await;
             enabled.map_err(|error| Error::of(doing(), &error))?;
         }
         match self.aliased(key).await? {
@@ -156,7 +161,7 @@ impl Kms {
         let policy = self
             .0
             .put_key_policy()
-            .key_id(arn)
+            .key_id(id(arn))
             .policy_name(POLICY)
             .policy(policy);
         policy
@@ -167,7 +172,7 @@ impl Kms {
         let rotation = self
             .0
             .enable_key_rotation()
-            .key_id(arn)
+            .key_id(id(arn))
             .rotation_period_in_days(days);
         rotation
             .send()
@@ -190,7 +195,7 @@ impl Kms {
             let dropped = self
                 .0
                 .schedule_key_deletion()
-                .key_id(arn)
+                .key_id(id(arn))
                 .pending_window_in_days(days);
             dropped
                 .send()

@@ -62,7 +62,7 @@ resource "etcd_backup_schedule" "demo" {{
     assert!(arn.contains(":eu-central-1:"), "{arn}");
 
     shell(&format!(
-        "aws kms delete-alias --alias-name alias/etcd-backup; aws kms schedule-key-deletion --key-id {arn} \
+        "aws kms delete-alias --alias-name alias/etcd-backup; aws kms schedule-key-deletion --key-id $(basename {arn}) \
          --pending-window-in-days 7"
     ))?;
     let plan = site.plan()?;
