@@ -223,7 +223,8 @@ pub(super) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<S
         let host = observed.host(key);
         let file = host.and_then(|host| Some((host, host.files.get(&kept)?)));
         file.is_some_and(|(host, file)| {
-            // One from before the last start of the member belongs to another change. A start in the future says nothing: the clock was set back.
+            // One from before the last start of the member belongs to another change. A start in the future says
+            // nothing: the clock was set back.
             let unit = host.units.get(&names::unit(&desired.name, key));
             let since = file.modified_ms + 1..=host.now_ms;
             let was_restarted = unit.is_some_and(|unit| since.contains(&unit.active_since_ms));

@@ -141,7 +141,12 @@ fn rehearsal() -> NestedBlock {
             "Node whose host does it, while all members are healthy. It must be able to decrypt, so an attacker on that host can \
              read backups.",
         ),
-        text("schedule", "When, as `schedule` of the backups. One that was missed or has failed follows a later backup. Default: `Sun 04:00`."),text(
+        text(
+            "schedule",
+            "When, as `schedule` of the backups. One that was missed or has failed follows a later backup. Default: \
+             `Sun 04:00`.",
+        ),
+        text(
             "identity",
             "What opens the backups: the content of the file that `age-keygen` has written, best of a recipient of its own. Not \
              needed with `kms_key_id`.",

@@ -106,7 +106,11 @@ pub(in crate::etcd_cluster) fn check(
          certificates and clients stay as they are.",
         desired.version, desired.user
     ));
-    changes.push(format!("Until take_over is taken out, the members accept every certificate of {}, also those of other clusters.", desired.issuer.name));
+    changes.push(format!(
+        "Until take_over is taken out, the members accept every certificate of {}, \
+         also those of other clusters.",
+        desired.issuer.name
+    ));
     if !options.is_empty() {
         let options: Vec<String> = options.into_iter().collect();
         changes.push(format!("Options that change: {}.", options.join("; ")));
@@ -364,7 +368,8 @@ pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problem
         .filter(|(_, changes)| *changes)
         {
             problems.error(&[attribute], "User and addresses cannot change yet",
-"The certificates of the older tool belong to them. Take take_over out, apply, and make this change after it.");
+"The certificates of the older tool belong to them. Take take_over out, apply, and make \
+                 this change after it.");
         }
         let joins = wanted.nodes.iter().find(|(key, node)| {
             let before = prior.nodes.get(key);
