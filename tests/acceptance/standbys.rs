@@ -140,3 +140,18 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     site.expect_no_change()?;
     site.down()
 }
+
+#[test]
+fn a_standby_is_added_on_the_host_of_a_member() -> Outcome {
+    let site = Site::new("beside", vec![HostSpec::new(Release::Bookworm); 3])?;
+    site.write("main.tf", &configuration(&site, &[1], 1))?;
+    site.init()?;
+    site.apply()?.expect_ok();
+    for active in [1, 3] {
+        site.write("main.tf", &configuration(&site, &[1, 3], active))?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+    }
+    renew(&site.hosts()[2])?;
+    site.down()
+}

@@ -98,6 +98,8 @@ fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &m
         .ca
         .as_ref()
         .map_or("", |ca| ca.root_fingerprint.as_str());
+    // A new standby has no keys yet.
+    let own = desired.root_fingerprint.as_deref().unwrap_or(own);
     if owner.is_empty() || trusted == own {
         return;
     }
