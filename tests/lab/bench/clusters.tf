@@ -134,6 +134,8 @@ resource "etcd_backup_schedule" "first" {
   recipients      = [var.bucket.recipient]
   secrets_version = 1
 
+  deletion_protection = false
+
   s3 {
     bucket            = var.bucket.name
     endpoint          = var.bucket.endpoint
