@@ -22,7 +22,8 @@ pub struct Layer {
 /// A layer of these files, always the same for the same files.
 pub fn layer(files: &[(&str, &[u8])]) -> Layer {
     let plain = tar_of(files.iter().map(|(name, content)| (*name, *content)));
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    // Stored, not compressed: a test pins a digest, which must not depend on the compressor.
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::none());
     encoder.write_all(&plain).expect("memory takes bytes");
     Layer {
         compressed: encoder.finish().expect("memory takes bytes"),

@@ -13,7 +13,7 @@ async fn the_same_archive_has_the_same_digest() {
     assert_eq!(one.digest(), again.digest());
     assert_eq!(
         one.digest().to_string(),
-        "sha256:c2989c3944b8b6a9c70e99ca41f789a6ba118693f616036624bebd67bf8a34fb"
+        "sha256:a6615a2ee73ce62818f77d9aff7ae622b2d34818da73f6eac81c9aa450cae9ef"
     );
     assert_eq!(one.manifest().media_type, media_type::MANIFEST);
     let other = Archive::of("other");
