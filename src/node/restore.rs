@@ -217,7 +217,13 @@ fn make(
     let text = |path: &Path| path.to_string_lossy().into_owned();
     let (directory, unfinished) = (text(directory), text(unfinished));
     let as_user = |words: &[&str]| program::run_as(ids, words[0], &words[1..], LIMIT);
-    let clear = || as_user(&["rm", "-rf", "--", &unfinished]);
+    let is_apart = !request.wal_path.is_empty();
+    let wal = if is_apart {
+        format!("{}.{UNFINISHED}", request.wal_path)
+    } else {
+        format!("{unfinished}/member/wal")
+    };
+    let clear = || as_user(&["rm", "-rf", "--", &unfinished, &wal]);
     clear()?;
     let made = as_user(&[
         &request.program,
@@ -226,6 +232,8 @@ fn make(
         &request.snapshot,
         "--data-dir",
         &unfinished,
+        "--wal-dir",
+        &wal,
         "--name",
         &request.member,
         "--initial-cluster",
@@ -242,6 +250,11 @@ fn make(
         clear()?;
     }
     made?;
+    if is_apart {
+        // A log without its database is from a restore that was cut off.
+        as_user(&["rm", "-rf", "--", &request.wal_path])?;
+        as_user(&["mv", "-T", "--", &wal, &request.wal_path])?;
+    }
     // Under its name it is whole: a run that is cut off begins anew.
     as_user(&[
         "mv",

@@ -176,7 +176,7 @@ const OPTIONS: &[EtcdOption] = &[
     own("initial-cluster-token", "it is unique for each cluster").at_first_start(),
     own("initial-cluster-state", "it follows from the live cluster").at_first_start(),
     own("name", "it follows from name and node key"),
-    own("data-dir", "it follows from name and node key"),
+    own("data-dir", "use data_dir"),
     own("listen-client-urls", "use address and client_port"),
     own("advertise-client-urls", "use advertise and client_port"),
     own("listen-peer-urls", "use address and peer_port"),
@@ -453,7 +453,7 @@ const OPTIONS: &[EtcdOption] = &[
         "Applies urgent requests first when there are too many.",
     )
     .since(7),
-    own("wal-dir", "it is not supported yet"),
+    own("wal-dir", "use wal_dir"),
     own(
         "listen-client-http-urls",
         "/health and /metrics are at metrics_port over HTTP, and at client_port over HTTPS",

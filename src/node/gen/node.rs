@@ -1787,6 +1787,9 @@ pub struct RestoreDataRequest {
     /// Added to the revision of the snapshot; the same on all members.
     #[prost(int64, tag = "12")]
     pub revision_bump: i64,
+    /// Where its log goes, in another data directory of the owner; empty for with the data.
+    #[prost(string, tag = "13")]
+    pub wal_path: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

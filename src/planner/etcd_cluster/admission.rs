@@ -314,9 +314,14 @@ fn check_foreign(
     }
     // An empty directory may be a disk that was mounted for this cluster.
     let holds_something = |file: &FileFact| file.kind != FileKind::Directory || file.populated;
-    let data = names::data(&desired.name, key);
+
     let configuration = names::configuration(&desired.name, key);
-    for path in [data, configuration] {
+    for path in desired
+        .paths(key)
+        .directories()
+        .into_iter()
+        .chain([configuration])
+    {
         let found = host.files.get(&path);
         if found.is_some_and(|file| file.owner.is_empty() && holds_something(file)) {
             problems.error(

@@ -1,6 +1,6 @@
 //! A creation that was begun, and is resumed, perhaps under another configuration.
 
-use super::{desired::Desired, names, observed::Observed, role::is_scope};
+use super::{desired::Desired, observed::Observed, role::is_scope};
 use crate::problem::Problems;
 
 /// Refuses to go on with other members than those that were started: what has data is changed by updates
@@ -13,8 +13,7 @@ pub(super) fn check_begun(
 ) {
     let started = desired.nodes.keys().find_map(|key| {
         let manifest = observed.manifest(key)?;
-        let wal = names::wal(&desired.name, key);
-        let has_data = observed.host(key)?.files.contains_key(&wal);
+        let has_data = observed.has_data(desired, key);
         let is_it = Some(manifest.id.as_str()) == id;
         (is_it && (has_data || manifest.bootstrapped)).then_some((key, manifest))
     });

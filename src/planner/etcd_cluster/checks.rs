@@ -16,6 +16,7 @@ use super::{
     quota::check_quota,
     readdress,
     refusal::Refusal,
+    relocate,
     restore::unfit,
     takeover,
     trust::reissued,
@@ -51,7 +52,7 @@ const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
 const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 
-const CHECKS: [Check<View>; 27] = [
+const CHECKS: [Check<View>; 28] = [
     // The apply of a plan that was refused for these never comes.
     row(PLANS, |view, problems| {
         check_settings(view.before.as_ref(), &view.wanted, problems);
@@ -200,6 +201,17 @@ const CHECKS: [Check<View>; 27] = [
             );
         }
     }),
+    row(
+        &[
+            Stage::PlanCreation,
+            Stage::Creation,
+            Stage::PlanChange,
+            Stage::Change,
+        ],
+        |view, problems| {
+            relocate::admit(&view.wanted, &with(view, &view.answers.disks), problems);
+        },
+    ),
     // The database may have grown since the plan.
     row(CHANGES, |view, problems| {
         if let Some(before) = &view.before {
@@ -242,7 +254,7 @@ fn without_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
 
 /// A host that holds data of a member and nothing else of the cluster.
 fn with_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
-    let (host, data) = (&desired.nodes[key].host, names::data(&desired.name, key));
+    let (host, data) = (&desired.nodes[key].host, desired.paths(key).data);
     problems.error(
         &[],
         format!("Cluster {}: unmanaged data in {data} on {host}", desired.name),
@@ -327,7 +339,10 @@ mod tests {
         let forget = |view: &mut View, node: &str| {
             let host = host_mut(&mut view.seen, node);
             host.owner = None;
-            let data = names::data(&view.wanted.name, &crate::etcd_cluster::fixture::key(node));
+            let data = view
+                .wanted
+                .paths(&crate::etcd_cluster::fixture::key(node))
+                .data;
             host.files.retain(|path, _| *path == data);
             let data = host.files.get_mut(&data).expect("data");
             (data.owner, data.populated) = (String::new(), true);

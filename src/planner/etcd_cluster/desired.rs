@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use semver::Version;
 
 use super::{
+    disks::{Disks, Paths},
     former::{Former, FormerPlace},
     kept::{Trust, roots_path},
     metrics::MetricsAddress,
@@ -45,6 +46,10 @@ pub struct Config {
     pub metrics_address: Option<String>,
     /// Hour of the day at which databases are defragmented; none.
     pub defragmentation_hour: Option<i64>,
+    /// Directory below which members have their data; `/var/lib/etcd`.
+    pub data_dir: Option<String>,
+    /// The same for their write-ahead logs; none.
+    pub wal_dir: Option<String>,
     /// Attributes that are options of etcd, as texts.
     pub options: BTreeMap<&'static str, String>,
     /// More options of etcd.
@@ -90,6 +95,8 @@ pub struct Desired {
     pub metrics_address: MetricsAddress,
     /// Hour of the day, in UTC, at which databases are defragmented, if they are.
     pub defragmentation_hour: Option<u8>,
+    /// Where members should have their data.
+    pub disks: Disks,
     /// The options of etcd that a user chooses.
     pub options: Options,
     /// More names for all server certificates.
@@ -171,6 +178,7 @@ impl Desired {
         });
         let defragmentation_hour = read_hour(config.defragmentation_hour, problems);
         let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
+        let disks = read_disks(config, problems);
         check_scope(config, problems);
         let user = config
             .user
@@ -190,6 +198,7 @@ impl Desired {
             metrics_port,
             metrics_address,
             defragmentation_hour,
+            disks,
             options: options?,
             server_sans: config.server_sans.clone(),
             certificate_lifetime_s: lifetime?,
@@ -236,6 +245,11 @@ impl Desired {
         members.collect::<Vec<_>>().join(",")
     }
 
+    /// Where the member of a node should have its data.
+    pub fn paths(&self, key: &NodeKey) -> Paths {
+        self.disks.paths(&self.name, key)
+    }
+
     /// Largest database that a member may have.
     pub fn quota_bytes(&self) -> u64 {
         self.options.number("quota-backend-bytes")
@@ -280,13 +294,15 @@ impl Desired {
             .restore
             .as_ref()
             .map(|restore| format!(" restored from {}", restore.from));
+        let disks = (!self.disks.is_default()).then(|| format!(" in {}", self.disks));
         let text = format!(
-            "{} {} {} {}{}",
+            "{} {} {} {}{}{}",
             self.name,
             self.client_port,
             self.peer_port,
             nodes.join(" "),
-            data.unwrap_or_default()
+            data.unwrap_or_default(),
+            disks.unwrap_or_default()
         );
         sha256(text.as_bytes())
     }
@@ -458,6 +474,21 @@ fn different_ports(config: &Config, ports: [Option<u16>; 3], problems: &mut Prob
             );
         }
     }
+}
+
+fn read_disks(config: &Config, problems: &mut Problems) -> Disks {
+    if config.takes_over && config.wal_dir.is_some() {
+        problems.error(
+            &["wal_dir"],
+            "wal_dir cannot be set together with take_over",
+            "A member that is taken over keeps its log in its data directory. Set wal_dir after take_over is gone.",
+        );
+    }
+    Disks::read(
+        config.data_dir.as_deref(),
+        config.wal_dir.as_deref(),
+        problems,
+    )
 }
 
 /// Reads the hour of the day.

@@ -65,7 +65,7 @@ impl Leftover {
             endpoint: address::https(&loopback, manifest.client_port),
             ca_path: root_path(&issuer),
             client_stem: names::certificate_stem(cluster, &manifest.node, role),
-            wal: names::wal(cluster, &manifest.node),
+            wal: manifest.disks.paths(cluster, &manifest.node).wal(),
         })
     }
 }

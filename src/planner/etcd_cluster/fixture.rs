@@ -188,10 +188,10 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
         ..FileFact::default()
     };
     files.insert(link, link_fact);
-    let data = names::data(&desired.name, key);
-    files.insert(data, service(&desired.user));
-    let wal = names::wal(&desired.name, key);
-    files.insert(wal, service(&desired.user));
+    let paths = desired.paths(key);
+    for path in paths.directories().into_iter().chain(paths.contents()) {
+        files.insert(path, service(&desired.user));
+    }
     let mut member = unit(true, &sha256(b"etcd"));
     let programs = format!("/opt/bin/etcd-{}", desired.version);
     let configuration = names::configuration(&desired.name, key);
@@ -234,6 +234,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
     let existing = phase == Phase::Existing;
     let manifest = {
         let noted = Noted {
+            disks: None,
             started_with: fingerprint(desired, key, node),
             bootstrapped: existing,
             restored: None,
@@ -360,8 +361,8 @@ pub(crate) fn without_quorum(observed: &mut Observed) {
 pub(super) fn lose_data(desired: &Desired, observed: &mut Observed, node: &str) {
     stop(observed, node);
     let host = host_mut(observed, node);
-    host.files.remove(&names::wal(&desired.name, &key(node)));
-    let data = names::data(&desired.name, &key(node));
+    host.files.remove(&desired.paths(&key(node)).wal());
+    let data = desired.paths(&key(node)).data;
     host.files.get_mut(&data).expect("data").populated = false;
 }
 

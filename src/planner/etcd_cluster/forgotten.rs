@@ -20,7 +20,7 @@ pub(super) fn forgotten<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'
 pub(super) fn orphaned<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     let is_orphaned = |key: &&NodeKey| {
         observed.host(key).is_some_and(|host| {
-            let data = host.files.get(&names::data(&desired.name, key));
+            let data = host.files.get(&desired.paths(key).data);
             host.owner.is_none()
                 && host.journal.is_none()
                 && data.is_some_and(|data| data.owner.is_empty() && data.populated)
@@ -39,7 +39,7 @@ pub(super) fn clearing(desired: &Desired, key: &NodeKey) -> String {
     let timers = Role::ALL.map(|role| format!("{}.timer", names::renewal(cluster, role.as_str())));
     let mut units = vec![names::unit(cluster, key)];
     units.extend(timers);
-    let mut paths = vec![names::data(cluster, key)];
+    let mut paths = desired.paths(key).directories();
     let written = files(desired, key, &desired.nodes[key], Phase::Existing);
     paths.extend(written.into_iter().map(|file| file.path));
     for role in Role::ALL {
@@ -79,7 +79,7 @@ mod tests {
         assert_eq!(orphaned(&desired, &seen), [] as [&NodeKey; 0]);
         // Installed anew, on the same data disk.
         let host = host_mut(&mut seen, "3");
-        let data = names::data(&desired.name, &key("3"));
+        let data = desired.paths(&key("3")).data;
         host.files.retain(|path, _| *path == data);
         host.files.get_mut(&data).expect("data").populated = true;
         assert_eq!(forgotten(&desired, &seen), [] as [&NodeKey; 0]);

@@ -9,6 +9,7 @@ use super::{
     origin::Origin,
     render::{Phase, files, files_to_join},
     role::Role,
+    user::as_it_runs,
 };
 use crate::{item::Item, name::NodeKey, rendered::RenderedFile};
 
@@ -27,7 +28,7 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
             mode,
         }),
     );
-    items.push(data(desired, key));
+    items.extend(data(desired, key));
     items.extend(desired.issuer.items(root));
     items.extend([
         link("root_ca.crt"),
@@ -123,7 +124,7 @@ pub fn handed_over(desired: &Desired, key: &NodeKey) -> Vec<Item> {
             owned(format!("{stem}.crt"), CERTIFICATE_MODE),
         ]
     });
-    let items = std::iter::once(data(desired, key)).chain(pairs);
+    let items = data(desired, key).into_iter().chain(pairs);
     items
         .chain(written(desired, key, Phase::Existing))
         .collect()
@@ -138,13 +139,34 @@ pub fn user(desired: &Desired) -> Item {
     }
 }
 
-/// The data directory of a member.
-pub fn data(desired: &Desired, key: &NodeKey) -> Item {
-    Item::Data {
-        path: names::data(&desired.name, key),
+/// The directories for the data of a member.
+pub fn data(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    let directory = |path| Item::Data {
+        path,
         user: desired.user.clone(),
         group: names::GROUP,
+    };
+    desired
+        .paths(key)
+        .directories()
+        .into_iter()
+        .map(directory)
+        .collect()
+}
+
+/// The directories that the data of a member is to move to, for the user that it has now.
+pub fn next_disks(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
+    if !observed.is_on_other_disks(desired, key) {
+        return Vec::new();
     }
+    let user = as_it_runs(desired, observed, key).user.clone();
+    data(
+        &Desired {
+            user,
+            ..desired.clone()
+        },
+        key,
+    )
 }
 
 /// What a member needs to start: nothing but its files, unless it comes back to a cluster with an empty data directory.

@@ -57,7 +57,9 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
         Step::RestartTogether { .. } => {
             (!nobody_serves(desired, observed)).then(|| "a member serves".to_owned())
         }
-        Step::RemoveMember { node, member_id }
+        Step::RemoveMember {
+            node, member_id, ..
+        }
         | Step::RetireMember {
             node, member_id, ..
         } => match may_leave(desired, observed, node, *member_id) {
@@ -71,7 +73,9 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
             (!observed.is_healthy(to)).then(|| format!("{to} is not known to be healthy"))
         }
         // No member may vote if its data goes or its state is unknown.
-        Step::StopMember { node } | Step::SetDataAside { node } => {
+        Step::StopMember { node }
+        | Step::SetDataAside { node }
+        | Step::ChangeDisks { node, .. } => {
             (!absent(node)).then(|| "its member may be in the list".to_owned())
         }
         Step::AddLearner { node } => {
@@ -90,8 +94,7 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
         Step::StartMembers { nodes } => nodes
             .iter()
             .find(|node| {
-                let lacks_data =
-                    observed.host(node).is_some() && !observed.has_data(&desired.name, node);
+                let lacks_data = observed.host(node).is_some() && !observed.has_data(desired, node);
                 observed.bootstrapped() && votes(node) && lacks_data
             })
             .map(|node| format!("{node} votes and has no data")),

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{desired::Desired, origin::Origin, restored::Restored};
-use crate::name::NodeKey;
+use super::{Disks, desired::Desired, origin::Origin, restored::Restored};
+use crate::{facts::HostFacts, name::NodeKey};
 
 /// The cluster as this host last knew it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +43,9 @@ pub struct Manifest {
     /// The member that another tool runs here, until it is taken over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
+    /// Where the member on this host has its data.
+    #[serde(default, skip_serializing_if = "Disks::is_default")]
+    pub disks: Disks,
     /// What an import wants to find again; opaque here.
     #[serde(default)]
     pub record: String,
@@ -59,6 +62,8 @@ pub(super) struct Noted {
     pub(super) restored: Option<Restored>,
     /// As [`Manifest::origin`].
     pub(super) origin: Option<Origin>,
+    /// As [`Manifest::disks`]; none for where the configuration says.
+    pub(super) disks: Option<Disks>,
 }
 
 impl Manifest {
@@ -69,6 +74,7 @@ impl Manifest {
             bootstrapped: self.bootstrapped,
             restored: self.restored.clone(),
             origin: self.origin.clone(),
+            disks: Some(self.disks.clone()),
         }
     }
 
@@ -96,6 +102,7 @@ impl Manifest {
             bootstrapped: noted.bootstrapped,
             restored: noted.restored.clone(),
             origin: noted.origin.clone(),
+            disks: noted.disks.as_ref().unwrap_or(&desired.disks).clone(),
             fingerprint: desired.fingerprint(),
             certificate_scope: desired.certificate_scope.clone(),
             record: desired.record.clone(),
@@ -115,8 +122,18 @@ impl Manifest {
             .filter(|manifest| manifest.format == 1)
     }
 
+    /// The one that a host has.
+    pub(super) fn on(host: &HostFacts) -> Option<Self> {
+        Self::parse(&host.owner.as_ref()?.manifest)
+    }
+
     /// As JSON.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("texts and numbers are JSON")
     }
+}
+
+/// Where the member on a host has its data now, or will have it at first.
+pub(super) fn disks_on(desired: &Desired, host: &HostFacts) -> Disks {
+    Manifest::on(host).map_or_else(|| desired.disks.clone(), |manifest| manifest.disks)
 }

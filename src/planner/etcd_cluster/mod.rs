@@ -7,6 +7,7 @@ mod change;
 mod checks;
 mod defragmentation;
 mod desired;
+mod disks;
 mod drift;
 mod earlier;
 mod findings;
@@ -42,6 +43,7 @@ mod reach;
 mod readdress;
 mod refusal;
 mod rejoin;
+mod relocate;
 mod remains;
 mod render;
 mod renewing;
@@ -70,12 +72,13 @@ pub use certificate::{CERTIFICATE_MODE, KEY_MODE, Subject, admitted, subject};
 pub use checks::View;
 pub use defragmentation::units as defragmentation_units;
 pub use desired::{Config, Desired};
+pub use disks::{Disks, Paths};
 pub use earlier::{Leftover, Reach, leftovers};
 pub use former::{Former, FormerPlace};
 pub use from_kept::{kept_before, stages_to_issuer};
 pub use install::{
-    before_takeover, data, handed_over, idle_timers, kept_copies, prepared, to_start, to_vote,
-    units, user, written,
+    before_takeover, data, handed_over, idle_timers, kept_copies, next_disks, prepared, to_start,
+    to_vote, units, user, written,
 };
 pub use kept::{Trust, roots as kept_roots, server_name, stem as kept_stem};
 pub use manifest::Manifest;
@@ -105,7 +108,7 @@ pub use run::{Note, Notes, Run, speaker, spokesman};
 pub(crate) use safety::quorum;
 pub use safety::{Unsafe, may_disrupt};
 pub(crate) use status::{raised, raiser, why_not_healthy};
-pub use step::{Plan, Step};
+pub use step::{Plan, Removal, Step};
 pub use survivor::FORGETS_OTHERS;
 pub use takeover::options_of;
 pub(crate) use takeover::warn as warn_of_kept_certificates;

@@ -37,19 +37,9 @@ pub fn unit(cluster: &Name, key: &NodeKey) -> String {
     format!("{}.service", member(cluster, key))
 }
 
-/// Its data directory.
-pub fn data(cluster: &Name, key: &NodeKey) -> String {
-    format!("{HOME}/{}", member(cluster, key))
-}
-
 /// Where the snapshot lies that it is restored from.
 pub(super) fn restored(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.db", member(cluster, key))
-}
-
-/// The log that its data directory has from its first start on.
-pub fn wal(cluster: &Name, key: &NodeKey) -> String {
-    format!("{}/member/wal", data(cluster, key))
 }
 
 /// Its configuration.

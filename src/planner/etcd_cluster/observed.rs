@@ -1,6 +1,8 @@
 //! A cluster as it was seen.
 
-use super::{manifest::Manifest, names, origin::Origin};
+use std::borrow::Cow;
+
+use super::{Desired, manifest::Manifest, manifest::disks_on, names, origin::Origin};
 use crate::{
     facts::{EtcdFact, Fact, MemberFact},
     name::{Name, NodeKey},
@@ -15,14 +17,35 @@ impl Observed {
     }
 
     /// Whether the host of a node was seen, and has the data of its member.
-    pub(super) fn has_data(&self, cluster: &Name, key: &NodeKey) -> bool {
-        let host = self.host(key);
-        host.is_some_and(|host| host.files.contains_key(&names::wal(cluster, key)))
+    pub fn has_data(&self, desired: &Desired, key: &NodeKey) -> bool {
+        self.host(key).is_some_and(|host| {
+            disks_on(desired, host)
+                .paths(&desired.name, key)
+                .missing(host)
+                .is_none()
+        })
+    }
+
+    /// Whether the member of a node has its data elsewhere than it should.
+    pub fn is_on_other_disks(&self, desired: &Desired, key: &NodeKey) -> bool {
+        self.host(key)
+            .is_some_and(|host| disks_on(desired, host) != desired.disks)
+    }
+
+    /// The cluster with the directories that the member of a node has now.
+    pub fn located<'a>(&self, desired: &'a Desired, key: &NodeKey) -> Cow<'a, Desired> {
+        match self.host(key).map(|host| disks_on(desired, host)) {
+            Some(disks) if disks != desired.disks => Cow::Owned(Desired {
+                disks,
+                ..desired.clone()
+            }),
+            _ => Cow::Borrowed(desired),
+        }
     }
 
     /// The manifest on a node's host.
     pub fn manifest(&self, key: &NodeKey) -> Option<Manifest> {
-        Manifest::parse(&self.host(key)?.owner.as_ref()?.manifest)
+        Manifest::on(self.host(key)?)
     }
 
     /// The text of the configuration file of a member, as its host has it.

@@ -15,6 +15,7 @@ use super::{
     place,
     readdress::{is_renamed, update},
     rejoin::{can_run, is_idle, make_way, rejoin},
+    relocate,
     render::fingerprint,
     restore,
     safety::{may_disrupt, may_disrupt_later, nobody_serves, quorum, tolerance, voters},
@@ -174,6 +175,9 @@ fn plan_for(
             let node = node.clone();
             Step::Disarm { node }
         }));
+        let elsewhere = nodes_with(&all, Remedy::Relocate)
+            .filter(|key| can_run(desired, observed, key) && !observed.is_outdated(key));
+        relocate::plan(desired, observed, elsewhere.collect(), &mut plan);
     } else {
         plan.blocked = unrenewable(desired, observed, &all);
         if !plan.blocked.is_empty() {

@@ -7,12 +7,14 @@ use super::{
     desired::Desired,
     leader::move_leader_first,
     leave::may_leave,
+    manifest::disks_on,
     membership::{Standing, called, standing, unknown_members},
     names,
     observed::Observed,
     permission::denied,
     render::{files_to_join, parse},
     safety::{may_disrupt, may_disrupt_later},
+    step::Removal,
     step::{Plan, Step, mended},
 };
 use crate::{
@@ -37,8 +39,8 @@ enum Need {
     Unknown,
 }
 
-fn need(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts) -> Need {
-    let has_wal = host.files.contains_key(&names::wal(&desired.name, key));
+fn need(desired: &Desired, observed: &Observed, key: &NodeKey) -> Need {
+    let has_wal = observed.has_data(desired, key);
     match standing(desired, observed, key) {
         Standing::Unknown => Need::Unknown,
         Standing::Absent => Need::Add,
@@ -47,7 +49,8 @@ fn need(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts)
         // etcd names a member when it has started once. Started again without its data it would
         // break the promise of what it has confirmed.
         Standing::Learner(member)
-            if (!has_wal && !member.name.is_empty()) || is_elsewhere(desired, key, member) =>
+            if (!has_wal && !member.name.is_empty())
+                || is_elsewhere(desired, observed, key, member) =>
         {
             Need::Relearn(member.id)
         }
@@ -55,10 +58,16 @@ fn need(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostFacts)
     }
 }
 
-/// Whether a learner began to join at another peer URL than the node has now.
-fn is_elsewhere(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
+/// Whether a learner began to join at another peer URL, or on other disks, than the node has now.
+fn is_elsewhere(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    member: &MemberFact,
+) -> bool {
     let url = desired.peer_url(&desired.nodes[key]);
-    member.is_learner && !member.peer_urls.contains(&url)
+    member.is_learner
+        && (!member.peer_urls.contains(&url) || observed.is_on_other_disks(desired, key))
 }
 
 /// Nodes whose data seems lost. Hosts are not observed at once: a member that was starting when its host
@@ -66,9 +75,7 @@ fn is_elsewhere(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
 /// such a node has data, or has none for good.
 pub fn without_data<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     let is_lost = |key: &&NodeKey| {
-        let needs = observed
-            .host(key)
-            .map(|host| need(desired, observed, key, host));
+        let needs = observed.host(key).map(|_| need(desired, observed, key));
         matches!(needs, Some(Need::Relearn(_) | Need::Replace(_)))
     };
     desired.nodes.keys().filter(is_lost).collect()
@@ -78,17 +85,17 @@ pub fn without_data<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a No
 /// was cut off leaves such hosts, and installing there would not help.
 pub(super) fn is_idle(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let host = observed.host(key).filter(|host| host.owner.is_none());
-    host.is_some_and(|host| need(desired, observed, key, host) == Need::Unknown)
+    host.is_some() && need(desired, observed, key) == Need::Unknown
 }
 
 /// Whether the member of a node would run if it was started now.
 pub(super) fn can_run(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let is_welcome = match standing(desired, observed, key) {
         Standing::Absent => false,
-        Standing::Learner(member) => !is_elsewhere(desired, key, member),
+        Standing::Learner(member) => !is_elsewhere(desired, observed, key, member),
         Standing::Voter(_) | Standing::Unknown => true,
     };
-    observed.has_data(&desired.name, key) && is_welcome
+    observed.has_data(desired, key) && is_welcome
 }
 
 /// Brings nodes back that must join again.
@@ -97,7 +104,7 @@ pub(super) fn rejoin(desired: &Desired, observed: &Observed, nodes: &[&NodeKey],
         .iter()
         .filter_map(|key| {
             let host = observed.host(key)?;
-            Some((need(desired, observed, key, host), *key, host))
+            Some((need(desired, observed, key), *key, host))
         })
         .collect();
     needs.sort_by_key(|(need, key, _)| (*need, *key));
@@ -156,12 +163,17 @@ pub(super) fn rejoin(desired: &Desired, observed: &Observed, nodes: &[&NodeKey],
 pub(super) fn make_way(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Option<Step> {
     let is_allowed = denied(desired, observed).is_none();
     nodes.iter().filter(|_| is_allowed).find_map(|key| {
-        let Need::Replace(member_id) = need(desired, observed, key, observed.host(key)?) else {
+        observed.host(key)?;
+        let Need::Replace(member_id) = need(desired, observed, key) else {
             return None;
         };
         may_leave(desired, observed, key, member_id).ok()?;
         let node = (*key).clone();
-        Some(Step::RemoveMember { node, member_id })
+        Some(Step::RemoveMember {
+            node,
+            member_id,
+            why: Removal::Lost,
+        })
     })
 }
 
@@ -177,6 +189,7 @@ pub fn take_back(desired: &Desired, observed: &Observed, key: &NodeKey) -> Optio
         Step::RemoveMember {
             node: node.clone(),
             member_id,
+            why: Removal::Lost,
         },
         Step::StopMember { node },
     ])
@@ -196,8 +209,14 @@ fn is_misled(desired: &Desired, observed: &Observed, key: &NodeKey, host: &HostF
     let initial = |text: &str| parse(text).get("initial-cluster").cloned();
     let wanted = files_to_join(desired, observed, key, &desired.nodes[key]);
     let wanted = wanted.iter().find(|file| file.path == path);
-    !host.files.contains_key(&names::wal(&desired.name, key))
+    !observed.has_data(desired, key)
         && wanted.and_then(|file| initial(&file.content)) != content.and_then(|text| initial(&text))
+}
+
+/// Why a member that left now could not join again.
+pub(super) fn hindrance(desired: &Desired, observed: &Observed) -> Option<String> {
+    let denied = denied(desired, observed).map(|[why, way]| format!("{why}; {way}"));
+    denied.or_else(|| obstacle(desired, observed))
 }
 
 /// What stands in the way of any joining node.
@@ -227,11 +246,22 @@ pub(super) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut
     if is_up(desired, key, host) {
         plan.steps.push(Step::StopMember { node: node() });
     }
-    let data = host.files.get(&names::data(&desired.name, key));
-    if data.is_some_and(|data| data.populated) {
+    let is_populated = |path: &String| host.files.get(path).is_some_and(|data| data.populated);
+    if disks_on(desired, host) != desired.disks {
+        plan.steps.push(Step::ChangeDisks {
+            node: node(),
+            to: desired.disks.to_string(),
+        });
+    } else if desired.paths(key).directories().iter().any(is_populated) {
         plan.steps.push(Step::SetDataAside { node: node() });
     }
-    plan.steps.extend([
+    plan.steps.extend(join(key));
+}
+
+/// From an empty data directory to a voter.
+pub(super) fn join(key: &NodeKey) -> [Step; 3] {
+    let node = || key.clone();
+    [
         Step::AddLearner { node: node() },
         Step::StartMembers {
             nodes: vec![node()],
@@ -240,7 +270,7 @@ pub(super) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut
             node: node(),
             member_id: 0,
         },
-    ]);
+    ]
 }
 
 /// A member whose data is lost comes back as another one: its id has promised what it cannot keep.
@@ -272,6 +302,7 @@ fn replace(
     plan.steps.push(Step::RemoveMember {
         node: key.clone(),
         member_id,
+        why: Removal::Lost,
     });
     add(desired, key, host, plan);
 }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt::Write as _};
 
 use super::{
+    Disks,
     certificate::admitted,
     defragmentation,
     desired::Desired,
@@ -128,10 +129,16 @@ pub(super) fn effective(desired: &Desired, key: &NodeKey, node: &Node) -> BTreeM
     top(desired, key, node).into_iter().chain(nested).collect()
 }
 
-/// SHA-256 of the effective options.
+/// SHA-256 of the effective options. Directories do not count: no restart changes them.
 pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
+    let mut options = effective(desired, key, node);
+    options.remove("wal-dir");
+    options.insert(
+        "data-dir".to_owned(),
+        quote(&Disks::default().paths(&desired.name, key).data),
+    );
     let mut text = String::new();
-    for (name, value) in effective(desired, key, node) {
+    for (name, value) in options {
         let _ = writeln!(text, "{name}={value}");
     }
     sha256(text.as_bytes())
@@ -174,12 +181,18 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
     );
     let mut options = vec![
         ("name", names::member(&desired.name, key)),
-        ("data-dir", names::data(&desired.name, key)),
+        ("data-dir", desired.paths(key).data),
         ("listen-client-urls", client),
         ("advertise-client-urls", desired.client_url(node)),
         ("listen-peer-urls", address::https(&own, desired.peer_port)),
         ("initial-advertise-peer-urls", desired.peer_url(node)),
     ];
+    options.extend(
+        desired
+            .paths(key)
+            .separate_wal()
+            .map(|wal| ("wal-dir", wal)),
+    );
     if let Some(port) = desired.metrics_port {
         let urls = desired.metrics_address.urls(node, port);
         options.push(("listen-metrics-urls", urls));
@@ -224,14 +237,28 @@ fn tls(desired: &Desired, key: &NodeKey) -> [Block; 2] {
 }
 
 fn unit(desired: &Desired, key: &NodeKey, phase: Phase) -> String {
-    let data = names::data(&desired.name, key);
+    let paths = desired.paths(key);
+    let mounts = if desired.disks.is_default() {
+        String::new()
+    } else {
+        format!("RequiresMountsFor={}\n", paths.directories().join(" "))
+    };
     let assertion = match phase {
         Phase::New => String::new(),
         // Either is enough: the data, or the word of an apply that the member joins without any.
         Phase::Existing => format!(
-            "AssertPathExists=|{data}/member/wal\nAssertPathExists=|{}\n",
+            "AssertPathExists=|{}\nAssertPathExists=|{}\n",
+            paths.wal(),
             names::joining(&desired.name, key)
         ),
+    };
+    // Assertions cannot say "both, or that word". With its log alone etcd would make an empty database beside it.
+    let needs_database = match (phase, paths.contents().get(1)) {
+        (Phase::Existing, Some(database)) => format!(
+            "ExecStartPre=test -e {database} -o -e {}\n",
+            names::joining(&desired.name, key)
+        ),
+        _ => String::new(),
     };
     // After=nss-user-lookup: the user may be in a directory service. UnsetEnvironment: etcd sends what it
     // says to other members through a proxy that its environment names, and that refuses or reads it.
@@ -246,12 +273,13 @@ fn unit(desired: &Desired, key: &NodeKey, phase: Phase) -> String {
          Documentation=https://etcd.io/docs\n\
          After=network-online.target time-sync.target nss-user-lookup.target\n\
          Wants=network-online.target\n\
-         {assertion}\
+         {mounts}{assertion}\
          \n\
          [Service]\n\
          Type=notify\n\
          User={user}\n\
          Group={group}\n\
+         {needs_database}\
          ExecStart=/opt/bin/etcd-{version} --config-file={configuration}\n\
          UnsetEnvironment=HTTP_PROXY HTTPS_PROXY http_proxy https_proxy\n\
          Restart=always\n\
@@ -299,6 +327,7 @@ pub(super) fn essence(unit: &str) -> Vec<&str> {
     [
         "ExecStart=",
         "AssertPathExists=",
+        "RequiresMountsFor=",
         "User=",
         "OnCalendar=",
         // Renewals had no sandbox once.

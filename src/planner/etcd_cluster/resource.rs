@@ -46,6 +46,8 @@ pub struct Answers {
     pub sizes: Observed,
     /// About ports and addresses that members are to get.
     pub places: Observed,
+    /// About directories that members are to get.
+    pub disks: Observed,
     /// The holder of a new cluster's name at its CA.
     pub registered: Option<Registered>,
     /// The backup that it gets its data from, and what is known of it.
@@ -107,7 +109,7 @@ impl OnHosts for Desired {
             .keys()
             .partition(|key| gone.iter().any(|gone| gone == key.as_str()));
         // Without a quorum no member is healthy, and each copy of the data may be the last one.
-        let matters = |key: &&NodeKey| known.is_healthy(key) || known.has_data(&self.name, key);
+        let matters = |key: &&NodeKey| known.is_healthy(key) || known.has_data(self, key);
         let left = left.iter().filter(|key| known.is_healthy(key)).count();
         (lost.iter().any(matters) && left < needed).then_some(members - needed)
     }

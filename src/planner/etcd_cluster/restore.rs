@@ -106,7 +106,7 @@ fn begun(desired: &Desired, observed: &Observed) -> Option<Restored> {
 /// Nodes of a new cluster that have no data yet.
 pub(super) fn at_creation(desired: &Desired, observed: &Observed) -> Option<Step> {
     let restore = desired.restore.as_ref()?;
-    let is_empty = |key: &&NodeKey| !observed.has_data(&desired.name, key);
+    let is_empty = |key: &&NodeKey| !observed.has_data(desired, key);
     let nodes: Vec<NodeKey> = desired.nodes.keys().filter(is_empty).cloned().collect();
     (!nodes.is_empty()).then(|| Step::RestoreMembers {
         nodes,

@@ -130,6 +130,8 @@ pub enum Note {
     Restored(Restored),
     /// Another tool runs it until it is taken over.
     Found(Origin),
+    /// Its data is where the configuration says from now on.
+    Relocated,
 }
 
 /// What hosts have written down last, as far as steps change it.
@@ -168,6 +170,7 @@ impl Notes {
             Note::Bootstrapped => noted.bootstrapped = true,
             Note::Restored(restored) => noted.restored = Some(restored),
             Note::Found(origin) => noted.origin = Some(origin),
+            Note::Relocated => noted.disks = None,
         }
         Manifest::new(desired, key, &noted)
     }

@@ -10,6 +10,15 @@ use crate::{
     step::{About, Class},
 };
 
+/// Why a member joins anew.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Removal {
+    /// Its data is gone.
+    Lost,
+    /// Its data goes to other directories; with the failures that the others tolerate meanwhile.
+    Relocated(Option<usize>),
+}
+
 /// One step. Each is safe to repeat and to be cut off.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
@@ -172,12 +181,21 @@ pub enum Step {
         /// How many failures they tolerate.
         tolerance: usize,
     },
-    /// Takes a member out of the list whose data is lost.
+    /// Moves the data of a member aside that is out of the list, and gives it the directories that it should have.
+    ChangeDisks {
+        /// Of which node.
+        node: NodeKey,
+        /// The directories, in words.
+        to: String,
+    },
+    /// Takes a member out of the list that joins anew afterwards.
     RemoveMember {
         /// Of which node.
         node: NodeKey,
         /// Its id.
         member_id: u64,
+        /// For which reason.
+        why: Removal,
     },
     /// Adds the node's peer URL as a learner.
     AddLearner {
@@ -313,10 +331,15 @@ impl Step {
             Self::SetDataAside { node } => {
                 disrupts(node, format!("move the data directory of {node} aside"))
             }
-            Self::RemoveMember { node, member_id } => {
-                let sentence = format!("remove member {member_id:x} of {node}, whose data is lost");
-                disrupts(node, sentence)
-            }
+            Self::ChangeDisks { node, to } => disrupts(
+                node,
+                format!("move the data of {node} aside, and give it empty directories in {to}"),
+            ),
+            Self::RemoveMember {
+                node,
+                member_id,
+                why,
+            } => disrupts(node, removal(node, *member_id, *why)),
             Self::RetireMember {
                 node,
                 host,
@@ -405,6 +428,16 @@ fn restart(
         user.unwrap_or_default(),
         meanwhile(tolerance)
     )
+}
+
+fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
+    match why {
+        Removal::Lost => format!("remove member {member_id:x} of {node}, whose data is lost"),
+        Removal::Relocated(tolerance) => format!(
+            "take {node} out of the cluster to move its data; {}",
+            meanwhile(tolerance)
+        ),
+    }
 }
 
 /// What it costs that a member does not answer for a while.

@@ -23,7 +23,7 @@ pub(super) fn go_on_alone(
     quiet: Vec<Step>,
 ) -> Plan {
     let survivor = restore.survivor().unwrap_or_default();
-    let has_data = |key: &NodeKey| observed.has_data(&desired.name, key);
+    let has_data = |key: &NodeKey| observed.has_data(desired, key);
     let mut plan = Plan::default();
     let node = desired.nodes.keys().find(|key| key.as_str() == survivor);
     let Some(node) = node.filter(|key| has_data(key)) else {

@@ -2,7 +2,9 @@
 
 use std::borrow::Cow;
 
-use super::{desired::Desired, names, observed::Observed, readdress::has_arrived};
+use super::{
+    desired::Desired, manifest::disks_on, names, observed::Observed, readdress::has_arrived,
+};
 use crate::{
     drop_in,
     facts::{Fact, HostFacts},
@@ -57,7 +59,9 @@ pub(super) fn former_user<'a>(
 ) -> Option<&'a str> {
     let name = names::unit(&desired.name, key);
     let unit = host.units.get(&name)?;
-    let data = host.files.get(&names::data(&desired.name, key))?;
+    let data = host
+        .files
+        .get(&disks_on(desired, host).paths(&desired.name, key).data)?;
     let user = match unit.runs_as.as_str() {
         "" if unit.is_up() => unit.user.as_str(),
         user => user,
@@ -82,7 +86,7 @@ pub(super) fn is_torn(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
 
 /// The cluster as the host of a node should have it now: a member that runs as another user than it should keeps
 /// that one until it is restarted. Without its data and keys it would end at once, and so would all others. In the same
-/// way it keeps the names that it is called by.
+/// way it keeps the names that it is called by, and its directories.
 pub fn as_it_runs<'a>(
     desired: &'a Desired,
     observed: &Observed,
@@ -93,10 +97,11 @@ pub fn as_it_runs<'a>(
         .and_then(|host| former_user(desired, key, host));
     let has_arrived =
         desired.former_places.contains_key(key) && has_arrived(desired, observed, key);
+    let located = observed.located(desired, key);
     if former.is_none() && !has_arrived {
-        return Cow::Borrowed(desired);
+        return located;
     }
-    let mut now = desired.clone();
+    let mut now = located.into_owned();
     if let Some(user) = former {
         user.clone_into(&mut now.user);
     }

@@ -20,7 +20,8 @@ use crate::{
 };
 
 /// Looks at all hosts side by side, and once more at those whose data seems lost: it may have been
-/// made while the others were asked. `tries_ca` is whether each host tries to reach the CA.
+/// made while the others were asked, or lie in other directories than it should.
+/// `tries_ca` is whether each host tries to reach the CA.
 pub(super) async fn all(
     hosts: &Hosts,
     desired: &Desired,
@@ -40,12 +41,23 @@ pub(super) async fn all(
     };
     let (facts, troubles) = hosts.observe_all(&owner, limit, request).await;
     let mut observed = Observed::of(facts);
-    for key in without_data(desired, &observed) {
-        let look = hosts.observe(key, request(key));
-        if let Ok(Ok(response)) = tokio::time::timeout(limit, look).await {
-            let fact = Fact::Known(from_response(response, &owner));
-            observed.hosts.insert(key.clone(), fact);
+    let seem_lost = without_data(desired, &observed);
+    for key in desired.nodes.keys() {
+        let is_elsewhere = observed.is_on_other_disks(desired, key);
+        if !is_elsewhere && !seem_lost.contains(&key) {
+            continue;
         }
+        let mut again = request(key);
+        again
+            .files
+            .extend(data(&observed.located(desired, key), key));
+        let fact = match tokio::time::timeout(limit, hosts.observe(key, again)).await {
+            Ok(Ok(response)) => Fact::Known(from_response(response, &owner)),
+            // Data that was not looked for must not count as lost.
+            _ if is_elsewhere => Fact::Unknown("it stopped answering".to_owned()),
+            _ => continue,
+        };
+        observed.hosts.insert(key.clone(), fact);
     }
     (observed.hosts, troubles)
 }
@@ -177,17 +189,26 @@ pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     }
 }
 
+/// Whether a member has its directories, and its data in them.
+pub(super) fn data(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
+    let paths = desired.paths(key);
+    let all = paths.contents().into_iter().chain(paths.directories());
+    all.map(|path| FileQuery {
+        path,
+        content: false,
+    })
+    .collect()
+}
+
 /// Everything that drift, plan and status are made of.
 pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let plain = |path: String| FileQuery {
         path,
         content: false,
     };
-    let data = names::data(&desired.name, key);
+
     let programs = names::programs(&desired.version);
     let mut queries = vec![
-        plain(format!("{data}/member/wal")),
-        plain(data),
         plain(desired.issuer.root_path()),
         FileQuery {
             path: desired.issuer.file_path(),
@@ -196,6 +217,13 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         plain(format!("/opt/step/{}/step", version::STEP)),
         plain(names::kept(&desired.name, &desired.version)),
     ];
+    queries.extend(data(desired, key));
+    queries.extend(
+        desired
+            .disks
+            .ancestors()
+            .map(|(_, path)| plain(path.to_owned())),
+    );
     queries.extend(["etcd", "etcdctl", "etcdutl"].map(|name| plain(format!("{programs}/{name}"))));
     let directories = names::DIRECTORIES
         .map(|(path, _)| path.to_owned())
@@ -264,9 +292,13 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         ports: desired.ports().into_iter().map(u32::from).collect(),
         users: vec![desired.user.clone()],
         owners: vec![names::owner(&desired.name)],
-        space: [space::PROGRAMS, space::DATA]
-            .map(|(path, _)| path.to_owned())
-            .to_vec(),
+        space: desired
+            .disks
+            .by_attribute()
+            .map(|(_, path)| path)
+            .chain([space::PROGRAMS.0, space::DATA.0])
+            .map(str::to_owned)
+            .collect(),
         ..ObserveRequest::default()
     }
 }

@@ -57,6 +57,7 @@ pub(super) async fn ask(
             ask_access(target, view).await;
             ask_sizes(target, view).await;
             ask_places(target, view).await;
+            ask_disks(target, view).await;
         }
         _ => {}
     }
@@ -98,6 +99,18 @@ async fn ask_leftovers(target: &Target<Desired>, view: &mut View) {
         })
     });
     view.answers.left = join_all(queries).await.into_iter().collect();
+}
+
+/// Looks at the directories that the data is to move to.
+async fn ask_disks(target: &Target<Desired>, view: &mut View) {
+    if view
+        .before
+        .as_ref()
+        .is_some_and(|before| before.disks != target.desired.disks)
+    {
+        let (facts, _) = observe::all(&target.hosts, &target.desired, LOOK, false).await;
+        view.answers.disks = Observed::of(facts);
+    }
 }
 
 /// Looks at hosts that the cluster was not on before. Those that are away may be made in the same apply.

@@ -125,6 +125,18 @@ fn wanted() -> Vec<Attribute> {
              on another host) or `all`. Default: `loopback`.",
         ),
         Attribute::optional(
+            "data_dir",
+            Type::String,
+            "Directory on each host below which its member keeps its data, in `etcd-<name>-<key>`. Only root may be able to \
+             write it. After a change the members join anew there, one at a time, which takes three members. Default: \
+             `/var/lib/etcd`.",
+        ),
+        Attribute::optional(
+            "wal_dir",
+            Type::String,
+            "The same for the write-ahead log, on a disk of its own, in `etcd-<name>-<key>.wal`. Default: with the data.",
+        ),
+        Attribute::optional(
             "defragmentation_hour",
             Type::Number,
             "Hour of the day (UTC) at which timers on the hosts give free space in the databases back to the disk, one \

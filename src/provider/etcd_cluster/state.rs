@@ -28,10 +28,7 @@ fn member(desired: &Desired, key: &NodeKey, node: &Node) -> Value {
         ("peer_url", Value::string(desired.peer_url(node))),
         ("client_url", Value::string(desired.client_url(node))),
         ("unit", Value::string(names::unit(&desired.name, key))),
-        (
-            "data_directory",
-            Value::string(names::data(&desired.name, key)),
-        ),
+        ("data_directory", Value::string(desired.paths(key).data)),
         (
             "configuration_file",
             Value::string(names::configuration(&desired.name, key)),

@@ -23,6 +23,8 @@ resource "etcd_cluster" "this" {
   metrics_port              = var.metrics_port
   metrics_address           = var.metrics_address
   defragmentation_hour      = var.defragmentation_hour
+  data_dir                  = var.data_dir
+  wal_dir                   = var.wal_dir
   server_sans               = var.server_sans
   take_over                 = var.take_over
   certificate_lifetime      = var.certificate_lifetime

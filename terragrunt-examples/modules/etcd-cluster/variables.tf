@@ -72,6 +72,18 @@ variable "defragmentation_hour" {
   default     = null
 }
 
+variable "data_dir" {
+  description = "Directory below which each member keeps its data."
+  type        = string
+  default     = null
+}
+
+variable "wal_dir" {
+  description = "The same for the write-ahead log, if it has a disk of its own."
+  type        = string
+  default     = null
+}
+
 variable "server_sans" {
   description = "More names and addresses for server certificates."
   type        = list(string)

@@ -55,7 +55,7 @@ impl World {
         what
     }
 
-    /// Whether members are still to get other ports or addresses: until then nothing else changes that restarts them all.
+    /// Whether members are still to get other ports, addresses or disks: until then nothing else changes that restarts them all.
     pub(super) fn has_other_places(&self) -> bool {
         self.applied.as_ref().is_some_and(|applied| {
             let mut nodes = applied.nodes.iter().filter_map(|(key, was)| {
@@ -63,6 +63,7 @@ impl World {
                 (now.host == was.host).then_some((was, now))
             });
             applied.ports() != self.desired.ports()
+                || applied.disks != self.desired.disks
                 || nodes.any(|(was, now)| was.address != now.address)
         })
     }
@@ -77,6 +78,7 @@ impl World {
             };
             applied.version == self.desired.version
                 && applied.restore == self.desired.restore
+                && applied.disks == self.desired.disks
                 && hosts(applied) == hosts(&self.desired)
         });
         // Two members can never be restarted.
@@ -93,6 +95,23 @@ impl World {
         }
         self.nodes.extend(self.desired.nodes.clone());
         "perhaps other ports and addresses"
+    }
+
+    /// Other directories for the data, also while it is on its way to some.
+    pub(super) fn other_disks(&mut self) -> &'static str {
+        let is_alone = self.applied.as_ref().is_some_and(|applied| {
+            applied.version == self.desired.version
+                && applied.restore == self.desired.restore
+                && applied.nodes == self.desired.nodes
+        });
+        if !is_alone || self.desired.nodes.len() < 3 {
+            return "the same disks";
+        }
+        self.random
+            .pick(&["/var/lib/etcd", "/srv/data"])
+            .clone_into(&mut self.desired.disks.data);
+        self.desired.disks.wal = self.random.once_in(2).then(|| "/srv/wal".to_owned());
+        "perhaps other disks"
     }
 
     /// A node under the next free number.

@@ -144,6 +144,11 @@ fn configuration(world: &World, resource: &dyn Resource) -> Value {
         ("peer_port", Value::integer(desired.peer_port)),
         ("snapshot_count", Value::integer(snapshots)),
         ("restore", restore),
+        ("data_dir", Value::string(&desired.disks.data)),
+        (
+            "wal_dir",
+            Value::optional_string(desired.disks.wal.as_deref()),
+        ),
         (
             "user",
             if world.chooses_user {

@@ -40,9 +40,8 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> Done<
         Item::User(user) => host.users.insert(user.name),
         Item::Directory(directory) if directory.data => {
             needs(host, &directory.user)?;
-            let is_right =
-                host.directory == Some(directory.mode) && host.data_user == directory.user;
-            host.directory = Some(directory.mode);
+            let before = host.directories.insert(directory.path, directory.mode);
+            let is_right = before == Some(directory.mode) && host.data_user == directory.user;
             host.data_user = directory.user;
             !is_right
         }
@@ -337,7 +336,7 @@ impl World {
         Ok(std::mem::replace(&mut self.downgrades_to, minor) != minor)
     }
 
-    pub(super) fn set_aside(&mut self, key: &NodeKey) -> Done {
+    pub(super) fn set_aside(&mut self, key: &NodeKey, path: &str) -> Done {
         if self.unit(key).is_up {
             return failed(Kind::Conflict, "the unit is not stopped");
         }
@@ -348,7 +347,9 @@ impl World {
         {
             return broken(format!("the data of member {member_id:x} is set aside"));
         }
-        self.host(key).data = None;
+        if self.hosts[key].data_place[0] == path {
+            self.host(key).data = None;
+        }
         Ok(())
     }
 

@@ -34,6 +34,18 @@ fn parse(text: &str) -> BTreeMap<String, String> {
     options
 }
 
+/// `data-dir` and the log, as options have them.
+fn data_place(options: &BTreeMap<String, String>) -> [String; 2] {
+    let path = |name| {
+        options
+            .get(name)
+            .map(|path| path.trim_matches('"').to_owned())
+    };
+    let data = path("data-dir").unwrap_or_default();
+    let wal = path("wal-dir").unwrap_or_else(|| format!("{data}/member/wal"));
+    [data, wal]
+}
+
 /// Without what only a first start reads.
 fn lasting(mut options: BTreeMap<String, String>) -> BTreeMap<String, String> {
     options.retain(|name, _| !name.starts_with("initial-cluster") && name != FORGETS_OTHERS);
@@ -338,12 +350,21 @@ impl World {
         let (Some(program), Some(configuration), true, true) = (
             host.files.get(program),
             host.files.get(&names::configuration(&name, key)),
-            self.has_certificates(key, &[Role::Peer, Role::Server]) && host.directory.is_some(),
+            self.has_certificates(key, &[Role::Peer, Role::Server]),
             is_its_own,
         ) else {
             return Ok(());
         };
         let options = parse(&configuration.content);
+        let place = data_place(&options);
+        if host.data.is_some() && host.data_place != place {
+            return broken(format!(
+                "{key} starts in {place:?}, and its data is elsewhere"
+            ));
+        }
+        if !host.directories.contains_key(&place[0]) {
+            return Ok(());
+        }
         let program = sha256(program.content.as_bytes());
         let member_id = match host.data {
             Some(data)
@@ -419,6 +440,7 @@ impl World {
                 "member {id:x} of {key} starts without what it has confirmed"
             ));
         }
+        self.host(key).data_place = data_place(options);
         self.host(key).data = Some(Data {
             cluster_id: self.cluster_id,
             member_id: id,

@@ -37,7 +37,7 @@ impl World {
     pub(crate) fn fault(&mut self, is_made: bool) {
         let keys = self.keys();
         let key = self.random.pick(&keys);
-        let kind = self.random.below(if is_made { SMALL + 13 } else { SMALL });
+        let kind = self.random.below(if is_made { SMALL + 14 } else { SMALL });
         if self.disrupted.as_ref() == Some(&key) {
             self.disrupted = None;
         }
@@ -81,6 +81,7 @@ impl World {
             21 => self.ask_for_backup(),
             22 => self.lose_quorum(),
             23 => self.other_places(),
+            24 => self.other_disks(),
             _ => self.retune(),
         };
         self.host(&key).rewire();
@@ -214,7 +215,7 @@ impl World {
 
     fn open_up(&mut self, key: &NodeKey) -> &'static str {
         if self.random.once_in(2) {
-            if let Some(mode) = &mut self.host(key).directory {
+            for mode in self.host(key).directories.values_mut() {
                 *mode = 0o755;
             }
         } else if let Some(path) = self.some_file(key) {
@@ -269,7 +270,7 @@ impl World {
         self.host(key).data = None;
         self.unit(key).process = None;
         if self.random.once_in(3) {
-            self.host(key).directory = None;
+            self.host(key).directories.clear();
         }
         "the data is lost"
     }

@@ -553,10 +553,10 @@ impl Node for Helper {
 
     async fn set_data_aside(
         &self,
-        _: Request<wire::SetDataAsideRequest>,
+        request: Request<wire::SetDataAsideRequest>,
     ) -> Answer<wire::SetDataAsideResponse> {
-        self.on_member(|world, key| {
-            world.set_aside(key)?;
+        self.on_member(move |world, key| {
+            world.set_aside(key, &request.into_inner().path)?;
             Ok(wire::SetDataAsideResponse {
                 moved_to: "/var/lib/etcd/deleted".to_owned(),
             })

@@ -45,6 +45,7 @@ pub(crate) async fn live_cut_off(core: &mut Core) -> Result<(), String> {
     let changes = [
         World::other_nodes,
         World::another_version,
+        World::other_disks,
         World::other_places,
         World::ask_for_backup,
         World::other_nodes,

@@ -149,17 +149,14 @@ impl World {
             made: true,
             ..FileFact::default()
         };
-        if query.path == names::data(name, key) {
-            let there = host
-                .directory
-                .map(|mode| directory(mode, host.data.is_some()));
-            return there.unwrap_or_else(|| absent(&query.path));
+        let [data, wal] = &host.data_place;
+        if let Some(mode) = host.directories.get(&query.path) {
+            return directory(*mode, host.data.is_some() && query.path == *data);
         }
-        if query.path == names::wal(name, key) {
-            return match host.data {
-                Some(_) => directory(0o700, true),
-                None => absent(&query.path),
-            };
+        if host.data.is_some()
+            && (query.path == *wal || query.path == format!("{data}/member/snap"))
+        {
+            return directory(0o700, true);
         }
         let Some(file) = host.files.get(&query.path) else {
             return absent(&query.path);

@@ -125,6 +125,11 @@ impl World {
         if cluster_id != self.cluster_id {
             self.begin_again(key, cluster_id, index, request)?;
         }
+        let wal = match request.wal_path.as_str() {
+            "" => format!("{}/member/wal", request.path),
+            apart => apart.to_owned(),
+        };
+        self.host(key).data_place = [request.path.clone(), wal];
         self.host(key).data = Some(Data {
             cluster_id,
             member_id: id(&format!("{} {}", request.token, request.peer_url)),

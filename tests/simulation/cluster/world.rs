@@ -146,8 +146,10 @@ pub(crate) struct Host {
     pub(crate) recorded: BTreeMap<String, String>,
     pub(crate) certificates: BTreeMap<String, CertificateFact>,
     pub(crate) users: BTreeSet<String>,
-    /// Mode of the data directory, if it is there.
-    pub(crate) directory: Option<u32>,
+    /// Directories for data, with their modes.
+    pub(crate) directories: BTreeMap<String, u32>,
+    /// `data-dir` and log of the data, if there is any.
+    pub(crate) data_place: [String; 2],
     /// Whose it is, with everything in it.
     pub(crate) data_user: String,
     pub(crate) data: Option<Data>,
@@ -173,7 +175,8 @@ impl Host {
             recorded: BTreeMap::new(),
             certificates: BTreeMap::new(),
             users: BTreeSet::new(),
-            directory: None,
+            directories: BTreeMap::new(),
+            data_place: Default::default(),
             data_user: String::new(),
             data: None,
             units: BTreeMap::new(),

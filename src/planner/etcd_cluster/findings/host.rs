@@ -31,23 +31,24 @@ pub(super) fn prepared(
     host: &HostFacts,
     found: &mut Vec<Finding>,
 ) {
-    let data = names::data(&desired.name, key);
-    match host.files.get(&data) {
-        None => found.push(drift(
-            format!("data directory {data} is missing"),
-            Remedy::Prepare,
-        )),
-        Some(fact) if !fact.stranger.is_empty() => found.push(drift(
-            format!(
-                "{} does not belong to {}, and the member cannot write it",
-                fact.stranger, desired.user
+    for data in desired.paths(key).directories() {
+        match host.files.get(&data) {
+            None => found.push(drift(
+                format!("data directory {data} is missing"),
+                Remedy::Prepare,
+            )),
+            Some(fact) if !fact.stranger.is_empty() => found.push(drift(
+                format!(
+                    "{} does not belong to {}, and the member cannot write it",
+                    fact.stranger, desired.user
+                ),
+                Remedy::Prepare,
+            )),
+            Some(fact) => found.extend(
+                exposed(&data, fact, 0o700, &desired.user, names::GROUP)
+                    .map(|sentence| drift(sentence, Remedy::Prepare)),
             ),
-            Remedy::Prepare,
-        )),
-        Some(fact) => found.extend(
-            exposed(&data, fact, 0o700, &desired.user, names::GROUP)
-                .map(|sentence| drift(sentence, Remedy::Prepare)),
-        ),
+        }
     }
     // Absent ones show by what is missing in them.
     for (path, mode) in names::DIRECTORIES {
@@ -83,10 +84,7 @@ pub(super) fn prepared(
         found.push(drift(sentence, Remedy::Prepare));
     }
     // The ports that it has there are claimed with everything else.
-    let manifest = host
-        .owner
-        .as_ref()
-        .and_then(|owner| Manifest::parse(&owner.manifest));
+    let manifest = Manifest::on(host);
     let has_other_ports = manifest.is_some_and(|manifest| manifest.ports() != desired.ports());
     if host.owner.is_none() || has_other_ports || desired.issuer.has_moved(host) {
         found.push(wanted(Remedy::Prepare));

@@ -141,11 +141,10 @@ fn out_of_place(
     match standing(desired, observed, key) {
         Standing::Absent => Some(format!("{name} is not in the member list")),
         Standing::Learner(_) => Some(format!("{name} is a learner and does not vote")),
-        Standing::Voter(_) | Standing::Unknown => {
-            let wal = names::wal(&desired.name, key);
-            (!host.files.contains_key(&wal))
-                .then(|| format!("{wal} is missing: its disk is not mounted, or the data is lost"))
-        }
+        Standing::Voter(_) | Standing::Unknown => desired
+            .paths(key)
+            .missing(host)
+            .map(|path| format!("{path} is missing: its disk is not mounted, or the data is lost")),
     }
 }
 

@@ -43,6 +43,7 @@ pub(super) enum Remedy {
     Rejoin,
     Await,
     Relieve(Relief),
+    Relocate,
     Finish,
     Claim,
 }
@@ -120,6 +121,21 @@ fn findings(
             let name = names::member(&desired.name, key);
             let sentence = format!("{name} runs as {user}, wanted {}", desired.user);
             found.push(drift(sentence, Remedy::Restart));
+        }
+    }
+    if observed.is_on_other_disks(desired, key) {
+        let now = &observed.located(desired, key).disks;
+        found.push(drift(
+            format!("its data lies in {now}, wanted {}", desired.disks),
+            Remedy::Relocate,
+        ));
+        // Whether they can be made shows before any member leaves.
+        if !desired.paths(key).directories().iter().all(|path| {
+            host.files
+                .get(path)
+                .is_some_and(|file| !file.owner.is_empty())
+        }) {
+            found.push(wanted(Remedy::Prepare));
         }
     }
     let desired = &*as_it_runs(desired, observed, key);

@@ -41,7 +41,7 @@ fn a_member_without_its_data_comes_back_as_another_one() {
     );
     // Its process still runs on files that were deleted, and leads.
     let running = |desired: &Desired, seen: &mut Observed| {
-        let wal = names::wal(&desired.name, &key("1"));
+        let wal = desired.paths(&key("1")).wal();
         host_mut(seen, "1").files.remove(&wal);
     };
     check(
@@ -82,7 +82,7 @@ fn a_member_is_not_replaced_without_the_others() {
         "#]],
     );
     let running = |desired: &Desired, seen: &mut Observed| {
-        let wal = names::wal(&desired.name, &key("1"));
+        let wal = desired.paths(&key("1")).wal();
         host_mut(seen, "1").files.remove(&wal);
     };
     check(

@@ -74,7 +74,7 @@ pub(in crate::etcd_cluster) fn check(
         }
         let names = [
             (&origin.unit, names::unit(&desired.name, key)),
-            (&origin.data, names::data(&desired.name, key)),
+            (&origin.data, desired.paths(key).data),
         ];
         let names = names.map(|(is, becomes)| {
             if *is == becomes {

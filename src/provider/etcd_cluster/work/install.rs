@@ -14,7 +14,9 @@ impl ClusterWork<'_> {
     pub(super) async fn prepare(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         let desired = &*self.for_now(key);
-        let mut request = self.request(cluster::prepared(desired, key, root));
+        let mut items = cluster::prepared(desired, key, root);
+        items.extend(cluster::next_disks(self.desired, &held(&self.last), key));
+        let mut request = self.request(items);
         request.claims_ports = true;
         request.ports = desired.ports().into_iter().map(u32::from).collect();
         self.write_down(key, Note::Nothing, request).await?;
@@ -63,9 +65,19 @@ impl ClusterWork<'_> {
         self.ensure(key, vec![cluster::user(self.desired)]).await?;
         let unit = names::unit(&self.desired.name, key);
         control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
-        self.ensure(key, cluster::handed_over(self.desired, key))
+        let located = held(&self.last).located(self.desired, key);
+        self.ensure(key, cluster::handed_over(&located, key))
             .await?;
         Ok(())
+    }
+
+    /// The manifest names the new directories only when the former ones are empty.
+    pub(super) async fn change_disks(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        self.set_aside(key).await?;
+        let mut items = vec![cluster::user(self.desired)];
+        items.extend(cluster::handed_over(self.desired, key));
+        self.write_down(key, Note::Relocated, self.request(items))
+            .await
     }
 
     /// Writes files for this phase of the cluster.

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{
-    AddLearnerRequest, EtcdQuery, FileQuery, MemberRequest, ObserveRequest, SetDataAsideRequest,
+    AddLearnerRequest, EtcdQuery, MemberRequest, ObserveRequest, SetDataAsideRequest,
     control_unit_request::Verb, failure::Kind,
 };
 use planner::{
@@ -46,12 +46,7 @@ const CRASHES: u32 = 3;
 impl ClusterWork<'_> {
     /// Members without data start together, and those with data one shortly after the other.
     pub(super) async fn start_all(&self, nodes: &[NodeKey]) -> Result<(), HostError> {
-        let has_data = |key: &NodeKey| {
-            let wal = names::wal(&self.desired.name, key);
-            held(&self.last)
-                .host(key)
-                .is_some_and(|host| host.files.contains_key(&wal))
-        };
+        let has_data = |key: &NodeKey| held(&self.last).has_data(self.desired, key);
         let apart = if nodes.iter().any(has_data) {
             APART
         } else {
@@ -168,7 +163,7 @@ impl ClusterWork<'_> {
         let mut hint = common::journal(&unit, &self.hosts.target(key).host);
         if !held(&self.notes).is_bootstrapped() {
             // etcd makes its log before it reads all options, and writes the members into it later.
-            let data = names::data(&self.desired.name, key);
+            let data = self.for_now(key).paths(key).data;
             hint = format!(
                 "{hint} If an earlier start of this new cluster failed, its data names no members: on each host stop the \
                  unit, move the data away (here `systemctl stop {unit} && mv {data}/member {data}.before`), and \
@@ -186,7 +181,7 @@ impl ClusterWork<'_> {
         if !error.failed_with(Kind::UnitFailed) || self.spokesman(key).is_err() {
             return error;
         }
-        let data = names::data(&self.desired.name, key);
+        let data = self.for_now(key).paths(key).data;
         let host = &self.hosts.target(key).host;
         HostError::Refused {
             why: error.line(),
@@ -251,23 +246,26 @@ impl ClusterWork<'_> {
 
     pub(super) async fn set_aside(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let now_ms = held(&self.last).host(key).map_or(0, |host| host.now_ms);
-        let request = SetDataAsideRequest {
-            owner: self.owner(),
-            path: names::data(&self.desired.name, key),
-            unit: names::unit(&self.desired.name, key),
-            now_ms,
-        };
-        let response = self
-            .hosts
-            .call(key, "SetDataAside", |mut client| async move {
-                client.set_data_aside(request).await
-            })
-            .await?;
-        tracing::info!(
-            host = self.hosts.target(key).host,
-            path = response.moved_to,
-            "data set aside"
-        );
+        // The log goes first: without it the unit does not start.
+        for path in self.for_now(key).paths(key).directories().into_iter().rev() {
+            let request = SetDataAsideRequest {
+                owner: self.owner(),
+                path,
+                unit: names::unit(&self.desired.name, key),
+                now_ms,
+            };
+            let response = self
+                .hosts
+                .call(key, "SetDataAside", |mut client| async move {
+                    client.set_data_aside(request).await
+                })
+                .await?;
+            tracing::info!(
+                host = self.hosts.target(key).host,
+                path = response.moved_to,
+                "data set aside"
+            );
+        }
         Ok(Ensure::Updated)
     }
 
@@ -401,16 +399,13 @@ impl ClusterWork<'_> {
 
     /// Whether the member of a node would start again by itself.
     async fn has_data(&self, key: &NodeKey) -> Result<bool, HostError> {
-        let wal = names::wal(&self.desired.name, key);
+        let desired = self.for_now(key);
         let request = ObserveRequest {
-            files: vec![FileQuery {
-                path: wal.clone(),
-                content: false,
-            }],
+            files: observe::data(&desired, key),
             ..ObserveRequest::default()
         };
         let response = self.hosts.observe(key, request).await?;
         let facts = crate::facts::from_response(response, &self.owner());
-        Ok(facts.files.contains_key(&wal))
+        Ok(desired.paths(key).missing(&facts).is_none())
     }
 }

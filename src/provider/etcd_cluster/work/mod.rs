@@ -378,7 +378,10 @@ impl ClusterWork<'_> {
                 control(self.hosts, node, &self.owner(), &unit, Verb::Stop, true).await
             }
             Step::SetDataAside { node } => self.set_aside(node).await,
-            Step::RemoveMember { node, member_id } => self.remove_member(node, *member_id).await,
+            Step::ChangeDisks { node, .. } => self.change_disks(node).await,
+            Step::RemoveMember {
+                node, member_id, ..
+            } => self.remove_member(node, *member_id).await,
             Step::RetireMember {
                 node, member_id, ..
             } => self.retire(node, *member_id).await,

@@ -97,7 +97,7 @@ impl ClusterWork<'_> {
             sha256: backup.sha256(),
             user: self.desired.user.clone(),
             group: names::GROUP.to_owned(),
-            data_path: names::data(&self.desired.name, key),
+            data_path: self.for_now(key).paths(key).data,
         };
         let refused = |why: String, hint: String| HostError::Refused { why, hint };
         let (snapshot, feeding) = backup.read().await?;
@@ -124,12 +124,13 @@ impl ClusterWork<'_> {
         begun: &Restored,
         replaces: bool,
     ) -> Result<(), HostError> {
+        let located = held(&self.last).located(self.desired, key);
+        let paths = located.paths(key);
         if replaces {
             self.set_aside(key).await?;
             // A member that was to go on alone, and did not come up, would forget the others.
             self.write(key, Phase::Existing, Note::Nothing).await?;
-            let items = cluster::data(self.desired, key);
-            self.ensure(key, vec![items]).await?;
+            self.ensure(key, cluster::data(&located, key)).await?;
         } else {
             self.mark(key, begun, true).await?;
         }
@@ -137,7 +138,8 @@ impl ClusterWork<'_> {
         let snapshot = restoration.snapshot.clone();
         let request = RestoreDataRequest {
             owner: self.owner(),
-            path: names::data(&self.desired.name, key),
+            wal_path: paths.separate_wal().unwrap_or_default(),
+            path: paths.data,
             unit: names::unit(&self.desired.name, key),
             snapshot: restoration.snapshot,
             program: restoration.program,

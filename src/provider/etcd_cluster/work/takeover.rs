@@ -59,7 +59,6 @@ impl ClusterWork<'_> {
         origin: &Origin,
         stops: bool,
     ) -> Result<Ensure, HostError> {
-        let name = &self.desired.name;
         let copies = cluster::kept_copies(self.desired, key, origin).into_iter();
         let copies = copies.map(|(from, to, mode)| CopiedFile {
             from,
@@ -74,7 +73,7 @@ impl ClusterWork<'_> {
             id: self.desired.id.clone(),
             unit: origin.unit.clone(),
             from: origin.data.clone(),
-            to: names::data(name, key),
+            to: self.for_now(key).paths(key).data,
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
