@@ -27,7 +27,16 @@ pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<O
             client.defragment().await.map_err(&failed)?;
             return Ok(Outcome::Updated);
         }
-        Work::Disarm => return disarm(&mut client).await.map_err(&failed),
+        Work::Disarm => {
+            return disarm(&mut client, AlarmType::Nospace)
+                .await
+                .map_err(&failed);
+        }
+        Work::DisarmCorrupt => {
+            return disarm(&mut client, AlarmType::Corrupt)
+                .await
+                .map_err(&failed);
+        }
         Work::Downgrade => (
             DowngradeOptions::Enable(request.version.clone()),
             "downgrade job in progress",
@@ -41,20 +50,21 @@ pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<O
     }
 }
 
-/// Takes back what members have raised because their databases were full.
-async fn disarm(client: &mut etcd_client::Client) -> Result<Outcome, etcd_client::Error> {
-    let raised = client
-        .alarm(AlarmAction::Get, AlarmType::Nospace, None)
-        .await?;
+/// Takes back all alarms of one kind.
+async fn disarm(
+    client: &mut etcd_client::Client,
+    kind: AlarmType,
+) -> Result<Outcome, etcd_client::Error> {
+    let raised = client.alarm(AlarmAction::Get, kind, None).await?;
     let mut outcome = Outcome::NotNeeded;
     for alarm in raised.alarms() {
-        if alarm.alarm() != AlarmType::Nospace {
+        if alarm.alarm() != kind {
             continue;
         }
         let mut options = AlarmOptions::new();
         options.with_member(alarm.member_id());
         client
-            .alarm(AlarmAction::Deactivate, AlarmType::Nospace, Some(options))
+            .alarm(AlarmAction::Deactivate, kind, Some(options))
             .await?;
         outcome = Outcome::Updated;
     }

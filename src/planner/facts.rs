@@ -331,6 +331,9 @@ pub struct EtcdFact {
     /// The version that the cluster is on the way down to; empty if it is on none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub downgrade_target: String,
+    /// What tells its keys from other keys; empty unless the alarm CORRUPT stands.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub data_hash: String,
     /// Alarms: member id and kind.
     pub alarms: Vec<(u64, String)>,
     /// A linearizable read succeeded: it sees a quorum.

@@ -204,6 +204,7 @@ fn etcd(fact: proto::EtcdFact) -> EtcdFact {
         cluster_version: fact.cluster_version,
         storage_version: fact.storage_version,
         downgrade_target: fact.downgrade_target,
+        data_hash: fact.data_hash,
         alarms: fact
             .alarms
             .into_iter()

@@ -119,6 +119,7 @@ impl Sent for proto::EtcdFact {
         self.denied.make_printable();
         self.storage_version.make_printable();
         self.downgrade_target.make_printable();
+        self.data_hash.make_printable();
     }
 }
 impl Sent for proto::EtcdMember {

@@ -658,6 +658,9 @@ pub struct EtcdFact {
     /// The version that all members are on the way down to, such as 3.6.0; empty if they are on none.
     #[prost(string, tag = "23")]
     pub downgrade_target: ::prost::alloc::string::String,
+    /// Revision, compacted revision and hash of its keys. Only while the alarm CORRUPT stands, which stops all writes.
+    #[prost(string, tag = "25")]
+    pub data_hash: ::prost::alloc::string::String,
     /// 99 of 100 entries of its log were on the disk within this time since it started, in milliseconds; 0 if that is not
     /// known.
     #[prost(uint32, tag = "24")]
@@ -1541,6 +1544,8 @@ pub mod maintain_request {
         Downgrade = 2,
         /// Takes that back.
         CancelDowngrade = 3,
+        /// Takes the alarm back that the data of members differs.
+        DisarmCorrupt = 4,
     }
     impl Work {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -1553,6 +1558,7 @@ pub mod maintain_request {
                 Self::Disarm => "DISARM",
                 Self::Downgrade => "DOWNGRADE",
                 Self::CancelDowngrade => "CANCEL_DOWNGRADE",
+                Self::DisarmCorrupt => "DISARM_CORRUPT",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1562,6 +1568,7 @@ pub mod maintain_request {
                 "DISARM" => Some(Self::Disarm),
                 "DOWNGRADE" => Some(Self::Downgrade),
                 "CANCEL_DOWNGRADE" => Some(Self::CancelDowngrade),
+                "DISARM_CORRUPT" => Some(Self::DisarmCorrupt),
                 _ => None,
             }
         }

@@ -24,6 +24,8 @@ const USUAL: Duration = Duration::from_secs(2);
 /// Limit for a connection within the host.
 const NEAR: Duration = Duration::from_millis(200);
 
+/// Limit for hashing all keys, in milliseconds: below that for observing a host.
+const HASHING_MS: u32 = 25_000;
 /// A key that is never written; asking for it takes a quorum all the same.
 const PROBE: &str = "etcd-node/health";
 
@@ -249,13 +251,33 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
     match read {
         Ok(_) => fact.linearizable = true,
         Err(error) if is_denied(&error) => fact.linearizable = true,
+        // 3.5 refuses every read while that alarm stands, also after consensus.
+        Err(error) if text(&error).contains("corrupt cluster") => fact.linearizable = true,
         Err(error) => fact.linearizable_error = text(&error),
     }
     let members = members.map_err(|error| format!("member list: {}", text(&error)))?;
     fact.members = members.members().iter().map(member).collect();
     let alarms = alarms.map_err(|error| format!("alarms: {}", text(&error)))?;
     fact.alarms = alarms.alarms().iter().filter_map(alarm).collect();
+    if fact.linearizable && fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT") {
+        fact.data_hash = data_hash(root, query).await.unwrap_or_default();
+    }
     Ok(())
+}
+
+async fn data_hash(root: &Root, query: &EtcdQuery) -> Option<String> {
+    let patient = EtcdQuery {
+        timeout_ms: HASHING_MS,
+        ..query.clone()
+    };
+    let mut client = Client::connect(root, &patient).await.ok()?.0;
+    let hashed = client.hash_kv(0).await.ok()?;
+    Some(format!(
+        "{}/{}/{}",
+        hashed.header()?.revision(),
+        hashed.compact_version(),
+        hashed.hash()
+    ))
 }
 
 async fn version(root: &Root, query: &EtcdQuery) -> Result<Version, String> {

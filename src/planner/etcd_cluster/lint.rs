@@ -1,11 +1,13 @@
 //! The plan linter: what no plan may ever say, whatever made it.
 
 use super::{
+    corruption::verdict,
     desired::Desired,
     leave::may_leave,
     membership::{Standing, standing},
     observed::Observed,
     safety::{may_disrupt, nobody_serves},
+    step::Removal,
     step::{Plan, Step},
 };
 use crate::name::NodeKey;
@@ -56,6 +58,16 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
             .map(|reason| reason.to_string()),
         Step::RestartTogether { .. } => {
             (!nobody_serves(desired, observed)).then(|| "a member serves".to_owned())
+        }
+        Step::RemoveMember {
+            why: Removal::Corrupt,
+            ..
+        }
+        | Step::DisarmCorrupt { .. } => {
+            let next =
+                verdict(desired, observed).map(|verdict| verdict.steps(observed).swap_remove(0));
+            (next.as_ref() != Some(step))
+                .then(|| "the hashes of the members do not ask for it".to_owned())
         }
         Step::RemoveMember {
             node, member_id, ..

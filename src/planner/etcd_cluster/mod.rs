@@ -5,6 +5,7 @@ mod begun;
 mod certificate;
 mod change;
 mod checks;
+mod corruption;
 mod defragmentation;
 mod desired;
 mod disks;

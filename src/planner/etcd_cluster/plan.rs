@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{
+    corruption::verdict,
     desired::Desired,
     findings::{self, Finding, Remedy},
     leader::move_leader_first,
@@ -106,6 +107,11 @@ fn plan_for(
         }
         if let Some(restore) = restore::in_place(desired, observed, lacking) {
             return restore;
+        }
+        if let Some(verdict) = verdict(desired, observed) {
+            let mut plan = self::plan(desired, &verdict.after(observed));
+            plan.steps.splice(..0, verdict.steps(observed));
+            return plan;
         }
     }
     for (key, found) in &mut all {

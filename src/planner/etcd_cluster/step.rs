@@ -15,6 +15,8 @@ use crate::{
 pub enum Removal {
     /// Its data is gone.
     Lost,
+    /// Its data differs from that of a quorum.
+    Corrupt,
     /// Its data goes to other directories; with the failures that the others tolerate meanwhile.
     Relocated(Option<usize>),
 }
@@ -78,6 +80,11 @@ pub enum Step {
     },
     /// Takes back the alarm that a database is full.
     Disarm {
+        /// On which node.
+        node: NodeKey,
+    },
+    /// Takes back the alarm that the data of members differs.
+    DisarmCorrupt {
         /// On which node.
         node: NodeKey,
     },
@@ -265,6 +272,10 @@ impl Step {
                 let sentence = "take back the alarm that a database is full".to_owned();
                 about(Some(node), Class::Waits, sentence)
             }
+            Self::DisarmCorrupt { node } => disrupts(
+                node,
+                "take back the alarm CORRUPT: all members have the same data".to_owned(),
+            ),
             Self::RestoreMembers { nodes, from, stops } => {
                 let sentence = format!("give {} the data of backup {from}", list(nodes));
                 if *stops {
@@ -433,6 +444,7 @@ fn restart(
 fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
     match why {
         Removal::Lost => format!("remove member {member_id:x} of {node}, whose data is lost"),
+        Removal::Corrupt => format!("remove member {member_id:x} of {node}, whose data is corrupt"),
         Removal::Relocated(tolerance) => format!(
             "take {node} out of the cluster to move its data; {}",
             meanwhile(tolerance)

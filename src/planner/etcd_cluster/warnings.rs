@@ -127,10 +127,9 @@ fn alarms(desired: &Desired, observed: &Observed, what: &str, problems: &mut Pro
                  and takes the alarm back."
             }
             "CORRUPT" => {
-                "Its data differs from that of the others. Nothing is restarted before a person has looked.\n\
-                 Hint: If the others agree (`etcdctl endpoint hashkv --cluster`), remove this member with \
-                 `etcdctl member remove`, run `etcdctl alarm disarm` and apply: it joins anew, with the \
-                 data of the others."
+                "The data of members differs, and the cluster refuses writes.\nHint: If all members answer and a quorum has the \
+                 same data, an apply rebuilds the others. Otherwise see \"A member has corrupt data\" in the guide \"When \
+                 hosts die\"."
             }
             _ => "Hint: See `etcdctl alarm list`.",
         };

@@ -539,7 +539,7 @@ impl Node for Helper {
             let minor = match request.work() {
                 Work::Downgrade => request.version.split('.').nth(1),
                 Work::CancelDowngrade => None,
-                Work::Defragment | Work::Disarm => {
+                Work::Defragment | Work::Disarm | Work::DisarmCorrupt => {
                     return failed(Kind::Etcd, "no database is full");
                 }
             };

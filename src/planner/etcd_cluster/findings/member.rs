@@ -4,6 +4,7 @@ use super::{Finding, Remedy, drift, wanted};
 use crate::{
     drop_in,
     etcd_cluster::{
+        corruption::verdict,
         desired::Desired,
         maintenance::relief,
         membership::{Standing, standing},
@@ -46,6 +47,8 @@ pub(super) fn running(
         let is_another = runs_another(desired, observed, key);
         owes(desired, host, unit, &name, owed, is_another)
     });
+    let corrupt = verdict(desired, observed).and_then(|verdict| verdict.drift(key));
+    found.extend(corrupt.map(|sentence| drift(sentence.to_owned(), Remedy::Rebuild)));
     if let Some(sentence) = out_of_place(desired, observed, key, host) {
         found.push(drift(sentence, Remedy::Rejoin));
         found.extend(restart);

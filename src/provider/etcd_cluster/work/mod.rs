@@ -353,6 +353,7 @@ impl ClusterWork<'_> {
             } => self.change_format(node, line, *is_older).await,
             Step::Defragment { node, .. } => self.maintain(node, Care::Defragment, "").await,
             Step::Disarm { node } => self.maintain(node, Care::Disarm, "").await,
+            Step::DisarmCorrupt { node } => self.maintain(node, Care::DisarmCorrupt, "").await,
             Step::RestoreMembers { nodes, stops, .. } => self.restore(nodes, *stops).await,
             Step::GoOnAlone { node } => self.go_on_alone(node).await,
             Step::KeepCertificates { node, .. } => self.keep_certificates(node).await,
