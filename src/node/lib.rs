@@ -50,6 +50,7 @@ mod takeover;
 mod test_host;
 mod tree;
 mod unit;
+mod v2;
 mod x509;
 
 /// Messages and server of the helper's interface, generated from `proto/node.proto`.

@@ -17,7 +17,7 @@ use crate::{
     recorded::Recorded,
     remove, renew, restore,
     root::Root,
-    takeover, unit,
+    takeover, unit, v2,
 };
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -489,6 +489,17 @@ impl Node for Service {
             Ok(wire::MemberResponse { outcome })
         })
         .await
+    }
+
+    async fn find_v2_content(
+        &self,
+        request: Request<wire::FindV2ContentRequest>,
+    ) -> Answer<wire::FindV2ContentResponse> {
+        let (root, request) = (self.root.clone(), request.into_inner());
+        let found = tokio::task::spawn_blocking(move || v2::find(&root, &request)).await;
+        Ok(Response::new(found.map_err(|error| {
+            Failed::internal("FindV2Content", error)
+        })??))
     }
 
     async fn set_data_aside(

@@ -1576,6 +1576,28 @@ pub mod maintain_request {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindV2ContentRequest {
+    /// etcdutl of 3.5.32 or a later 3.5, and whom it runs as.
+    #[prost(string, tag = "1")]
+    pub program: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub group: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub data_path: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub wal_path: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindV2ContentResponse {
+    /// What etcdutl says of it; empty if there is none.
+    #[prost(string, tag = "1")]
+    pub found: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetDataAsideRequest {
     #[prost(string, tag = "1")]
     pub owner: ::prost::alloc::string::String,
@@ -2594,6 +2616,31 @@ pub mod node_client {
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "Maintain"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Looks for content of the v2 API in the data of a member, which may run. Changes nothing.
+        pub async fn find_v2_content(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FindV2ContentRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::FindV2ContentResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/FindV2Content",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "FindV2Content"));
             self.inner.unary(req, path, codec).await
         }
         /// Moves a data directory of the owner aside; its member must be stopped.

@@ -314,6 +314,11 @@ impl Sent for proto::MemberResponse {
     fn make_printable(&mut self) {
     }
 }
+impl Sent for proto::FindV2ContentResponse {
+    fn make_printable(&mut self) {
+        self.found.make_printable();
+    }
+}
 impl Sent for proto::SetDataAsideResponse {
     fn make_printable(&mut self) {
         self.moved_to.make_printable();

@@ -1576,6 +1576,28 @@ pub mod maintain_request {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindV2ContentRequest {
+    /// etcdutl of 3.5.32 or a later 3.5, and whom it runs as.
+    #[prost(string, tag = "1")]
+    pub program: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub group: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub data_path: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub wal_path: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindV2ContentResponse {
+    /// What etcdutl says of it; empty if there is none.
+    #[prost(string, tag = "1")]
+    pub found: ::prost::alloc::string::String,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetDataAsideRequest {
     #[prost(string, tag = "1")]
     pub owner: ::prost::alloc::string::String,
@@ -2120,6 +2142,14 @@ pub mod node_server {
             &self,
             request: tonic::Request<super::MaintainRequest>,
         ) -> std::result::Result<tonic::Response<super::MemberResponse>, tonic::Status>;
+        /// Looks for content of the v2 API in the data of a member, which may run. Changes nothing.
+        async fn find_v2_content(
+            &self,
+            request: tonic::Request<super::FindV2ContentRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::FindV2ContentResponse>,
+            tonic::Status,
+        >;
         /// Moves a data directory of the owner aside; its member must be stopped.
         async fn set_data_aside(
             &self,
@@ -3310,6 +3340,51 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = MaintainSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/FindV2Content" => {
+                    #[allow(non_camel_case_types)]
+                    struct FindV2ContentSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<super::FindV2ContentRequest>
+                    for FindV2ContentSvc<T> {
+                        type Response = super::FindV2ContentResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FindV2ContentRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::find_v2_content(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FindV2ContentSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -83,6 +83,8 @@ pub struct Desired {
     pub id: String,
     /// Version of etcd on every member.
     pub version: Version,
+    /// The version that comes at the end, if this one is on the way there.
+    pub final_version: Option<Version>,
     /// Its nodes.
     pub nodes: BTreeMap<NodeKey, Node>,
     /// Client port on every node.
@@ -192,6 +194,7 @@ impl Desired {
             name: name?,
             id: String::new(),
             version: version?,
+            final_version: None,
             nodes,
             client_port: client_port?,
             peer_port: peer_port?,

@@ -113,7 +113,7 @@ pub use step::{Plan, Removal, Step};
 pub use survivor::FORGETS_OTHERS;
 pub use takeover::options_of;
 pub(crate) use takeover::warn as warn_of_kept_certificates;
-pub use upgrade::{at, former_version, path, ways_back};
+pub use upgrade::{at, changes_minor, former_version, path, v2_checks, ways_back};
 pub use user::as_it_runs;
 
 pub use crate::stored::TooNew;

@@ -61,6 +61,8 @@ pub enum Step {
         node: NodeKey,
         /// The version that comes next.
         version: String,
+        /// First the data of all members is searched for what 3.6 does not start with.
+        checks_v2: bool,
     },
     /// Lets all members write their data as an older minor version does, which comes next, or as their own again.
     ChangeFormat {
@@ -246,9 +248,18 @@ impl Step {
                 quiet(node, format!("write configuration and units on {node}"))
             }
             Self::EnableUnits { node } => quiet(node, format!("enable unit and timers on {node}")),
-            Self::KeepSnapshot { node, version } => {
+            Self::KeepSnapshot {
+                node,
+                version,
+                checks_v2,
+            } => {
+                let first = if *checks_v2 {
+                    "check that no member has v2 data, "
+                } else {
+                    ""
+                };
                 let sentence = format!(
-                    "take a snapshot of the data before etcd {version}, and keep it on {node}"
+                    "{first}take a snapshot of the data before etcd {version}, and keep it on {node}"
                 );
                 about(Some(node), Class::Waits, sentence)
             }

@@ -20,6 +20,8 @@ use crate::{
 /// How old a snapshot may be when the first member goes to another version, in milliseconds.
 const FRESH_MS: i64 = 3_600_000;
 
+/// The last minor version with the v2 API.
+const HAS_V2: u64 = 5;
 /// The last minor version that reads the log of the first ones.
 const LOGS_ANEW: u64 = 6;
 
@@ -178,6 +180,7 @@ pub fn former_version(desired: &Desired, observed: &Observed) -> Option<Version>
 pub fn at(desired: &Desired, version: &Version) -> Desired {
     let mut between = Desired {
         version: version.clone(),
+        final_version: Some(desired.version.clone()),
         ..desired.clone()
     };
     if version.minor == LOGS_ANEW && desired.version.minor > LOGS_ANEW {
@@ -212,6 +215,41 @@ pub fn ways_back(desired: &Desired, key: &NodeKey) -> [String; 2] {
     [Some(desired.version.to_string()), None].map(|version| restart(desired, key, version))
 }
 
+/// Members whose data is searched for content of the v2 API before a snapshot, each with the etcdutl that can do it.
+pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a NodeKey, String)> {
+    let leaves = desired
+        .final_version
+        .as_ref()
+        .unwrap_or(&desired.version)
+        .minor
+        > HAS_V2;
+    let check = |key: &'a NodeKey| {
+        let runs = running(desired, observed, key).filter(|runs| runs.minor == HAS_V2)?;
+        // The patch that comes next may be the first one that reads the log too.
+        let version = if desired.version.minor == HAS_V2 {
+            &desired.version
+        } else {
+            &runs
+        };
+        Some((key, format!("{}/etcdutl", names::programs(version))))
+    };
+    desired
+        .nodes
+        .keys()
+        .filter(|key| leaves && observed.has_data(desired, key))
+        .filter_map(check)
+        .collect()
+}
+
+/// Whether some member goes to another minor version: then the format of its data follows some seconds later.
+pub fn changes_minor(desired: &Desired, observed: &Observed) -> bool {
+    let mut versions = desired
+        .nodes
+        .keys()
+        .filter_map(|key| running(desired, observed, key));
+    versions.any(|version| version.minor != desired.version.minor)
+}
+
 /// A snapshot of the data before the first member runs another version, unless a host has it already.
 pub(super) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<Step> {
     let kept = names::kept(&desired.name, &desired.version);
@@ -239,6 +277,7 @@ pub(super) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<S
     is_due.then(|| Step::KeepSnapshot {
         node: node.clone(),
         version: desired.version.to_string(),
+        checks_v2: !v2_checks(desired, observed).is_empty(),
     })
 }
 

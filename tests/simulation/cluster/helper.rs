@@ -551,6 +551,14 @@ impl Node for Helper {
         .await
     }
 
+    async fn find_v2_content(
+        &self,
+        _: Request<wire::FindV2ContentRequest>,
+    ) -> Answer<wire::FindV2ContentResponse> {
+        self.on_member(|_, _| Ok(wire::FindV2ContentResponse::default()))
+            .await
+    }
+
     async fn set_data_aside(
         &self,
         request: Request<wire::SetDataAsideRequest>,

@@ -143,6 +143,11 @@ async fn through_versions(job: Job<'_, Desired>, limits: Limits) -> Ran {
         awaits = Some(version.clone());
     }
     let ran = bring_to(&job, last, awaits, rest()).await;
+    if ran.result.is_ok() && cluster::changes_minor(job.desired, &job.view.seen) {
+        let found = ran.found;
+        let settled = bring_to(&job, last, Some(last.clone()), rest()).await;
+        return Ran { found, ..settled };
+    }
     upgrade::put_back(&job, last, ran, rest()).await
 }
 

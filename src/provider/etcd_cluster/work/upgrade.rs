@@ -2,7 +2,8 @@
 
 use futures::future::try_join_all;
 use host::proto::{
-    EtcdFact, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest, StageHeader,
+    EtcdFact, FindV2ContentRequest, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest,
+    StageHeader,
 };
 use planner::{
     etcd_cluster::{self as cluster, Desired, Observed, View, names},
@@ -120,9 +121,45 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
+    async fn refuse_v2(&self, key: &NodeKey, program: String) -> Result<(), HostError> {
+        let desired = self.for_now(key);
+        let paths = desired.paths(key);
+        let request = FindV2ContentRequest {
+            program,
+            user: desired.user.clone(),
+            group: names::GROUP.to_owned(),
+            wal_path: paths.wal(),
+            data_path: paths.data,
+        };
+        let response = self
+            .hosts
+            .call(key, "FindV2Content", |mut client| async move {
+                client.find_v2_content(request).await
+            })
+            .await?;
+        if response.found.is_empty() {
+            return Ok(());
+        }
+        Err(HostError::Refused {
+            why: format!(
+                "etcd 3.6 would not start on {}: etcdutl {}",
+                desired.called(key),
+                response.found
+            ),
+            hint: "see \"Data of the v2 API\" in the guide \"Upgrade etcd\".".to_owned(),
+        })
+    }
+
     /// Keeps a snapshot on the host of a node, from the healthy member that has least to do.
     pub(super) async fn keep_snapshot(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let desired = self.desired;
+        let checks = cluster::v2_checks(desired, &held(&self.last));
+        try_join_all(
+            checks
+                .into_iter()
+                .map(|(key, program)| self.refuse_v2(key, program)),
+        )
+        .await?;
         let members = desired.nodes.iter().map(|(other, node)| {
             let query = observe::distant(desired, key, desired.client_url(node));
             (other.to_string(), query)
