@@ -140,13 +140,13 @@ fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
     // Cut off when one has moved, it goes on with the other.
     let kills = apply_with_kills(&site, Kill::Steps)?;
     assert!(kills > 8, "it was killed {kills} times");
-    on(&site, &[4, 5, 6])?;
+    // All at once, and none leaves before its successor votes.
+    on(&site, &[1, 2, 6])?;
     site.run(&machines)?.expect_ok();
-    site.apply()?.expect_ok();
-    let moved = Member {
-        host: &site.hosts()[3],
-        ..site.member(1)
-    };
+    let all = site.apply()?;
+    all.expect_ok();
+    all.expect_says("which has 3 members then and tolerates 1 failure");
+    let moved = site.member(1);
     assert!(moved.etcdctl(&["get", "color"])?.ends_with("green"));
     let list = moved.etcdctl(&["member", "list"])?;
     assert_eq!(

@@ -13,6 +13,8 @@ pub struct Former {
     pub peer_url: String,
     /// Its client URL.
     pub client_url: String,
+    /// It was healthy when the plan was made.
+    pub is_live: bool,
 }
 
 /// Where a member was before a change.

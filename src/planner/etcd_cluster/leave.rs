@@ -1,17 +1,21 @@
 //! Members that the cluster still has and the configuration does not: nodes that are gone, or have moved to another
-//! machine. They leave before others join, so that no member list has two of one name.
+//! machine. A dead one leaves before others join, because it counts against the quorum. A live one leaves after
+//! them, so that the cluster never tolerates fewer failures than before.
 
 use std::collections::BTreeSet;
 
 use super::{
+    Plan,
     desired::Desired,
     former::Former,
     membership::is_of_node,
+    membership::{Standing, standing},
     observed::Observed,
     safety::{Unsafe, agreed, quorum, told, voters},
     step::Step,
+    step::mended,
 };
-use crate::{facts::MemberFact, name::NodeKey, on_hosts::OnHosts as _, problem::Problems};
+use crate::{facts::MemberFact, name::NodeKey, on_hosts::OnHosts as _, problem::Problems, version};
 
 /// Nodes that the current configuration has on no machine, or on another one.
 pub(super) fn former(before: &Desired, wanted: &Desired) -> Vec<Former> {
@@ -22,10 +26,35 @@ pub(super) fn former(before: &Desired, wanted: &Desired) -> Vec<Former> {
             host: node.host.clone(),
             peer_url: before.peer_url(node),
             client_url: before.client_url(node),
+            is_live: false,
             key,
         }
     })
     .collect()
+}
+
+/// The same, knowing which former members were healthy at the refresh. Plan and apply both go by that, and so agree on the
+/// order; whether a member may leave is asked again when its turn comes.
+pub fn knowing(mut desired: Desired, known: &Observed) -> Desired {
+    for former in &mut desired.former {
+        // One that runs another version would hold back those that join.
+        let runs_it = known
+            .member(&former.key)
+            .is_some_and(|etcd| version::plain(&etcd.version).as_ref() == Some(&desired.version));
+        former.is_live = runs_it && known.is_healthy(&former.key);
+    }
+    desired
+}
+
+/// Nodes that are still to become voters.
+fn joiners<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
+    let joins = |key: &&NodeKey| {
+        matches!(
+            standing(desired, observed, key),
+            Standing::Absent | Standing::Learner(_)
+        )
+    };
+    desired.nodes.keys().filter(joins).collect()
 }
 
 /// The cluster with those nodes alone that are on a machine where they were not before.
@@ -106,6 +135,9 @@ pub(super) fn may_leave(
 /// What takes them out of the list, one after the other, or why the first cannot go now.
 pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>, String> {
     let (mut listed, healthy) = (listed(desired, observed), healthy_ids(desired, observed));
+    if !joiners(desired, observed).is_empty() {
+        listed.retain(|(former, _)| !former.is_live);
+    }
     // Dead members go first: they count against the quorum. A plan does not see the former host of a node that moves, so such
     // a node keeps its place in the order.
     listed.sort_by_key(|(former, member)| {
@@ -116,7 +148,32 @@ pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>,
     {
         return Err(cannot_leave(former, &reason));
     }
-    let voters = voters(desired, observed);
+    Ok(retirements(&listed, voters(desired, observed)))
+}
+
+/// Foresees that live members leave when the steps of `plan` have let all others join.
+pub(super) fn leave_later(desired: &Desired, observed: &Observed, plan: &mut Plan) {
+    let (live, dead): (Vec<_>, Vec<_>) = listed(desired, observed)
+        .into_iter()
+        .partition(|(former, _)| former.is_live);
+    let (joiners, mended) = (joiners(desired, observed), mended(&plan.steps));
+    let Some((first, _)) = live.first().filter(|_| !joiners.is_empty()) else {
+        return;
+    };
+    if let Some(key) = joiners.iter().find(|key| !mended.contains(key)) {
+        plan.blocked.push(format!(
+            "{} ({}) stays until {} has joined",
+            first.key,
+            first.host,
+            desired.called(key)
+        ));
+    } else {
+        let voters = (voters(desired, observed) + joiners.len()).saturating_sub(dead.len());
+        plan.steps.extend(retirements(&live, voters));
+    }
+}
+
+fn retirements(listed: &[(&Former, &MemberFact)], voters: usize) -> Vec<Step> {
     let steps = listed.iter().zip(1..).map(|((former, member), gone)| {
         let members = voters.saturating_sub(gone);
         Step::RetireMember {
@@ -127,7 +184,7 @@ pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>,
             tolerance: members.saturating_sub(quorum(members)),
         }
     });
-    Ok(steps.collect())
+    steps.collect()
 }
 
 /// Why former members cannot leave while the member list is not told: they may still vote, and a member that is taken off
@@ -157,19 +214,10 @@ pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
     let (former, joining) = (former(before, wanted), joining(before, wanted));
     let moves = moves(before, wanted);
     let stays = before.nodes.len() - former.len();
-    if stays == 0 {
-        let way = if moves.len() < 2 {
+    if stays == 0 && moves.len() < 2 {
+        problems.error(&["nodes"], "No member would stay",
             "The new host gets its data from a member that stays. Add it as one more node, and apply; then take the former node \
-             away."
-        } else {
-            "If the state is lost on the way, the cluster is found again by a host that stays. Move all members but one, and \
-             apply; then move the last one."
-        };
-        problems.error(
-            &["nodes"],
-            "No member would stay",
-            format!("{way} Nothing was changed."),
-        );
+             away. Nothing was changed.");
         return;
     }
     let is_restored = wanted.restore_trigger().is_some()
@@ -407,7 +455,7 @@ mod tests {
         };
         assert_eq!(check(&named), None);
         let all = check(&|wanted| exchange(wanted, &["1", "2", "3"]));
-        assert_eq!(all.as_deref(), Some("No member would stay"));
+        assert_eq!(all.as_deref(), Some("3 members would be exchanged at once"));
         let and_more = check(&|wanted| {
             named(wanted);
             wanted.client_port += 1;
@@ -487,5 +535,42 @@ mod tests {
             Desired::outlook(&view).steps[0],
             "grow to 3 voters, one at a time; failures tolerated: 0 of 1, then 0 of 2, then 1 of 3"
         );
+    }
+
+    #[test]
+    fn a_live_member_leaves_only_after_its_successor_votes() {
+        let (wanted, mut seen) = changed(|wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("2"), node);
+        });
+        let wanted = knowing(wanted, &observed(&desired(3)));
+        assert_eq!(
+            steps(&wanted, &seen),
+            [
+                "add 2 as a learner",
+                "start 2",
+                "promote 2 when it has caught up",
+                "remove 2 (10.0.1.12) from the cluster, which has 3 members then and tolerates 1 failure"
+            ]
+        );
+        seen.hosts
+            .insert(key("2"), Fact::Unknown("no route".to_owned()));
+        let plan = plan(&wanted, &seen);
+        assert_eq!(plan.steps, []);
+        assert_eq!(
+            plan.blocked,
+            ["2 (10.0.1.12) stays until 2 (10.0.1.14) has joined"]
+        );
+    }
+
+    #[test]
+    fn the_only_member_does_not_move() {
+        let (wanted, _) = changed_of(1, |wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("1"), node);
+        });
+        let mut problems = Problems::default();
+        check(&desired(1), &wanted, &mut problems);
+        assert_eq!(problems.0[0].summary, "No member would stay");
     }
 }

@@ -82,6 +82,7 @@ pub use install::{
     to_vote, units, user, written,
 };
 pub use kept::{Trust, roots as kept_roots, server_name, stem as kept_stem};
+pub use leave::knowing;
 pub use manifest::Manifest;
 pub(crate) use membership::{called as called_member, unknown_members};
 pub use metrics::MetricsAddress;

@@ -7,7 +7,7 @@ use super::{
     desired::Desired,
     findings::{self, Finding, Remedy},
     leader::move_leader_first,
-    leave::{leave, untold},
+    leave::{leave, leave_later, untold},
     maintenance::{Relief, defragment},
     membership::{Standing, standing},
     names,
@@ -174,6 +174,7 @@ fn plan_for(
         }
         let must_rejoin: Vec<&NodeKey> = nodes_with(&all, Remedy::Rejoin).collect();
         rejoin(desired, observed, &must_rejoin, &mut plan);
+        leave_later(desired, observed, &mut plan);
         let is_last = others.is_empty();
         restarts(desired, observed, &all, others, &mut plan);
         let raiser = nodes_with(&all, Remedy::Relieve(Relief::Disarm)).next();

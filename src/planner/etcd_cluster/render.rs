@@ -8,7 +8,7 @@ use super::{
     defragmentation,
     desired::Desired,
     kept::{self, Trust},
-    membership::{Standing, standing},
+    membership::{Standing, is_of_node, standing},
     names,
     observed::Observed,
     role::Role,
@@ -83,7 +83,18 @@ pub fn files_to_join(
         let urls = urls.iter().map(|url| format!("{name}={url}"));
         Some(urls.collect::<Vec<_>>().join(","))
     });
-    let initial = entries.collect::<Vec<_>>().join(",");
+    // A former member may have the name of its successor, and etcd compares the URLs alone.
+    let listed = observed
+        .members()
+        .into_iter()
+        .flatten()
+        .filter(|member| !is_of_node(desired, member));
+    let former = listed.flat_map(|member| {
+        let urls = member.peer_urls.iter();
+        let urls = urls.filter(|url| desired.former.iter().any(|former| former.peer_url == **url));
+        urls.map(|url| format!("former-{:x}={url}", member.id))
+    });
+    let initial = entries.chain(former).collect::<Vec<_>>().join(",");
     files_among(desired, &initial, key, node, Phase::Existing)
 }
 

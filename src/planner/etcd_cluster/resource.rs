@@ -10,7 +10,7 @@ use super::{
     drift::drift,
     from_kept,
     kept::Trust,
-    leave::{former, growth, is_saved, joining, moves},
+    leave::{former, growth, is_saved, joining, knowing, moves},
     membership::{Standing, standing},
     not_applied::not_applied,
     observed::Observed,
@@ -196,7 +196,7 @@ impl OnHosts for Desired {
             let steps = from_kept::announce(&view.wanted, &view.seen.without_leader());
             return Outlook::of(&steps, Vec::new());
         }
-        let wanted = &renewing(&view.wanted, &view.seen);
+        let wanted = &knowing(renewing(&view.wanted, &view.seen), &view.known);
         let path = match path(wanted, &view.seen) {
             Ok(path) => path,
             Err(Refusal { why, hint }) => {

@@ -28,7 +28,7 @@ impl World {
             return "the nodes were changed already";
         }
         let keys: Vec<NodeKey> = self.desired.nodes.keys().cloned().collect();
-        let what = match self.random.below(3) {
+        let what = match self.random.below(4) {
             0 => {
                 // Never two members: what is pending could not be done any more.
                 let count = if keys.len() == 1 { 2 } else { 1 };
@@ -48,6 +48,12 @@ impl World {
                     return "nobody can be spared for another machine";
                 }
                 "another machine"
+            }
+            3 if keys.len() > 2 => {
+                self.add_node();
+                let key = self.random.pick(&keys);
+                self.desired.nodes.remove(&key);
+                "one node for another"
             }
             _ => return "the same nodes",
         };

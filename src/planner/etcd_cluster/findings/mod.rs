@@ -44,6 +44,7 @@ pub(super) enum Remedy {
     Await,
     Relieve(Relief),
     Relocate,
+    Rebuild,
     Finish,
     Claim,
 }

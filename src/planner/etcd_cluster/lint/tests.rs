@@ -35,7 +35,7 @@ fn promote(member_id: u64) -> Step {
 
 fn remove(member_id: u64) -> Step {
     Step::RemoveMember {
-        why: crate::etcd_cluster::Removal::Lost,
+        why: Removal::Lost,
         node: key("2"),
         member_id,
     }

@@ -95,6 +95,7 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         return Box::pin(from_kept::go_on(job, limits)).await;
     }
     let desired = cluster::renewing(job.desired, &job.view.seen);
+    let desired = cluster::knowing(desired, &job.view.known);
     let hosts = &job.target.hosts;
     let renewing = Job {
         desired: &desired,
