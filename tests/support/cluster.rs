@@ -1,15 +1,14 @@
 //! Looking at a cluster with etcd's own client, from a host of it.
 
 use std::{
-    collections::BTreeSet,
     error::Error,
-    io::Write as _,
-    sync::atomic::{AtomicBool, Ordering},
     thread,
     time::{Duration, Instant},
 };
 
 use lab::Host;
+
+pub use crate::writer::while_writing;
 
 /// A member as etcd's own client reaches it.
 pub struct Member<'a> {
@@ -58,65 +57,6 @@ impl Member<'_> {
     pub fn etcdctl(&self, arguments: &[&str]) -> Result<String, Box<dyn Error>> {
         self.etcdctl_as(self.cluster, arguments)
     }
-}
-
-/// Ends a writer when it goes, also by a test that fails.
-struct Over<'a>(&'a AtomicBool);
-
-impl Drop for Over<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-}
-
-/// Writes to a cluster by these members in turns while something is done to it, and proves that every write which was
-/// acknowledged is there afterwards. Prints how long clients waited at most.
-///
-/// # Errors
-/// That of the work, or a write is lost.
-pub fn while_writing(
-    members: &[Member<'_>],
-    work: impl FnOnce() -> Result<(), Box<dyn Error>>,
-) -> Result<(), Box<dyn Error>> {
-    let is_over = AtomicBool::new(false);
-    let write = || {
-        let (mut written, mut last, mut longest) = (Vec::new(), Instant::now(), Duration::ZERO);
-        for number in 0.. {
-            if is_over.load(Ordering::Relaxed) {
-                break;
-            }
-            let key = format!("written/{number:08}");
-            let member = &members[number % members.len()];
-            if member.etcdctl(&["put", &key, "x"]).is_ok() {
-                longest = longest.max(last.elapsed());
-                last = Instant::now();
-                written.push(key);
-            }
-        }
-        (written, longest)
-    };
-    let (result, (written, longest)) = thread::scope(|scope| {
-        let writer = scope.spawn(write);
-        let over = Over(&is_over);
-        let result = work();
-        drop(over);
-        (result, writer.join().expect("the writer does not panic"))
-    });
-    result?;
-    let _ = writeln!(
-        std::io::stderr(),
-        "{} writes were acknowledged, the longest wait was {} ms",
-        written.len(),
-        longest.as_millis()
-    );
-    let there = members[0].etcdctl(&["get", "written/", "--prefix", "--keys-only"])?;
-    let there: BTreeSet<&str> = there.lines().collect();
-    let lost = written.iter().filter(|key| !there.contains(key.as_str()));
-    let lost: Vec<&String> = lost.collect();
-    if written.is_empty() || !lost.is_empty() {
-        return Err(format!("of {} writes these are lost: {lost:?}", written.len()).into());
-    }
-    Ok(())
 }
 
 /// Waits until a condition holds.

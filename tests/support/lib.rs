@@ -10,6 +10,7 @@ pub mod newcomer;
 pub mod page;
 pub mod plugin;
 pub mod site;
+mod writer;
 
 pub use desk::{Desk, Run};
 pub use site::Site;

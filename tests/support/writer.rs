@@ -1,0 +1,178 @@
+//! A client that writes and reads while something is done to its cluster, and checks every answer.
+
+use std::{
+    collections::BTreeSet,
+    error::Error,
+    fs,
+    io::Write as _,
+    net::SocketAddr,
+    thread,
+    time::{Duration, Instant},
+};
+
+use etcd_client::{Certificate, Client, ConnectOptions, Identity, TlsOptions};
+use tokio::{
+    sync::oneshot,
+    task::JoinSet,
+    time::{MissedTickBehavior, interval},
+};
+
+use crate::cluster::Member;
+
+/// Between two requests. None waits for the one before, so a member that is down does not hide that others serve.
+const PACE: Duration = Duration::from_millis(50);
+const LIMIT: Duration = Duration::from_secs(5);
+
+/// What the client was told.
+#[derive(Debug, Default)]
+struct History {
+    /// Keys whose writes were acknowledged.
+    written: Vec<String>,
+    /// The highest revision in any answer.
+    revision: i64,
+    /// Reads that missed what was acknowledged before they began.
+    stale: Vec<String>,
+    longest_pause: Duration,
+}
+
+/// How one request ended.
+enum Answer {
+    Written(String, i64),
+    Read(i64),
+    Stale(String),
+}
+
+/// Writes to a cluster by these members in turns while something is done to it. Proves that no read goes back, and that every
+/// acknowledged write is there afterwards. Prints the longest time in which no write was acknowledged.
+///
+/// # Errors
+/// That of the work, a write is lost, or a read was stale.
+pub fn while_writing(
+    members: &[Member<'_>],
+    work: impl FnOnce() -> Result<(), Box<dyn Error>>,
+) -> Result<(), Box<dyn Error>> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    // Keys of an earlier writer must not stand in for lost ones.
+    let prefix = format!("written/{}/", std::time::UNIX_EPOCH.elapsed()?.as_nanos());
+    let (result, history) = thread::scope(|scope| {
+        // Also a work that panics drops it.
+        let (running, over) = oneshot::channel::<()>();
+        let writer = scope.spawn(|| runtime.block_on(write(members, &prefix, over)));
+        let result = work();
+        drop(running);
+        (result, writer.join().expect("the writer does not panic"))
+    });
+    result?;
+    let History {
+        written,
+        stale,
+        longest_pause,
+        ..
+    } = history;
+    let _ = writeln!(
+        std::io::stderr(),
+        "{}, cluster {}: {} writes acknowledged, longest pause {} ms",
+        thread::current().name().unwrap_or_default(),
+        members[0].cluster,
+        written.len(),
+        longest_pause.as_millis()
+    );
+    let there = members[0].etcdctl(&["get", &prefix, "--prefix", "--keys-only"])?;
+    let there: BTreeSet<&str> = there.lines().collect();
+    let lost: Vec<&String> = written
+        .iter()
+        .filter(|key| !there.contains(key.as_str()))
+        .collect();
+    if written.is_empty() || !lost.is_empty() || !stale.is_empty() {
+        return Err(format!(
+            "{} writes; lost: {lost:?}; stale reads: {stale:?}",
+            written.len()
+        )
+        .into());
+    }
+    Ok(())
+}
+
+async fn write(members: &[Member<'_>], prefix: &str, mut over: oneshot::Receiver<()>) -> History {
+    let places = members.iter().flat_map(|member| {
+        std::iter::once(member.port)
+            .chain(member.other_port)
+            .map(move |port| (member, port))
+    });
+    let places: Vec<_> = places.collect();
+    let mut clients: Vec<Option<Client>> = vec![None; places.len()];
+    let (mut history, mut requests) = (History::default(), JoinSet::new());
+    let (mut pace, mut number, mut last) = (interval(PACE), 0, Instant::now());
+    pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            _ = &mut over => break,
+            _ = pace.tick() => {
+                number += 1;
+                let place = number % places.len();
+                if clients[place].is_none() {
+                    clients[place] = connect(places[place]).await;
+                }
+                let Some(client) = &clients[place] else { continue };
+                let writing = put(client.clone(), format!("{prefix}{number}"));
+                requests.spawn(async move { (place, writing.await) });
+                if let Some(key) = history.written.last() {
+                    let reading = get(client.clone(), key.clone(), history.revision);
+                    requests.spawn(async move { (place, reading.await) });
+                }
+            }
+            Some(ended) = requests.join_next() => match ended.expect("no request panics") {
+                // The host may have other certificates by now.
+                (place, None) => clients[place] = None,
+                (_, Some(Answer::Stale(what))) => history.stale.push(what),
+                (_, Some(Answer::Read(revision))) => history.revision = history.revision.max(revision),
+                (_, Some(Answer::Written(key, revision))) => {
+                    history.written.push(key);
+                    history.revision = history.revision.max(revision);
+                    history.longest_pause = history.longest_pause.max(last.elapsed());
+                    last = Instant::now();
+                }
+            },
+        }
+    }
+    history.longest_pause = history.longest_pause.max(last.elapsed());
+    history
+}
+
+async fn put(mut client: Client, key: String) -> Option<Answer> {
+    let answer = client.put(key.as_str(), "x", None).await.ok()?;
+    Some(Answer::Written(key, answer.header()?.revision()))
+}
+
+/// Reads a key that was acknowledged, when `known` was the highest revision.
+async fn get(mut client: Client, key: String, known: i64) -> Option<Answer> {
+    let answer = client.get(key.as_str(), None).await.ok()?;
+    let revision = answer.header()?.revision();
+    Some(if revision < known || answer.kvs().is_empty() {
+        Answer::Stale(format!("{key} at revision {revision}, after {known}"))
+    } else {
+        Answer::Read(revision)
+    })
+}
+
+async fn connect((member, port): (&Member<'_>, u16)) -> Option<Client> {
+    let read =
+        |name: &str| fs::read(member.host.root_directory().join("etc/etcd/ssl").join(name)).ok();
+    let own = |end: &str| {
+        read(&format!(
+            "etcd-{}-{}-client.{end}",
+            member.cluster, member.key
+        ))
+    };
+    let tls = TlsOptions::new()
+        .ca_certificate(Certificate::from_pem(read("main-root_ca.crt")?))
+        .identity(Identity::from_pem(own("crt")?, own("key")?));
+    let options = ConnectOptions::new()
+        .with_connect_timeout(LIMIT)
+        .with_timeout(LIMIT)
+        .with_tls(tls);
+    let endpoint = format!("https://{}", SocketAddr::new(member.host.address(), port));
+    Client::connect([endpoint], Some(options)).await.ok()
+}
