@@ -14,6 +14,7 @@ mod downloads;
 mod drift;
 mod examples;
 mod faults;
+mod fleet;
 mod full;
 mod installation;
 mod killed;

@@ -1,0 +1,40 @@
+# Many clusters from one map. Core cannot order the instances of one block, so each wave is a block.
+terraform {
+  required_version = ">= 1.11"
+  required_providers {
+    etcd = {
+      source = "etcd-fleet/etcd"
+    }
+  }
+}
+
+locals {
+  waves = { for wave in [1, 2, 3] : wave => {
+    for name, own in var.clusters : name => merge(var.defaults, own) if lookup(own, "wave", 1) == wave
+  } }
+}
+
+module "wave_1" {
+  source   = "./wave"
+  issuer   = var.issuer
+  clusters = local.waves[1]
+}
+
+module "wave_2" {
+  source     = "./wave"
+  issuer     = var.issuer
+  clusters   = local.waves[2]
+  depends_on = [module.wave_1]
+}
+
+module "wave_3" {
+  source     = "./wave"
+  issuer     = var.issuer
+  clusters   = local.waves[3]
+  depends_on = [module.wave_1, module.wave_2]
+}
+
+output "clusters" {
+  description = "By the name of each cluster: status, endpoints, members, client_certificate and apiserver_flags."
+  value       = merge(module.wave_1.clusters, module.wave_2.clusters, module.wave_3.clusters)
+}

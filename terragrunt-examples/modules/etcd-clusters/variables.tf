@@ -1,0 +1,40 @@
+variable "issuer" {
+  description = "The issuer of an etcd_step_ca."
+  type        = any
+}
+
+variable "defaults" {
+  description = "Settings of the module etcd-cluster that all clusters share."
+  type        = any
+  default     = {}
+
+  validation {
+    condition     = length(setsubtract(keys(var.defaults), local.settings)) == 0
+    error_message = "Unknown settings: ${join(", ", setsubtract(keys(var.defaults), local.settings))}."
+  }
+}
+
+variable "clusters" {
+  description = "By the name of each cluster: settings that replace the defaults, and its wave (1, 2 or 3; default 1)."
+  type        = any
+
+  validation {
+    condition     = alltrue([for own in var.clusters : length(setsubtract(keys(own), concat(local.settings, ["wave"]))) == 0])
+    error_message = "Unknown settings: ${join(", ", setsubtract(flatten([for own in var.clusters : keys(own)]), concat(local.settings, ["wave"])))}."
+  }
+
+  validation {
+    condition     = alltrue([for own in var.clusters : contains([1, 2, 3], lookup(own, "wave", 1))])
+    error_message = "A wave is 1, 2 or 3."
+  }
+}
+
+locals {
+  settings = [
+    "nodes", "api_servers", "etcd_version", "client_port", "peer_port", "metrics_port", "metrics_address",
+    "defragmentation_hour", "data_dir", "wal_dir", "server_sans", "take_over", "certificate_lifetime", "renewal_timers",
+    "renew_trigger", "user", "release_sha256", "heartbeat_interval_ms", "election_timeout_ms", "snapshot_count",
+    "quota_backend_bytes", "auto_compaction_mode", "auto_compaction_retention", "extra_options", "deletion_protection",
+    "delete_data", "forget_unreachable", "timeouts", "backup", "backup_schedule",
+  ]
+}

@@ -1,0 +1,53 @@
+# Clusters that are worked on side by side. One that fails does not stop the others.
+variable "clusters" {
+  description = "Settings of the module etcd-cluster, by the name of each cluster."
+  type        = any
+}
+
+variable "issuer" {
+  description = "The CA of all of them."
+  type        = any
+}
+
+module "cluster" {
+  source   = "../../etcd-cluster"
+  for_each = var.clusters
+
+  name                      = each.key
+  issuer                    = var.issuer
+  nodes                     = each.value.nodes
+  api_servers               = lookup(each.value, "api_servers", {})
+  etcd_version              = lookup(each.value, "etcd_version", null)
+  client_port               = lookup(each.value, "client_port", null)
+  peer_port                 = lookup(each.value, "peer_port", null)
+  metrics_port              = lookup(each.value, "metrics_port", null)
+  metrics_address           = lookup(each.value, "metrics_address", null)
+  defragmentation_hour      = lookup(each.value, "defragmentation_hour", null)
+  data_dir                  = lookup(each.value, "data_dir", null)
+  wal_dir                   = lookup(each.value, "wal_dir", null)
+  server_sans               = lookup(each.value, "server_sans", null)
+  take_over                 = lookup(each.value, "take_over", null)
+  certificate_lifetime      = lookup(each.value, "certificate_lifetime", null)
+  renewal_timers            = lookup(each.value, "renewal_timers", null)
+  renew_trigger             = lookup(each.value, "renew_trigger", null)
+  user                      = lookup(each.value, "user", null)
+  release_sha256            = lookup(each.value, "release_sha256", null)
+  heartbeat_interval_ms     = lookup(each.value, "heartbeat_interval_ms", null)
+  election_timeout_ms       = lookup(each.value, "election_timeout_ms", null)
+  snapshot_count            = lookup(each.value, "snapshot_count", null)
+  quota_backend_bytes       = lookup(each.value, "quota_backend_bytes", null)
+  auto_compaction_mode      = lookup(each.value, "auto_compaction_mode", null)
+  auto_compaction_retention = lookup(each.value, "auto_compaction_retention", null)
+  extra_options             = lookup(each.value, "extra_options", null)
+  deletion_protection       = lookup(each.value, "deletion_protection", true)
+  delete_data               = lookup(each.value, "delete_data", false)
+  forget_unreachable        = lookup(each.value, "forget_unreachable", false)
+  timeouts                  = lookup(each.value, "timeouts", {})
+  backup                    = lookup(each.value, "backup", null)
+  backup_schedule           = lookup(each.value, "backup_schedule", null)
+}
+
+output "clusters" {
+  description = "Outputs of each cluster, by its name."
+  value       = module.cluster
+}
