@@ -35,7 +35,7 @@ pub(crate) fn find(
     let found = failed
         .0
         .output
-        .lines()
+        .iter()
         .find_map(|line| line.get(line.find(FOUND)?..));
     let found = found.map(str::to_owned).ok_or(failed)?;
     Ok(FindV2ContentResponse { found })

@@ -48,12 +48,14 @@ fn events(log: &Path, kill: Kill) -> BTreeSet<String> {
     text.lines().filter_map(event).collect()
 }
 
-/// Runs an apply and kills the provider as soon as it did what is not in `known`. Gives whether it was killed.
-fn apply_and_kill(
+/// Runs an apply and kills the provider as soon as it did what is not in `known`, right after `before`.
+/// Gives whether it was killed.
+pub(crate) fn apply_and_kill(
     site: &Site,
     log: &Path,
     kill: Kill,
     known: &mut BTreeSet<String>,
+    before: &mut dyn FnMut() -> Outcome,
 ) -> Result<bool, Box<dyn std::error::Error>> {
     let _ = fs::remove_file(log);
     let mut child: Child = site.start(&["apply", "-auto-approve", "-no-color"], log)?;
@@ -62,6 +64,7 @@ fn apply_and_kill(
         let done = events(log, kill);
         if let Some(new) = done.difference(known).next().cloned() {
             known.insert(new);
+            before()?;
             // It may have come to its end meanwhile.
             let _ = kill_provider(&child);
             child.wait()?;
@@ -90,7 +93,7 @@ pub(crate) fn apply_with_kills(
 ) -> Result<usize, Box<dyn std::error::Error>> {
     let log = site.directory().join("provider.log");
     let (mut known, mut kills) = (BTreeSet::new(), 0);
-    while apply_and_kill(site, &log, kill, &mut known)? {
+    while apply_and_kill(site, &log, kill, &mut known, &mut || Ok(()))? {
         kills += 1;
         assert!(kills < MOST_KILLS, "it does not come to an end: {known:?}");
     }

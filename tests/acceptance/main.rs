@@ -10,6 +10,7 @@ mod backups;
 mod bad_input;
 mod builds;
 mod clients;
+mod data;
 mod downloads;
 mod drift;
 mod examples;

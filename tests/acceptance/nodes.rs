@@ -6,7 +6,8 @@ use lab::{HostSpec, Release};
 use serde_json::json;
 use tests::{
     Outcome, Site,
-    cluster::{Member, until, while_writing},
+    cluster::{until, while_writing},
+    page::code,
 };
 
 use crate::killed::{Kill, apply_with_kills};
@@ -41,7 +42,20 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     until("there is a leader", || {
         first[0].etcdctl(&["endpoint", "health"]).is_ok()
     })?;
-    on(&site, &[1, 4, 3])?;
+    let quickstart = fs::read_to_string(site.directory().join("main.tf"))?;
+    let mut nodes = code(
+        "docs/guides/change-members.md",
+        "## A host died",
+        "terraform",
+    )?
+    .concat();
+    for (address, host) in [("10.0.1.10", 0), ("10.0.1.14", 3), ("10.0.1.12", 2)] {
+        nodes = nodes.replace(address, &site.hosts()[host].address().to_string());
+    }
+    site.write(
+        "main.tf",
+        &quickstart.replace("  nodes               = local.nodes\n", &nodes),
+    )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("from the cluster, which has 2 members then and tolerates no failure");
@@ -56,6 +70,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     site.expect_no_change()?;
 
     // Down to one member, and nothing runs on the hosts of the others any more.
+    site.write("main.tf", &quickstart)?;
     on(&site, &[1])?;
     while_writing(&first, || {
         site.apply()?.expect_ok();

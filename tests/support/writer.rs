@@ -104,12 +104,12 @@ async fn write(members: &[Member<'_>], prefix: &str, mut over: oneshot::Receiver
     let places: Vec<_> = places.collect();
     let mut clients: Vec<Option<Client>> = vec![None; places.len()];
     let (mut history, mut requests) = (History::default(), JoinSet::new());
-    let (mut pace, mut number, mut last) = (interval(PACE), 0, Instant::now());
-    pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut ticks, mut number, mut last) = (interval(PACE), 0, Instant::now());
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             _ = &mut over => break,
-            _ = pace.tick() => {
+            _ = ticks.tick() => {
                 number += 1;
                 let place = number % places.len();
                 if clients[place].is_none() {

@@ -53,7 +53,7 @@ pub(super) fn verdict<'a>(desired: &'a Desired, observed: &Observed) -> Option<V
         match standing(desired, observed, key) {
             Standing::Absent => {}
             Standing::Voter(member) if hash(key).is_some() || is_wiped => {
-                corrupt.push((key, member.id))
+                corrupt.push((key, member.id));
             }
             // It tells no hash, and may have its data from the corrupt one.
             Standing::Learner(member) => corrupt.push((key, member.id)),
@@ -134,12 +134,25 @@ mod tests {
 
     #[test]
     fn the_member_that_differs_from_a_quorum_joins_anew() {
-        expect![[""]].assert_eq(&with(&["b", "a", "a"]));
+        expect![[r#"
+            move leadership from 1 to 2
+            remove member 8e9e0031 of 1, whose data is corrupt
+            take back the alarm CORRUPT: all members have the same data
+            stop 1, which is not in the member list
+            move the data directory of 1 aside
+            add 1 as a learner
+            start 1
+            promote 1 when it has caught up
+        "#]]
+        .assert_eq(&with(&["b", "a", "a"]));
     }
 
     #[test]
     fn an_alarm_without_a_difference_is_taken_back() {
-        expect![[""]].assert_eq(&with(&["a", "a", "a"]));
+        expect![[r#"
+            take back the alarm CORRUPT: all members have the same data
+        "#]]
+        .assert_eq(&with(&["a", "a", "a"]));
     }
 
     #[test]

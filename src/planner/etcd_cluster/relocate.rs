@@ -188,7 +188,30 @@ mod tests {
 
     #[test]
     fn members_join_anew_one_at_a_time_and_the_leader_last() {
-        expect![[""]].assert_eq(&planned(&moved(3), &observed(&desired(3))));
+        expect![[r#"
+            prepare the host of 1
+            prepare the host of 2
+            prepare the host of 3
+            take 2 out of the cluster to move its data; 0 further failures tolerated meanwhile
+            stop 2, which is not in the member list
+            move the data of 2 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
+            add 2 as a learner
+            start 2
+            promote 2 when it has caught up
+            take 3 out of the cluster to move its data; 0 further failures tolerated meanwhile
+            stop 3, which is not in the member list
+            move the data of 3 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
+            add 3 as a learner
+            start 3
+            promote 3 when it has caught up
+            move leadership from 1 to 2
+            take 1 out of the cluster to move its data; 0 further failures tolerated meanwhile
+            stop 1, which is not in the member list
+            move the data of 1 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
+            add 1 as a learner
+            start 1
+            promote 1 when it has caught up
+        "#]].assert_eq(&planned(&moved(3), &observed(&desired(3))));
         assert_eq!(planned(&moved(3), &observed(&moved(3))), "");
     }
 
