@@ -165,8 +165,7 @@ fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Fail
             "the data needs {wanted} MiB in {}, and {free} MiB are free",
             header.data_path
         );
-        return Err(Failed::new(Kind::DiskFull, &header.data_path, message)
-            .hint("Make room there, for example in /var/lib/etcd/deleted. Nothing was stopped."));
+        return Err(Failed::new(Kind::DiskFull, &header.data_path, message).hint("Make room there, for example in the directory `deleted` beside it. Nothing was stopped."));
     }
     Ok(())
 }

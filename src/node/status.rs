@@ -9,6 +9,7 @@ use crate::{
     ledger::{ItemKind, Ledger, has_extension},
     lock, record,
     root::Root,
+    tree::Tree,
     unit, x509,
 };
 
@@ -59,7 +60,9 @@ fn text(root: &Root) -> Result<String, Failed> {
                     &mut out,
                     &format!("  {path} good until {}", clock::text(file.not_after_ms)),
                 );
-            } else if item.kind == ItemKind::Data {
+            } else if item.kind == ItemKind::Data
+                && Tree::open(&root.at(path)).is_ok_and(|data| data.holds_data())
+            {
                 line(&mut out, &format!("  {path} holds its data"));
             }
         }

@@ -118,8 +118,7 @@ fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => refuse(
             format!("{from} is on another file system than {to}, and data is not copied"),
-            "With the tool that runs this member, give it a data directory below /var/lib/etcd: stop it, move \
-             its data there, and start it. Then apply again.",
+            "Set data_dir to a directory on that file system that only root can write, and apply again.",
         ),
         Err(error) => Err(Failed::io(
             "moving a directory out of",

@@ -31,6 +31,8 @@ const ITSELF: &str = "";
 
 /// What a new file system has of its own: a directory that holds nothing else is empty.
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
+/// Where data is kept that was set aside: beside its directory, or in it.
+pub(crate) const KEPT: &str = "deleted";
 
 /// Directories below each other that are held open at once: a process may have a thousand files open, and data of etcd
 /// has three levels.
@@ -171,6 +173,14 @@ impl Tree {
     pub(crate) fn is_populated(&self) -> bool {
         let names = self.names().unwrap_or_default();
         names.iter().any(|name| name != LOST_AND_FOUND)
+    }
+
+    /// The same without what was set aside in it.
+    pub(crate) fn holds_data(&self) -> bool {
+        let names = self.names().unwrap_or_default();
+        names
+            .iter()
+            .any(|name| name != KEPT && name != LOST_AND_FOUND)
     }
 
     /// What a name is just now; `None` if it went away: etcd removes old logs as it runs.

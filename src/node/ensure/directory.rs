@@ -24,6 +24,9 @@ pub(super) fn enter(
     desired: &Directory,
 ) -> Result<(), Failed> {
     let path = root.wanted(&desired.path)?;
+    if desired.data {
+        super::mount::refuse_unmounted(root, &desired.path)?;
+    }
     let found = fs::symlink_metadata(&path).ok();
     if found.as_ref().is_some_and(|found| !found.is_dir()) {
         return Err(Failed::foreign(&desired.path));

@@ -7,6 +7,7 @@ mod absent;
 mod directory;
 mod file;
 mod link;
+mod mount;
 mod owned;
 mod port;
 mod timer_helper;

@@ -61,6 +61,7 @@ pub(super) fn fact(
     } else if found.is_dir() {
         fact.populated = ensure::is_populated(&path);
         if ledger.is_data(&query.path) {
+            fact.populated = Tree::open(&path).is_ok_and(|data| data.holds_data());
             fact.stranger = Tree::open(&path)
                 .ok()
                 .and_then(|tree| tree.stranger())

@@ -10,11 +10,8 @@ use crate::{
     failure::Failed,
     record,
     root::Root,
-    tree::{LOST_AND_FOUND, Tree},
+    tree::{KEPT, LOST_AND_FOUND, Tree},
 };
-
-/// Where data is kept beside the directory that it was in.
-const KEPT: &str = "deleted";
 
 /// Moves a directory to `<parent>/deleted/<name>-<UTC time>`, root's alone. One that was there
 /// before us, or has a file system of its own, stays and its content is moved below itself. Answers

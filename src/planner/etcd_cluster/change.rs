@@ -1,6 +1,6 @@
 //! Which changes of an existing cluster are refused at plan, and the way to them.
 
-use super::{desired::Desired, leave, readdress, relocate, takeover};
+use super::{desired::Desired, leave, readdress, takeover};
 use crate::problem::Problems;
 
 /// Compares what is with what is configured; collects what this release does not do.
@@ -18,7 +18,7 @@ pub(super) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
     }
     leave::check(prior, wanted, problems);
     readdress::check(prior, wanted, problems);
-    relocate::refuse(prior, wanted, problems);
+
     takeover::refuse(prior, wanted, problems);
     if prior.issuer.name != wanted.issuer.name {
         other_ca(prior, wanted, problems);

@@ -63,6 +63,7 @@ const CHECKS: [Check<View>; 28] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.wanted, problems);
+            relocate::refuse(before, &view.wanted, view.is_rerouted, problems);
         }
     }),
     row(

@@ -74,7 +74,7 @@ impl Manifest {
             bootstrapped: self.bootstrapped,
             restored: self.restored.clone(),
             origin: self.origin.clone(),
-            disks: Some(self.disks.clone()),
+            disks: self.origin.is_none().then(|| self.disks.clone()),
         }
     }
 
@@ -135,5 +135,7 @@ impl Manifest {
 
 /// Where the member on a host has its data now, or will have it at first.
 pub(super) fn disks_on(desired: &Desired, host: &HostFacts) -> Disks {
-    Manifest::on(host).map_or_else(|| desired.disks.clone(), |manifest| manifest.disks)
+    // One that another tool still runs has its data where that tool put it.
+    let own = Manifest::on(host).filter(|manifest| manifest.origin.is_none());
+    own.map_or_else(|| desired.disks.clone(), |manifest| manifest.disks)
 }

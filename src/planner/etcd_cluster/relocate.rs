@@ -88,7 +88,12 @@ fn may_relocate(
 }
 
 /// Refuses a change of directories that cannot be made, or not together with another change.
-pub(super) fn refuse(before: &Desired, wanted: &Desired, problems: &mut Problems) {
+pub(super) fn refuse(
+    before: &Desired,
+    wanted: &Desired,
+    is_rerouted: bool,
+    problems: &mut Problems,
+) {
     if before.disks == wanted.disks {
         return;
     }
@@ -107,7 +112,7 @@ pub(super) fn refuse(before: &Desired, wanted: &Desired, problems: &mut Problems
     }
     let others = [
         ("version", before.version != wanted.version),
-        ("nodes", before.nodes != wanted.nodes),
+        ("nodes", is_rerouted || before.nodes != wanted.nodes),
         ("issuer", before.issuer.name != wanted.issuer.name),
         ("take_over", before.trust != wanted.trust),
         (
@@ -258,7 +263,7 @@ mod tests {
             .files
             .insert("/srv/wal".to_owned(), of_member);
         admit(&moved(1), &seen, &mut problems);
-        refuse(&desired(1), &moved(1), &mut problems);
+        refuse(&desired(1), &moved(1), false, &mut problems);
         let places: Vec<_> = problems
             .0
             .iter()

@@ -41,23 +41,31 @@ pub(super) async fn all(
     };
     let (facts, troubles) = hosts.observe_all(&owner, limit, request).await;
     let mut observed = Observed::of(facts);
-    let seem_lost = without_data(desired, &observed);
-    for key in desired.nodes.keys() {
-        let is_elsewhere = observed.is_on_other_disks(desired, key);
-        if !is_elsewhere && !seem_lost.contains(&key) {
-            continue;
-        }
-        let mut again = request(key);
-        again
+    let again = |observed: &Observed, key: &NodeKey| {
+        let mut request = request(key);
+        request
             .files
             .extend(data(&observed.located(desired, key), key));
-        let fact = match tokio::time::timeout(limit, hosts.observe(key, again)).await {
-            Ok(Ok(response)) => Fact::Known(from_response(response, &owner)),
+        let (key, owner) = (key.clone(), &owner);
+        async move {
+            let response = tokio::time::timeout(limit, hosts.observe(&key, request)).await;
+            Some(Fact::Known(from_response(response.ok()?.ok()?, owner)))
+        }
+    };
+    for key in desired.nodes.keys() {
+        if observed.is_on_other_disks(desired, key) {
             // Data that was not looked for must not count as lost.
-            _ if is_elsewhere => Fact::Unknown("it stopped answering".to_owned()),
-            _ => continue,
-        };
-        observed.hosts.insert(key.clone(), fact);
+            let fact = again(&observed, key)
+                .await
+                .unwrap_or_else(|| Fact::Unknown("it stopped answering".to_owned()));
+            observed.hosts.insert(key.clone(), fact);
+        }
+    }
+    // Last, so that no member list is newer than this look.
+    for key in without_data(desired, &observed) {
+        if let Some(fact) = again(&observed, key).await {
+            observed.hosts.insert(key.clone(), fact);
+        }
     }
     (observed.hosts, troubles)
 }

@@ -1,6 +1,6 @@
 //! What is put on a host: user, directories, programs, files, units that start at boot.
 
-use host::proto::control_unit_request::Verb;
+use host::proto::{control_unit_request::Verb, failure::Kind};
 use planner::{
     etcd_cluster::{self as cluster, Desired, Note, Phase, names},
     name::NodeKey,
@@ -71,9 +71,18 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    /// The manifest names the new directories only when the former ones are empty.
+    /// The manifest names the new directories only after the former data was moved aside.
     pub(super) async fn change_disks(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        self.set_aside(key).await?;
+        match self.set_aside(key).await {
+            // A disk that is full or read-only may be why the data moves. What stays there belongs to no member any more.
+            Err(error)
+                if error.failed_with(Kind::DiskFull)
+                    || error.failed_with(Kind::PermissionDenied) =>
+            {
+                tracing::warn!(%error, "the former data stays where it is");
+            }
+            other => drop(other?),
+        }
         let mut items = vec![cluster::user(self.desired)];
         items.extend(cluster::handed_over(self.desired, key));
         self.write_down(key, Note::Relocated, self.request(items))

@@ -163,10 +163,16 @@ impl ClusterWork<'_> {
         let mut hint = common::journal(&unit, &self.hosts.target(key).host);
         if !held(&self.notes).is_bootstrapped() {
             // etcd makes its log before it reads all options, and writes the members into it later.
-            let data = self.for_now(key).paths(key).data;
+            let moves = self
+                .for_now(key)
+                .paths(key)
+                .directories()
+                .into_iter()
+                .map(|path| format!("mv {path} {path}.before"));
+            let moves = moves.collect::<Vec<_>>().join(" && ");
             hint = format!(
                 "{hint} If an earlier start of this new cluster failed, its data names no members: on each host stop the \
-                 unit, move the data away (here `systemctl stop {unit} && mv {data}/member {data}.before`), and \
+                 unit, move the data away (here `systemctl stop {unit} && {moves}`), and \
                  apply again."
             );
         }
