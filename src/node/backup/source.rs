@@ -133,7 +133,8 @@ fn choose(mut sources: Vec<Source>, here: &str) -> Result<Source, String> {
 /// Why a member gives no reliable snapshot.
 fn fault(fact: &EtcdFact) -> Option<String> {
     let is_corrupt = |alarm: &crate::proto::EtcdAlarm| {
-        alarm.kind == "CORRUPT" && alarm.member_id == fact.member_id
+        // etcd 3.5 names no member, so each may be the one.
+        alarm.kind == "CORRUPT" && [0, fact.member_id].contains(&alarm.member_id)
     };
     if !fact.reachable {
         Some(fact.error.clone())
@@ -211,5 +212,21 @@ mod tests {
             why,
             "a: connection refused; b: it is a learner; c: its data is corrupt; d: it sees no quorum ()"
         );
+    }
+
+    #[test]
+    fn an_alarm_that_names_no_member_rules_out_all() {
+        let alarms = vec![EtcdAlarm {
+            member_id: 0,
+            kind: "CORRUPT".to_owned(),
+        }];
+        let fact = EtcdFact {
+            reachable: true,
+            linearizable: true,
+            member_id: 7,
+            alarms,
+            ..EtcdFact::default()
+        };
+        assert!(fault(&fact).is_some());
     }
 }
