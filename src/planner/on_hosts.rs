@@ -281,12 +281,18 @@ pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
 }
 
 /// Puts nodes first that are on their new machines already: a change that was cut off has moved them. Gives how many.
-pub fn begun<D: OnHosts>(before: &D, moves: &mut [NodeKey], seen: &Observed) -> usize {
+pub fn begun<D: OnHosts>(
+    before: &D,
+    moves: &mut [NodeKey],
+    seen: &Observed,
+    known: &Observed,
+) -> usize {
     let is_there = |key: &NodeKey| {
         let owner = seen.host(key).and_then(|host| host.owner.as_ref());
         owner.is_some_and(|owner| owner.id == before.id())
     };
-    moves.sort_by_key(|key| !is_there(key));
+    // Then dead ones: no member can be added beside them.
+    moves.sort_by_key(|key| (!is_there(key), known.is_healthy(key)));
     moves.iter().filter(|key| is_there(key)).count()
 }
 
@@ -296,7 +302,7 @@ pub fn outlook_of_moves<D: OnHosts>(
     before: &D,
     mut moves: Vec<NodeKey>,
 ) -> Outlook {
-    let begun = begun(before, &mut moves, &view.seen);
+    let begun = begun(before, &mut moves, &view.seen, &view.known);
     let (there, rest) = moves.split_at(begun);
     let mut known = view.known.clone();
     let fact = |key: &NodeKey| Some((key.clone(), view.seen.hosts.get(key)?.clone()));

@@ -215,9 +215,12 @@ pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
     let moves = moves(before, wanted);
     let stays = before.nodes.len() - former.len();
     if stays == 0 && moves.len() < 2 {
-        problems.error(&["nodes"], "No member would stay",
+        problems.error(
+            &["nodes"],
+            "No member would stay",
             "The new host gets its data from a member that stays. Add it as one more node, and apply; then take the former node \
-             away. Nothing was changed.");
+             away. Nothing was changed.",
+        );
         return;
     }
     let is_restored = wanted.restore_trigger().is_some()
@@ -572,5 +575,25 @@ mod tests {
         let mut problems = Problems::default();
         check(&desired(1), &wanted, &mut problems);
         assert_eq!(problems.0[0].summary, "No member would stay");
+    }
+
+    #[test]
+    fn a_voter_without_data_is_out_before_a_new_node_joins() {
+        let (wanted, mut seen) = changed(|wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("4"), node);
+        });
+        lose_data(&wanted, &mut seen, "3");
+        let steps = steps(&wanted, &seen);
+        assert!(steps[0].ends_with("of 3, whose data is lost"), "{steps:?}");
+    }
+
+    #[test]
+    fn of_several_moves_that_of_a_dead_member_comes_first() {
+        let before = desired(3);
+        let (mut known, mut moves) = (observed(&before), ["1", "2", "3"].map(key));
+        silence(&mut known, "3");
+        crate::on_hosts::begun(&before, &mut moves, &Observed::default(), &known);
+        assert_eq!(moves, ["3", "1", "2"].map(key));
     }
 }

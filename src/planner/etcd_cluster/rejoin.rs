@@ -14,8 +14,7 @@ use super::{
     permission::denied,
     render::{files_to_join, parse},
     safety::{may_disrupt, may_disrupt_later},
-    step::Removal,
-    step::{Plan, Step, mended},
+    step::{Plan, Removal, Step, mended},
 };
 use crate::{
     facts::{HostFacts, MemberFact, UnitFact},
@@ -110,6 +109,17 @@ pub(super) fn rejoin(desired: &Desired, observed: &Observed, nodes: &[&NodeKey],
     needs.sort_by_key(|(need, key, _)| (*need, *key));
     let obstacle = obstacle(desired, observed);
     let denied = denied(desired, observed).map(|[why, way]| format!("{why}; {way}"));
+    // etcd adds no member unless the live voters are a quorum of the larger cluster.
+    if obstacle.is_none() && matches!(needs.first(), Some((Need::Add, ..))) {
+        for (need, key, _) in &mut needs {
+            if !observed.is_healthy(key)
+                && let Some(step) = make_way(desired, observed, &[key])
+            {
+                plan.steps.push(step);
+                *need = Need::Add;
+            }
+        }
+    }
     for (need, key, host) in needs {
         if let Some(denied) = &denied
             && !matches!(need, Need::Unknown | Need::Close(_))

@@ -67,7 +67,11 @@ async fn on_the_way<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
     };
     let limit = timeouts::limit(&change.planned, "read");
     let (facts, _) = K::observe(&target, Stage::Change, limit).await;
-    let begun = begun(&before, &mut moves, &Observed::of(facts));
+    let known = Observed::load(&change.private)
+        .ok()
+        .flatten()
+        .unwrap_or_default();
+    let begun = begun(&before, &mut moves, &Observed::of(facts), &known);
     let with = |count: usize| {
         let mut planned = change.planned.clone();
         let mut nodes = planned.get("nodes").as_map().cloned().unwrap_or_default();
