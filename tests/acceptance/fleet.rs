@@ -82,5 +82,22 @@ fn a_cluster_that_fails_stops_later_waves_and_no_neighbour() -> Outcome {
         assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.6.16"));
     }
     site.expect_no_change()?;
+
+    events[0].etcdctl(&["snapshot", "save", "/root/events.db"])?;
+    events[0].etcdctl(&["put", "later", "x"])?;
+    fs::copy(
+        events[0].host.root_directory().join("root/events.db"),
+        site.directory().join("events.db"),
+    )?;
+    let restore = "2480, restore = { from = \"./events.db\", trigger = \"now\" }";
+    site.write(
+        "map.tf",
+        &map.replace("wave = 2", "wave = 3").replace("2480", restore),
+    )?;
+    unnoticed(&k8s, || {
+        site.apply()?.expect_ok();
+        Ok(())
+    })?;
+    assert_eq!(events[0].etcdctl(&["get", "later"])?, "");
     site.down()
 }

@@ -43,6 +43,27 @@ resource "etcd_cluster" "this" {
   delete_data               = var.delete_data
   forget_unreachable        = var.forget_unreachable
 
+  dynamic "restore" {
+    for_each = var.restore[*]
+    content {
+      from       = restore.value.from
+      trigger    = restore.value.trigger
+      gone_nodes = restore.value.gone_nodes
+      cluster    = restore.value.cluster
+      identity   = var.restore_identity
+
+      dynamic "s3" {
+        for_each = restore.value.s3[*]
+        content {
+          bucket   = s3.value.bucket
+          prefix   = lookup(s3.value, "prefix", null)
+          region   = lookup(s3.value, "region", null)
+          endpoint = lookup(s3.value, "endpoint", null)
+        }
+      }
+    }
+  }
+
   dynamic "timeouts" {
     for_each = length(var.timeouts) > 0 ? [var.timeouts] : []
     content {

@@ -213,3 +213,22 @@ variable "backup_schedule" {
   type        = string
   default     = null
 }
+
+variable "restore" {
+  description = "As the block of the resource. The credentials for its bucket come from the environment."
+  type = object({
+    from       = string
+    trigger    = optional(string)
+    gone_nodes = optional(list(string))
+    cluster    = optional(string)
+    s3         = optional(map(string))
+  })
+  default = null
+}
+
+variable "restore_identity" {
+  description = "What opens the backup that restore names."
+  type        = string
+  default     = null
+  ephemeral   = true
+}

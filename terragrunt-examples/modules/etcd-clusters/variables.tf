@@ -3,6 +3,20 @@ variable "issuer" {
   type        = any
 }
 
+variable "issuer_password" {
+  description = "Password of the provisioner of a CA that others run."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "restore_identity" {
+  description = "What opens the backup that restore names."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
 variable "defaults" {
   description = "Settings of the module etcd-cluster that all clusters share."
   type        = any
@@ -35,6 +49,6 @@ locals {
     "defragmentation_hour", "data_dir", "wal_dir", "server_sans", "take_over", "certificate_lifetime", "renewal_timers",
     "renew_trigger", "user", "release_sha256", "heartbeat_interval_ms", "election_timeout_ms", "snapshot_count",
     "quota_backend_bytes", "auto_compaction_mode", "auto_compaction_retention", "extra_options", "deletion_protection",
-    "delete_data", "forget_unreachable", "timeouts", "backup", "backup_schedule",
+    "delete_data", "forget_unreachable", "timeouts", "backup", "backup_schedule", "restore",
   ]
 }

@@ -9,12 +9,29 @@ variable "issuer" {
   type        = any
 }
 
+variable "issuer_password" {
+  description = "Password of the provisioner of a CA that others run."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
+variable "restore_identity" {
+  description = "What opens the backup that restore names."
+  type        = string
+  default     = null
+  ephemeral   = true
+}
+
 module "cluster" {
   source   = "../../etcd-cluster"
   for_each = var.clusters
 
   name                      = each.key
   issuer                    = var.issuer
+  issuer_password           = var.issuer_password
+  restore_identity          = var.restore_identity
+  restore                   = lookup(each.value, "restore", null)
   nodes                     = each.value.nodes
   api_servers               = lookup(each.value, "api_servers", {})
   etcd_version              = lookup(each.value, "etcd_version", null)
