@@ -38,6 +38,19 @@ fn cluster() -> Type {
     ])
 }
 
+/// A key for each cluster, from its name and id. No namesake gets the bare name: a check would pass for the wrong one.
+fn keys(clusters: &[(&str, &str)]) -> Vec<String> {
+    let key = |(name, id): &(&str, &str)| match clusters
+        .iter()
+        .filter(|(other, _)| other == name)
+        .count()
+    {
+        1 => (*name).to_owned(),
+        _ => format!("{name}/{id}"),
+    };
+    clusters.iter().map(key).collect()
+}
+
 fn value(cluster: &Cluster) -> Value {
     let number = |number: usize| Value::integer(i64::try_from(number).unwrap_or(i64::MAX));
     let bytes = |number: u64| Value::integer(i64::try_from(number).unwrap_or(i64::MAX));
@@ -108,7 +121,11 @@ impl DataSource for EtcdStatus {
                         Type::list(Type::String),
                         "What is not well, the worst first, each with the name of what it is about.",
                     ),
-                    computed("clusters", Type::map(cluster()), "The clusters by name."),
+                    computed(
+                        "clusters",
+                        Type::map(cluster()),
+                        "The clusters by name. Several of one name are each `NAME/ID`, with the `id` of their resource.",
+                    ),
                     computed("text", Type::String, "All of it as a table."),
                     computed(
                         "html",
@@ -140,8 +157,14 @@ impl DataSource for EtcdStatus {
         let fleet = gather(&Reach::of(&context), &asked, Depth::Facts)
             .await
             .fleet();
-        let clusters = fleet.clusters.iter();
-        let clusters = clusters.map(|cluster| (cluster.name.clone(), value(cluster)));
+        let names: Vec<_> = fleet
+            .clusters
+            .iter()
+            .map(|cluster| (&*cluster.name, &*cluster.id))
+            .collect();
+        let clusters = keys(&names)
+            .into_iter()
+            .zip(fleet.clusters.iter().map(value));
         state.set("health", Value::string(fleet.health.as_str()));
         let problems = fleet.sentences();
         state.set(
@@ -152,5 +175,14 @@ impl DataSource for EtcdStatus {
         state.set("text", Value::string(table(&fleet)));
         state.set("html", Value::string(page(&fleet)));
         (state, Diagnostics::new())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn no_cluster_hides_another_of_its_name() {
+        let keys = super::keys(&[("events", "a"), ("k8s", "b"), ("k8s", "c")]);
+        assert_eq!(keys, ["events", "k8s/b", "k8s/c"]);
     }
 }
