@@ -38,6 +38,11 @@ pub(crate) fn read(path: &Path) -> io::Result<Content> {
     })?)
 }
 
+/// The same as text; `None` if there is none.
+pub(crate) fn text(path: &Path) -> Option<String> {
+    String::from_utf8(read(path).ok()?.bytes).ok()
+}
+
 /// The same of what is open already.
 pub(crate) fn content(file: File) -> io::Result<Content> {
     let found = file.metadata()?;

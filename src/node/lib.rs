@@ -31,6 +31,7 @@ mod maintenance;
 mod membership;
 mod name_service;
 mod observe;
+mod other_jobs;
 mod port;
 mod program;
 mod record;

@@ -522,7 +522,12 @@ impl Node for Service {
     ) -> Answer<wire::TakeOverResponse> {
         let about = About::new("TakeOver", &request);
         let request = request.into_inner();
-        let about = about.of(&request.owner, &request.unit);
+        let subject = if request.retired_job.is_empty() {
+            &request.unit
+        } else {
+            &request.retired_job
+        };
+        let about = about.of(&request.owner, subject);
         self.change(about, move |root, by| {
             takeover::take_over(root, &request, by)
         })

@@ -9,7 +9,7 @@ use crate::{
     ensure::{self, DesiredFile, Tenure},
     failure::Failed,
     ledger::{ItemKind, Ledger, Standing, has_extension, is_secret},
-    lock, program,
+    lock, other_jobs, program,
     proto::{
         CopiedFile, Outcome, TakeOverRequest, TakeOverResponse, control_unit_request::Verb,
         failure::Kind,
@@ -33,6 +33,12 @@ pub(crate) fn take_over(
     request: &TakeOverRequest,
     operator: &str,
 ) -> Result<TakeOverResponse, Failed> {
+    if !request.retired_job.is_empty() {
+        // Jobs of two clusters may stand in one table.
+        let _lock = lock::host(root, operator)?;
+        let outcome = other_jobs::retire(root, &request.retired_job)?.into();
+        return Ok(TakeOverResponse { outcome });
+    }
     let mut outcome = Outcome::NotNeeded;
     let mut copies = request.copies.iter();
     // The tool may renew them until it is stopped; afterwards there may be none.

@@ -87,8 +87,8 @@ pub struct HostFacts {
     /// Every etcd that runs there, ours or not. Never kept: it matters only before a member is taken over.
     #[serde(skip)]
     pub processes: Vec<Process>,
-    /// Files of cron that do something for etcd. Never kept either.
-    #[serde(skip)]
+    /// What other tools run for etcd: lines and scripts of cron, timers, renewers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<String>,
 }
 
@@ -107,6 +107,10 @@ pub struct Process {
     pub configuration: String,
     /// It runs in a container.
     pub is_contained: bool,
+    /// Files with variables that its service reads.
+    pub environment_files: Vec<String>,
+    /// Its service starts at boot.
+    pub is_enabled: bool,
 }
 
 /// A user of the host.

@@ -5,6 +5,7 @@
 //! strictness: a name that the version does not know would vanish without a word.
 
 mod chosen;
+pub(crate) mod found;
 mod page;
 mod token;
 mod unfit;

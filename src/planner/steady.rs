@@ -36,6 +36,7 @@ fn steady(host: &HostFacts) -> HostFacts {
     host.cut_off.clear();
     host.space.clear();
     host.accounts.clear();
+    host.processes.clear();
     host.ca_error.clear();
     for file in host.files.values_mut() {
         file.modified_ms = 0;

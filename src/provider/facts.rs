@@ -95,6 +95,8 @@ pub(crate) fn process(process: proto::EtcdProcess) -> Process {
         environment: process.environment.into_iter().collect(),
         configuration: process.configuration,
         is_contained: process.is_contained,
+        environment_files: process.environment_files,
+        is_enabled: process.is_enabled,
     }
 }
 

@@ -29,6 +29,8 @@ impl Sent for proto::ObserveResponse {
         self.jobs.make_printable();
         self.log.make_printable();
         self.shown.make_printable();
+        self.stopped.make_printable();
+        self.ca_units.make_printable();
     }
 }
 impl Sent for proto::EtcdProcess {
@@ -38,6 +40,7 @@ impl Sent for proto::EtcdProcess {
         self.user.make_printable();
         self.arguments.make_printable();
         self.environment.make_printable();
+        self.environment_files.make_printable();
     }
 }
 impl Sent for proto::IssuerFact {

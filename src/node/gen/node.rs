@@ -315,7 +315,7 @@ pub struct ObserveResponse {
     pub issuers: ::prost::alloc::vec::Vec<IssuerFact>,
     #[prost(message, repeated, tag = "16")]
     pub processes: ::prost::alloc::vec::Vec<EtcdProcess>,
-    /// Jobs of cron that speak of etcd or of certificates, each as "file: line".
+    /// What other tools run for etcd or its certificates: lines and scripts of cron, timers, renewers.
     #[prost(string, repeated, tag = "17")]
     pub jobs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The last lines of the log, each a JSON object, the newest last.
@@ -327,6 +327,12 @@ pub struct ObserveResponse {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// Each etcd that has a service and does not run, as that service would start it.
+    #[prost(message, repeated, tag = "30")]
+    pub stopped: ::prost::alloc::vec::Vec<EtcdProcess>,
+    /// Services that run a step-ca, ours or not.
+    #[prost(string, repeated, tag = "31")]
+    pub ca_units: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// An etcd that runs, as the kernel knows it.
 #[allow(clippy::all)]
@@ -355,6 +361,12 @@ pub struct EtcdProcess {
     /// It runs in a container: its paths are not those of the host.
     #[prost(bool, tag = "8")]
     pub is_contained: bool,
+    /// Files with variables that its service reads.
+    #[prost(string, repeated, tag = "9")]
+    pub environment_files: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Its service starts at boot.
+    #[prost(bool, tag = "10")]
+    pub is_enabled: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1639,6 +1651,9 @@ pub struct TakeOverRequest {
     /// Without it nothing but the copies is made, and the rest is checked.
     #[prost(bool, tag = "8")]
     pub stops: bool,
+    /// One of the jobs that Observe tells. With it, that job is switched off and nothing else is done.
+    #[prost(string, tag = "9")]
+    pub retired_job: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

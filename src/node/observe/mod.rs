@@ -93,6 +93,11 @@ fn panicked(error: &JoinError) -> Failed {
 fn look(root: &Root, request: &ObserveRequest) -> Result<ObserveResponse, Failed> {
     let ledger = Ledger::load(root)?;
     let is_wanted = |name: &String| request.whole_ledger || request.owners.contains(name);
+    let others = if request.strangers {
+        stranger::all(root, &ledger)
+    } else {
+        ObserveResponse::default()
+    };
     Ok(ObserveResponse {
         files: request
             .files
@@ -125,16 +130,10 @@ fn look(root: &Root, request: &ObserveRequest) -> Result<ObserveResponse, Failed
             .filter(|entry| is_wanted(&entry.owner))
             .collect(),
         sources: host::sources(&request.peers),
-        processes: if request.strangers {
-            stranger::processes(root)
-        } else {
-            Vec::new()
-        },
-        jobs: if request.strangers {
-            stranger::jobs(root)
-        } else {
-            Vec::new()
-        },
+        processes: others.processes,
+        stopped: others.stopped,
+        ca_units: others.ca_units,
+        jobs: others.jobs,
         log: log::last(root, request.log_lines),
         shown: shown::fingerprints(&request.shown),
         space: request

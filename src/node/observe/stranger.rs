@@ -1,4 +1,4 @@
-//! Every etcd that runs here, ours or not, and what is done for it by the clock.
+//! Every etcd and step-ca here, ours or not.
 
 use std::{
     collections::HashMap,
@@ -8,16 +8,65 @@ use std::{
     path::Path,
 };
 
-use crate::{account, bounded, port::unit_of, proto::EtcdProcess, root::Root, unit};
+use crate::{
+    account, bounded,
+    ledger::Ledger,
+    other_jobs,
+    port::unit_of,
+    proto::{EtcdProcess, ObserveResponse},
+    root::Root,
+    unit::{self, file},
+};
 
-/// Where cron has its jobs.
-const CRON: [&str; 3] = ["/etc/cron.d", "/var/spool/cron/crontabs", "/var/spool/cron"];
+/// Members, CAs and jobs.
+pub(super) fn all(root: &Root, ledger: &Ledger) -> ObserveResponse {
+    let (mut processes, enabled) = (processes(root), file::enabled(root));
+    for process in &mut processes {
+        process.is_enabled = enabled.contains(&process.unit);
+        process.environment_files = file::values(root, &process.unit, "EnvironmentFile");
+        process
+            .environment_files
+            .retain(|path| root.at(path).exists());
+    }
+    let units = file::named(root, "etcd").into_iter();
+    let idle = units.filter(|unit| processes.iter().all(|process| process.unit != *unit));
+    let cas = file::named(root, "step").into_iter();
+    ObserveResponse {
+        stopped: idle.filter_map(|unit| stopped(root, unit)).collect(),
+        ca_units: cas
+            .filter(|unit| file::command(root, unit, "step-ca").is_some())
+            .collect(),
+        jobs: other_jobs::names(root, ledger),
+        processes,
+        ..ObserveResponse::default()
+    }
+}
 
-/// Words that a job has which does something for etcd or its certificates.
-const ABOUT: [&str; 3] = ["etcd", "step ca", "step-renew"];
+/// The etcd that a service would start.
+fn stopped(root: &Root, unit: String) -> Option<EtcdProcess> {
+    let arguments = file::command(root, &unit, "etcd")?;
+    let text = |path: String| bounded::text(&root.at(&path));
+    let mut variables = file::values(root, &unit, "Environment");
+    variables.extend(
+        file::values(root, &unit, "EnvironmentFile")
+            .into_iter()
+            .filter_map(text),
+    );
+    let environment = environment(variables.join("\0").replace('\n', "\0").as_bytes());
+    Some(EtcdProcess {
+        unit,
+        executable: arguments[0].clone(),
+        configuration: configuration_file(&arguments, &environment)
+            .and_then(text)
+            .unwrap_or_default(),
+        arguments,
+        environment,
+        ..EtcdProcess::default()
+    })
+}
 
 /// All processes of a program that is called etcd.
-pub(super) fn processes(root: &Root) -> Vec<EtcdProcess> {
+fn processes(root: &Root) -> Vec<EtcdProcess> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
     let found = processes.filter_map(|entry| {
         let pid = entry.file_name().to_str()?.parse().ok()?;
@@ -48,7 +97,7 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     let file = configuration_file(&arguments, &environment);
     let configuration = file.filter(|_| !is_contained).and_then(|file| {
         let path = own_root.join(file.trim_start_matches('/'));
-        String::from_utf8(bounded::read(&path).ok()?.bytes).ok()
+        bounded::text(&path)
     });
     let user = fs::metadata(place).map(|found| found.uid());
     let unit = unit_of(&text("cgroup"));
@@ -67,6 +116,7 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
         environment,
         configuration: configuration.unwrap_or_default(),
         is_contained,
+        ..EtcdProcess::default()
     })
 }
 
@@ -114,32 +164,6 @@ fn configuration_file(
     environment.get("ETCD_CONFIG_FILE").cloned()
 }
 
-/// Files of cron that speak of etcd or of certificates. Their lines may hold passwords.
-pub(super) fn jobs(root: &Root) -> Vec<String> {
-    let mut found = Vec::new();
-    for directory in CRON {
-        let entries = fs::read_dir(root.at(directory))
-            .into_iter()
-            .flatten()
-            .flatten();
-        for entry in entries {
-            let content = bounded::read(&entry.path()).map(|content| content.bytes);
-            let text = String::from_utf8(content.unwrap_or_default()).unwrap_or_default();
-            let mut lines = text.lines().map(str::trim);
-            let is_job =
-                |line: &str| !line.starts_with('#') && ABOUT.iter().any(|word| line.contains(word));
-            if lines.any(is_job) {
-                found.push(format!(
-                    "{directory}/{}",
-                    entry.file_name().to_string_lossy()
-                ));
-            }
-        }
-    }
-    found.sort();
-    found
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -162,12 +186,42 @@ mod tests {
     }
 
     #[test]
-    fn finds_jobs_of_other_tools() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let root = Root::below(directory.path());
-        fs::create_dir_all(root.at("/etc/cron.d")).expect("made");
-        let text = "# for etcd\n0 3 * * * root /opt/bin/backup-etcd.sh\n1 * * * * root date\n";
-        fs::write(root.at("/etc/cron.d/backup"), text).expect("written");
-        assert_eq!(jobs(&root), ["/etc/cron.d/backup"]);
+    fn finds_stopped_members_and_cas_by_their_units() {
+        let host = crate::test_host::TestHost::new();
+        let unit = |name: &str, text: &str| {
+            host.write(&format!("/usr/lib/systemd/system/{name}.service"), text);
+        };
+        unit(
+            "etcd-idle",
+            "Environment=ETCD_NAME=a\nEnvironmentFile=-/etc/idle\nExecStart=/usr/bin/etcd \\\n --data-dir /d\n",
+        );
+        host.write("/etc/idle", "ETCD_NAME=b\nETCD_ROOT_PASSWORD=x\n");
+        unit(
+            "etcd-backup",
+            "ExecStart=/usr/bin/etcdctl snapshot save x\n",
+        );
+        unit("etcd-masked", "ExecStart=/usr/bin/etcd\n");
+        host.write(
+            "/etc/systemd/system/step-ca.service",
+            "ExecStart=/opt/bin/step-ca ca.json\n",
+        );
+        std::os::unix::fs::symlink(
+            "/dev/null",
+            host.root().at("/etc/systemd/system/etcd-masked.service"),
+        )
+        .expect("linked");
+        let root = host.root().clone();
+        let found = crate::program::on_a_thread(move || {
+            all(&root, &Ledger::load(&root).expect("a ledger"))
+        });
+        assert_eq!(found.ca_units, ["step-ca.service"]);
+        let [member] = &found.stopped[..] else {
+            panic!("{:?}", found.stopped)
+        };
+        assert_eq!(member.arguments, ["/usr/bin/etcd", "--data-dir", "/d"]);
+        assert_eq!(
+            member.environment,
+            [("ETCD_NAME".to_owned(), "b".to_owned())].into()
+        );
     }
 }

@@ -3,6 +3,7 @@
 //! D-Bus would need a client larger than this helper's own code, for the same answers.
 
 mod facts;
+pub(crate) mod file;
 mod log;
 
 use std::time::Duration;

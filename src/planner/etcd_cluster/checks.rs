@@ -136,6 +136,11 @@ const CHECKS: [Check<View>; 28] = [
     row(CREATIONS, |view, problems| {
         takeover::check(&view.wanted, &view.seen, problems);
     }),
+    row(CHANGES, |view, problems| {
+        if let Some(before) = &view.before {
+            takeover::check_change(before, &view.wanted, &view.seen, problems);
+        }
+    }),
     row(CREATIONS, |view, problems| {
         if let Some(registered) = &view.answers.registered {
             check_name(
@@ -239,6 +244,7 @@ const CHECKS: [Check<View>; 28] = [
         if !view.seen.is_gone() {
             warnings(&view.wanted, &view.seen, problems);
             takeover::warn(&view.wanted, &view.seen, problems);
+            takeover::report(&view.wanted, &view.seen, problems);
         }
     }),
 ];

@@ -6,6 +6,7 @@ use semver::Version;
 
 use super::{
     disks::{Disks, Paths},
+    adoption::Adoption,
     former::{Former, FormerPlace},
     kept::{Trust, roots_path},
     metrics::MetricsAddress,
@@ -72,6 +73,10 @@ pub struct Config {
     pub restore: Option<Restore>,
     /// Its members are those of another tool, and keep their certificates.
     pub takes_over: bool,
+    /// `now` moves them to units of this provider.
+    pub converge: Option<String>,
+    /// Jobs of that tool that are switched off.
+    pub retire: Vec<String>,
 }
 
 /// A cluster as it should be.
@@ -135,6 +140,8 @@ pub struct Desired {
     pub passage: Option<Passage>,
     /// Whose certificates its members show and accept.
     pub trust: Trust,
+    /// How far it is taken from an older tool.
+    pub adoption: Adoption,
     /// They kept those of an older tool until now. A change that begins knows it.
     pub was_kept: bool,
     /// What an import wants to find again on a host; opaque here.
@@ -182,6 +189,12 @@ impl Desired {
         let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
         let disks = read_disks(config, problems);
         check_scope(config, problems);
+        let adoption = Adoption::read(
+            config.converge.as_deref(),
+            &config.retire,
+            config.takes_over,
+            problems,
+        );
         let user = config
             .user
             .clone()
@@ -224,6 +237,7 @@ impl Desired {
             } else {
                 Trust::Issuer
             },
+            adoption,
             was_kept: false,
             record: String::new(),
         })

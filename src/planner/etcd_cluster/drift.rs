@@ -1,6 +1,6 @@
 //! Drift in sentences.
 
-use super::{desired::Desired, findings, names, observed::Observed, place, role::Role};
+use super::{desired::Desired, findings, names, observed::Observed, place, role::Role, takeover};
 use crate::renewal::unrenewable;
 
 /// What differs on hosts that were seen: one fact each, beginning with node key and host, sorted,
@@ -24,7 +24,9 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
                 unrenewable(&format!("the {role} certificate"), fact, host.now_ms)
             })
         });
-        let found = found.chain(unrenewable);
+        let found = found
+            .chain(unrenewable)
+            .chain(takeover::stale_copies(desired, observed, key));
         let found = found.filter(|sentence| !sentence.is_empty());
         sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
     }

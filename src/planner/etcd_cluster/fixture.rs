@@ -239,6 +239,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
             bootstrapped: existing,
             restored: None,
             origin: None,
+            former_origin: None,
         };
         Manifest::new(desired, key, &noted)
     };

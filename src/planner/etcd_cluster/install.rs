@@ -56,9 +56,19 @@ pub fn kept_copies(
     key: &NodeKey,
     origin: &Origin,
 ) -> Vec<(String, String, u32)> {
-    let pairs = [(Role::Peer, &origin.peer), (Role::Server, &origin.server)];
-    let copies = pairs.into_iter().flat_map(|(role, pair)| {
-        let stem = kept::stem(&desired.name, key, role);
+    let kept = |role| kept::stem(&desired.name, key, role);
+    let mut pairs = vec![
+        (kept(Role::Peer), &origin.peer),
+        (kept(Role::Server), &origin.server),
+    ];
+    if origin.is_untouched {
+        // Backups use the client certificate of the node, and the member accepts none of the cluster's CA yet.
+        pairs.push((
+            names::certificate_stem(&desired.name, key, Role::Client.as_str()),
+            &origin.server,
+        ));
+    }
+    let copies = pairs.into_iter().flat_map(|(stem, pair)| {
         [
             (
                 pair.certificate.clone(),
@@ -69,6 +79,12 @@ pub fn kept_copies(
         ]
     });
     copies.collect()
+}
+
+/// Removes the copy that stood for the client certificate of an adopted member: the next one gets a key of its own.
+pub fn borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
+    let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    ["crt", "key"].map(|ending| Item::Absent(format!("{stem}.{ending}")))
 }
 
 /// Files, what makes units start at boot, and one reload for all of it.

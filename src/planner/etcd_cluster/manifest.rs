@@ -46,6 +46,9 @@ pub struct Manifest {
     /// Where the member on this host has its data.
     #[serde(default, skip_serializing_if = "Disks::is_default")]
     pub disks: Disks,
+    /// The same afterwards: lost copies of its certificates are made again from there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_origin: Option<Origin>,
     /// What an import wants to find again; opaque here.
     #[serde(default)]
     pub record: String,
@@ -64,6 +67,8 @@ pub(super) struct Noted {
     pub(super) origin: Option<Origin>,
     /// As [`Manifest::disks`]; none for where the configuration says.
     pub(super) disks: Option<Disks>,
+    /// As [`Manifest::former_origin`].
+    pub(super) former_origin: Option<Origin>,
 }
 
 impl Manifest {
@@ -75,6 +80,7 @@ impl Manifest {
             restored: self.restored.clone(),
             origin: self.origin.clone(),
             disks: self.origin.is_none().then(|| self.disks.clone()),
+            former_origin: self.former_origin.clone(),
         }
     }
 
@@ -103,6 +109,7 @@ impl Manifest {
             restored: noted.restored.clone(),
             origin: noted.origin.clone(),
             disks: noted.disks.as_ref().unwrap_or(&desired.disks).clone(),
+            former_origin: noted.former_origin.clone(),
             fingerprint: desired.fingerprint(),
             certificate_scope: desired.certificate_scope.clone(),
             record: desired.record.clone(),

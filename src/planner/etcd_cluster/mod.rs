@@ -1,6 +1,7 @@
 //! Clusters: from a configuration and facts to the next steps.
 
 mod admission;
+mod adoption;
 mod begun;
 mod certificate;
 mod change;
@@ -68,6 +69,7 @@ mod warnings;
 mod written;
 
 pub use admission::Registered;
+pub use adoption::Adoption;
 pub(crate) use certificate::split_sans;
 pub use certificate::{CERTIFICATE_MODE, KEY_MODE, Subject, admitted, subject};
 pub use checks::View;
@@ -78,8 +80,8 @@ pub use earlier::{Leftover, Reach, leftovers};
 pub use former::{Former, FormerPlace};
 pub use from_kept::{kept_before, stages_to_issuer};
 pub use install::{
-    before_takeover, data, handed_over, idle_timers, kept_copies, next_disks, prepared, to_start,
-    to_vote, units, user, written,
+    before_takeover, borrowed_client, data, handed_over, idle_timers, kept_copies, next_disks, prepared,
+    to_start, to_vote, units, user, written,
 };
 pub use kept::{Trust, roots as kept_roots, server_name, stem as kept_stem};
 pub use leave::knowing;

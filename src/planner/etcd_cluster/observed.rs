@@ -2,7 +2,12 @@
 
 use std::borrow::Cow;
 
-use super::{Desired, manifest::Manifest, manifest::disks_on, names, origin::Origin};
+use super::{
+    Desired,
+    manifest::{Manifest, disks_on},
+    names,
+    origin::Origin,
+};
 use crate::{
     facts::{EtcdFact, Fact, MemberFact},
     name::{Name, NodeKey},
@@ -55,8 +60,19 @@ impl Observed {
     }
 
     /// The member that another tool still runs in the place of that of a node.
-    pub(super) fn origin(&self, key: &NodeKey) -> Option<Origin> {
+    pub fn origin(&self, key: &NodeKey) -> Option<Origin> {
         self.manifest(key)?.origin
+    }
+
+    /// Whether the cluster is adopted and no more: another tool runs its members, and no apply has begun to stop one.
+    pub(super) fn is_adopted(&self) -> bool {
+        let mut manifests = self
+            .hosts
+            .keys()
+            .filter_map(|key| self.manifest(key))
+            .peekable();
+        manifests.peek().is_some()
+            && manifests.all(|manifest| manifest.origin.is_some_and(|origin| origin.is_untouched))
     }
 
     /// Whether the cluster had its first quorum, by what any host wrote down.

@@ -15,6 +15,9 @@ pub struct Origin {
     pub server: Pair,
     /// Files with the roots that it trusts.
     pub roots: Vec<String>,
+    /// No apply has begun to stop it. Older builds began at once.
+    #[serde(default)]
+    pub is_untouched: bool,
 }
 
 /// A certificate and its key.

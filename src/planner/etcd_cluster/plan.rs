@@ -63,7 +63,9 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
 /// hold. Hosts that were not seen are left alone once the cluster exists; a cluster that is being
 /// made waits for all.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
-    plan_for(desired, observed, findings::all(desired, observed))
+    let mut plan = plan_for(desired, observed, findings::all(desired, observed));
+    plan.steps.splice(0..0, takeover::upkeep(desired, observed));
+    plan
 }
 
 /// What can be done for a cluster that exists while its CA signs nothing.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     admission::Registered,
+    adoption::Adoption,
     begun::identified,
     checks::{View, check},
     desired::Desired,
@@ -99,6 +100,7 @@ impl OnHosts for Desired {
         let is_other = before.issuer.name != self.issuer.name;
         self.former_issuer = is_other.then(|| before.issuer.clone());
         self.was_kept = before.trust == Trust::Kept && self.trust == Trust::Issuer;
+        self.adoption.converges |= takeover::is_next_change(before, &self);
         self
     }
 
@@ -163,6 +165,7 @@ impl OnHosts for Desired {
             }),
             former_issuer: None,
             is_renewed: false,
+            adoption: Adoption::default(),
             was_kept: false,
             id: String::new(),
             record: String::new(),

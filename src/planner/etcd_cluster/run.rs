@@ -132,6 +132,8 @@ pub enum Note {
     Found(Origin),
     /// Its data is where the configuration says from now on.
     Relocated,
+    /// That tool's unit is stopped next. From then on every apply goes on with the takeover.
+    TakenOver,
 }
 
 /// What hosts have written down last, as far as steps change it.
@@ -165,12 +167,18 @@ impl Notes {
             Note::OwesRestart => noted.started_with.clear(),
             Note::Started => {
                 noted.started_with = fingerprint(desired, key, &desired.nodes[key]);
-                noted.origin = None;
+                noted.former_origin = noted.origin.take().or(noted.former_origin);
             }
             Note::Bootstrapped => noted.bootstrapped = true,
             Note::Restored(restored) => noted.restored = Some(restored),
             Note::Found(origin) => noted.origin = Some(origin),
             Note::Relocated => noted.disks = None,
+            Note::TakenOver => {
+                noted.bootstrapped = true;
+                if let Some(origin) = &mut noted.origin {
+                    origin.is_untouched = false;
+                }
+            }
         }
         Manifest::new(desired, key, &noted)
     }

@@ -21,7 +21,8 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
         .chain(alarms(desired, observed))
         .chain(desired.nodes.keys().filter_map(|key| {
             let unit = observed.origin(key)?.unit;
-            Some(format!("{unit} still runs {}", desired.called(key)))
+            let is_due = desired.adoption.converges || !observed.is_adopted();
+            is_due.then(|| format!("{unit} still runs {}", desired.called(key)))
         }))
         .chain(
             membership::unknown_members(desired, observed)

@@ -111,6 +111,18 @@ pub enum Step {
         /// What runs it.
         unit: String,
     },
+    /// Writes down that the cluster is known, and leaves its member running as it is.
+    Adopt {
+        /// On which node.
+        node: NodeKey,
+    },
+    /// Switches off a job of an older tool.
+    RetireJob {
+        /// On which node.
+        node: NodeKey,
+        /// As its host calls it.
+        job: String,
+    },
     /// Stops a member that another tool runs, for good, and starts it with its data.
     TakeOver {
         /// Of which node.
@@ -307,6 +319,8 @@ impl Step {
             Self::KeepCertificates { node, unit } => {
                 quiet(node, format!("copy the certificates of {unit} on {node}"))
             }
+            Self::Adopt { node } => quiet(node, format!("adopt {node} as it runs")),
+            Self::RetireJob { node, job } => quiet(node, format!("retire {job} on {node}")),
             Self::TakeOver {
                 node,
                 unit,

@@ -3,7 +3,7 @@
 
 use semver::Version;
 
-use super::{desired::Desired, names, observed::Observed};
+use super::{desired::Desired, kept::Trust, names, observed::Observed};
 use crate::{
     facts::{FileFact, FileKind},
     problem::Problems,
@@ -17,7 +17,10 @@ const CHECKS_NAMES: Version = Version::new(3, 5, 15);
 pub(super) fn check_settings(before: Option<&Desired>, wanted: &Desired, problems: &mut Problems) {
     let stands = before.map(faults).unwrap_or_default().0;
     for mut fault in faults(wanted).0 {
-        fault.is_error = !stands.contains(&fault);
+        // A cluster of another tool runs its version already.
+        let is_found =
+            before.is_none() && wanted.trust == Trust::Kept && fault.place == ["version"];
+        fault.is_error = !is_found && !stands.contains(&fault);
         problems.0.push(fault);
     }
 }

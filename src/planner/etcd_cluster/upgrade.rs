@@ -51,7 +51,11 @@ pub(super) fn runs_another(desired: &Desired, observed: &Observed, key: &NodeKey
 /// There is no way to it, or not now.
 pub fn path(desired: &Desired, observed: &Observed) -> Result<Vec<Version>, Refusal> {
     let wanted = &desired.version;
-    let keys = desired.nodes.keys();
+    // What adopted members run is up to the older tool.
+    let keys = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.origin(key).is_none());
     let running: BTreeSet<Version> = keys
         .filter_map(|key| running(desired, observed, key))
         .collect();

@@ -47,6 +47,8 @@ fn decisive() -> impl Iterator<Item = &'static str> {
         "user",
         "restore",
         "take_over",
+        "converge",
+        "retire",
     ];
     let options = options::attributes().map(|(attribute, _)| attribute);
     own.into_iter().chain(options).chain(["extra_options"])
@@ -148,6 +150,8 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         archives: Archives::default(),
         restore: restore(values),
         takes_over: values.get("take_over").as_bool() == Some(true),
+        converge: text(values, "converge"),
+        retire: texts(values, "retire"),
     }
 }
 

@@ -67,6 +67,7 @@ pub(super) async fn all(
             observed.hosts.insert(key.clone(), fact);
         }
     }
+    super::takeover::add_originals(hosts, &mut observed, limit).await;
     (observed.hosts, troubles)
 }
 
@@ -260,6 +261,10 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         ..CertificateQuery::default()
     });
     if desired.trust == Trust::Kept {
+        certificates.push(CertificateQuery {
+            path: desired.trusted_path(),
+            ..CertificateQuery::default()
+        });
         certificates.extend([Role::Peer, Role::Server].map(|role| {
             let stem = kept_stem(&desired.name, key, role);
             CertificateQuery {

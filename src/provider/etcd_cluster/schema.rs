@@ -98,9 +98,21 @@ fn wanted() -> Vec<Attribute> {
         Attribute::optional(
             "take_over",
             Type::Bool,
-            "Takes over the members that another tool runs on these hosts, with their data, instead of making new ones: \
+            "Adopts the members that another tool runs on these hosts, without a restart, instead of making new ones: \
              [how](../guides/take-over-an-existing-cluster.md). They keep the certificates that their clients trust for as \
              long as it is `true`. Taken out later, it makes them go to certificates of `issuer`. Default: `false`.",
+        ),
+        Attribute::optional(
+            "converge",
+            Type::String,
+            "`now` moves adopted members to the units, paths, user, version and options of this configuration, with one \
+             restart each. Without it they do so with the next change of an option or the version.",
+        ),
+        Attribute::optional(
+            "retire",
+            Type::list(Type::String),
+            "Cron jobs, timers and renewers of the older tool to switch off while `take_over` is set, as the plan names \
+             them: `\"1: etcd-backup.timer\"`. Taking one out of the list does not switch it on again.",
         ),
         Attribute::optional(
             "client_port",

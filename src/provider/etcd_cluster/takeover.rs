@@ -1,12 +1,12 @@
 //! What is asked of members that another tool runs, before they are taken over.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use futures::future::join_all;
-use host::proto::{EtcdQuery, FileQuery, ObserveRequest};
+use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ObserveRequest};
 use planner::{
     check::Stage,
-    etcd_cluster::{Desired, Origin, Trust, View},
+    etcd_cluster::{Desired, Observed, Origin, Trust, View},
     facts::{EtcdFact, Fact},
     name::NodeKey,
 };
@@ -54,6 +54,33 @@ pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View)
         };
         if let Some(Fact::Known(host)) = view.seen.hosts.get_mut(key) {
             host.etcd = etcd;
+        }
+    }
+}
+
+/// Adds the certificates that adopted members use: the older tool may have renewed them. Only manifests tell their paths.
+pub(super) async fn add_originals(hosts: &Hosts, observed: &mut Observed, limit: Duration) {
+    let queries = hosts.keys().filter_map(|key| {
+        let origin = observed.origin(key).filter(|origin| origin.is_untouched)?;
+        let certificates = [origin.peer, origin.server].map(|pair| CertificateQuery {
+            path: pair.certificate,
+            ..CertificateQuery::default()
+        });
+        let request = ObserveRequest {
+            certificates: certificates.into(),
+            ..ObserveRequest::default()
+        };
+        Some(async move {
+            (
+                key,
+                tokio::time::timeout(limit, hosts.observe(key, request)).await,
+            )
+        })
+    });
+    for (key, answer) in join_all(queries).await {
+        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (answer, observed.hosts.get_mut(key)) {
+            host.certificates
+                .extend(from_response(response, "").certificates);
         }
     }
 }

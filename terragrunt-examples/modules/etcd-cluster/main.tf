@@ -27,6 +27,8 @@ resource "etcd_cluster" "this" {
   wal_dir                   = var.wal_dir
   server_sans               = var.server_sans
   take_over                 = var.take_over
+  converge                  = var.converge
+  retire                    = var.retire
   certificate_lifetime      = var.certificate_lifetime
   renewal_timers            = var.renewal_timers
   renew_trigger             = var.renew_trigger

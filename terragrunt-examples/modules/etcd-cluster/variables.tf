@@ -96,6 +96,18 @@ variable "take_over" {
   default     = null
 }
 
+variable "converge" {
+  description = "\"now\" moves adopted members to units of the provider, with one restart each."
+  type        = string
+  default     = null
+}
+
+variable "retire" {
+  description = "Jobs of the older tool to switch off, as the plan names them."
+  type        = list(string)
+  default     = null
+}
+
 variable "certificate_lifetime" {
   description = "Lifetime of certificates."
   type        = string

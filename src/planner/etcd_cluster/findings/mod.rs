@@ -111,6 +111,10 @@ fn findings(
     host: &HostFacts,
 ) -> Vec<Finding> {
     let mut found = Vec::new();
+    if !desired.adoption.converges && observed.is_adopted() {
+        // The older tool looks after its members.
+        return found;
+    }
     if let Some(origin) = observed.origin(key) {
         // Nothing else is there before.
         let sentence = format!("{} still runs its member", origin.unit);

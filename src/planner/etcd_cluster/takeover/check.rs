@@ -1,7 +1,5 @@
 //! What stands against taking a cluster over, and what a person should know before it.
 
-use std::collections::BTreeSet;
-
 use semver::Version;
 
 use crate::{
@@ -14,16 +12,16 @@ use crate::{
         origin::Origin,
         quota::mebibytes,
         refusal::Refusal,
-        render::effective,
         role::Role,
+        step::Step,
     },
-    facts::{EtcdFact, HostFacts, Process},
+    facts::{EtcdFact, HostFacts},
     name::NodeKey,
     problem::Problems,
     version,
 };
 
-use super::find::{BY_SNAPSHOT, options_of};
+use super::{find::BY_SNAPSHOT, report::report};
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
@@ -31,15 +29,24 @@ const DAY_MS: i64 = 24 * 3_600_000;
 pub(in crate::etcd_cluster) fn announce(desired: &Desired) -> Vec<String> {
     let hosts = desired.nodes.keys().map(|key| desired.called(key));
     let hosts: Vec<String> = hosts.collect();
-    vec![
+    let mut steps = vec![
         format!("install etcd {} on {}", desired.version, hosts.join(", ")),
         "copy the certificates that its members have".to_owned(),
-        "restart each member once with its data, one at a time, the leader last".to_owned(),
-        format!(
+    ];
+    if desired.adoption.converges {
+        steps.push(
+            "restart each member once with its data, one at a time, the leader last".to_owned(),
+        );
+        steps.push(format!(
             "issue further certificates from {} for each",
             desired.issuer.name
-        ),
-    ]
+        ));
+    } else {
+        steps.push("adopt the members as they run; none is restarted".to_owned());
+    }
+    let retired = desired.adoption.retired.iter().cloned();
+    steps.extend(retired.map(|(node, job)| Step::RetireJob { node, job }.to_string()));
+    steps
 }
 
 /// Refuses to take over what cannot be, or only a part of a cluster, and says what changes for each member.
@@ -51,85 +58,109 @@ pub(in crate::etcd_cluster) fn check(
     if desired.trust != Trust::Kept {
         return;
     }
-    let (mut changes, mut options, mut jobs) = (Vec::new(), BTreeSet::new(), Vec::new());
-    for (key, node) in &desired.nodes {
+    // One that was prepared before was checked then.
+    for key in desired
+        .nodes
+        .keys()
+        .filter(|key| observed.manifest(key).is_none())
+    {
         let Some(host) = observed.host(key) else {
             continue;
         };
-        jobs.extend(host.jobs.iter().map(|job| format!("{}: {job}", node.host)));
-        // One that was prepared before was checked then.
-        if observed.manifest(key).is_some() {
-            continue;
-        }
-        let origin = match Origin::find(desired, key, host) {
-            Ok(origin) => origin,
-            Err(Refusal { why, hint }) => {
-                refused(desired, key, &why, &hint, problems);
-                continue;
+        let refusal = match Origin::find(desired, key, host) {
+            Ok(origin) => {
+                name_taken(desired, key, host).or_else(|| unfit(desired, key, host, &origin))
             }
+            Err(Refusal { why, hint }) => Some((why, hint)),
         };
-        if let Some((why, hint)) = unfit(desired, key, host, &origin) {
+        if let Some((why, hint)) = refusal {
             refused(desired, key, &why, &hint, problems);
-            continue;
         }
-        let names = [
-            (&origin.unit, names::unit(&desired.name, key)),
-            (&origin.data, desired.paths(key).data),
-        ];
-        let names = names.map(|(is, becomes)| {
-            if *is == becomes {
-                format!("{is} stays")
-            } else {
-                format!("{is} becomes {becomes}")
-            }
-        });
-        changes.push(format!("{}: {}.", desired.called(key), names.join(", ")));
-        let process = host
-            .processes
-            .iter()
-            .find(|process| process.unit == origin.unit);
-        options.extend(
-            process
-                .into_iter()
-                .flat_map(|process| differences(desired, key, process)),
+    }
+    if !problems.has_errors() {
+        whole(desired, observed, problems);
+    }
+    if !problems.has_errors() {
+        report(desired, observed, problems);
+    }
+}
+
+/// Refuses changes that must wait until all members have converged, and to converge what is no longer fit for it.
+pub(in crate::etcd_cluster) fn check_change(
+    before: &Desired,
+    wanted: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
+    if before
+        .nodes
+        .keys()
+        .all(|key| observed.origin(key).is_none())
+    {
+        return;
+    }
+    let changes = [
+        ("take_over", before.trust != wanted.trust),
+        ("nodes", !before.nodes.keys().eq(wanted.nodes.keys())),
+        ("client_port", before.client_port != wanted.client_port),
+        ("peer_port", before.peer_port != wanted.peer_port),
+        // While the cluster is only adopted, `version` may follow an upgrade by the older tool.
+        (
+            "version",
+            before.version.minor != wanted.version.minor && !observed.is_adopted(),
+        ),
+        ("renew_trigger", wanted.is_renewed),
+        (
+            "restore",
+            wanted
+                .restore
+                .as_ref()
+                .is_some_and(|restore| !restore.is_over),
+        ),
+    ];
+    for (attribute, _) in changes.into_iter().filter(|(_, changes)| *changes) {
+        problems.error(
+            &[attribute],
+            format!("{attribute} cannot change while another tool runs members"),
+            "Nothing was changed.\nHint: Set converge = \"now\" alone, apply, and make this change after it.",
         );
     }
-    if problems.has_errors() {
+    if problems.has_errors() || !wanted.adoption.converges || !observed.is_adopted() {
         return;
     }
-    whole(desired, observed, problems);
-    if problems.has_errors() || changes.is_empty() {
-        return;
+    // The older tool may have changed much since the adoption.
+    for key in wanted.nodes.keys() {
+        let Some((host, origin)) = observed.host(key).zip(observed.origin(key)) else {
+            continue;
+        };
+        // Only an apply sees processes.
+        let refusal = Origin::find(wanted, key, host)
+            .err()
+            .filter(|_| !host.processes.is_empty());
+        let refusal = refusal.map(|Refusal { why, hint }| (why, hint));
+        if let Some((why, hint)) = refusal.or_else(|| unfit(wanted, key, host, &origin)) {
+            refused(wanted, key, &why, &hint, problems);
+        }
     }
-    changes.push(format!(
-        "Each is restarted once, one at a time, the leader last, and runs etcd {} as {} then. Data, URLs, \
-         certificates and clients stay as they are.",
-        desired.version, desired.user
-    ));
-    changes.push(format!(
-        "Until take_over is taken out, the members accept every certificate of {}, \
-         also those of other clusters.",
-        desired.issuer.name
-    ));
-    if !options.is_empty() {
-        let options: Vec<String> = options.into_iter().collect();
-        changes.push(format!("Options that change: {}.", options.join("; ")));
-    }
-    if !jobs.is_empty() {
-        changes.push(format!(
-            "Other tools do something for etcd by cron, and go on: {}.\nHint: Remove what backs up or renews the \
-             former member.",
-            jobs.join(", ")
-        ));
-    }
-    problems.warning(
-        &["take_over"],
-        format!(
-            "Cluster {} takes over members of another tool",
-            desired.name
-        ),
-        changes.join("\n"),
-    );
+    whole(wanted, observed, problems);
+}
+
+/// A certificate or key of the older tool that lies where this provider writes one.
+fn name_taken(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(String, String)> {
+    let own = Role::ALL.map(|role| names::certificate_stem(&desired.name, key, role.as_str()));
+    let kept = [Role::Peer, Role::Server].map(|role| kept::stem(&desired.name, key, role));
+    let path = own.iter().chain(&kept).find_map(|stem| {
+        let fact = host
+            .certificates
+            .get(&format!("{stem}.crt"))
+            .filter(|_| host.owner.is_none())?;
+        let ending = if fact.present { "crt" } else { "key" };
+        (fact.present || !fact.key_user.is_empty()).then(|| format!("{stem}.{ending}"))
+    })?;
+    Some((
+        format!("{path} is another tool's, and this provider needs that name"),
+        "Choose another name for the cluster or another key for the node, or move the file away if nothing uses it.".to_owned(),
+    ))
 }
 
 fn refused(desired: &Desired, key: &NodeKey, why: &str, hint: &str, problems: &mut Problems) {
@@ -245,6 +276,13 @@ fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
                 others.join(", ")
             ),
         );
+    } else if desired.nodes.len() == 2 {
+        problems.error(
+            &["nodes"],
+            "A cluster of two members cannot be taken over",
+            "It would stop while either is restarted. Nothing was changed.\nHint: Add a third member with the tool that \
+             made the cluster, or remove one with `etcdctl member remove`.",
+        );
     }
     for (key, node) in &desired.nodes {
         let (why, hint) = match standing(desired, observed, key) {
@@ -264,37 +302,6 @@ fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
             format!("It {why}. Nothing was changed.\nHint: {hint}"),
         );
     }
-}
-
-/// Options that the older tool chose, and that the configuration does not: in words.
-fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<String> {
-    let bare = |name: &str| name.trim_start_matches("experimental-").to_owned();
-    let wanted = effective(desired, key, &desired.nodes[key]).into_iter();
-    let wanted: Vec<(String, String)> = wanted.map(|(name, value)| (bare(&name), value)).collect();
-    let is_own = |name: &str| {
-        name.contains("url")
-            || name.contains("transport-security")
-            || name.contains("ca-file")
-            || name.contains("cert")
-            || name.contains("key-file")
-            || name.starts_with("initial-")
-            || name.starts_with("log")
-            || ["name", "data-dir", "config-file", "force-new-cluster"].contains(&name)
-    };
-    let options = options_of(process).into_iter().filter(|(name, _)| {
-        // Clients may depend on where it listens, and security on the names that it lets in.
-        !is_own(name) || name.starts_with("listen-") || name.contains("allowed-")
-    });
-    let items = |list: &str| list.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
-    let differs = |(name, is): (String, String)| {
-        let wanted = wanted.iter().find(|(other, _)| *other == bare(&name));
-        match wanted.map(|(_, value)| value.trim_matches('"')) {
-            Some(should) if items(should) == items(&is) || is.is_empty() => None,
-            Some(should) => Some(format!("{name} is {is}, then {should}")),
-            None => Some(format!("{name} is {is}, then its default")),
-        }
-    };
-    options.filter_map(differs).collect()
 }
 
 /// Days before its end from which on a person is told of a certificate that nothing renews.
@@ -318,10 +325,13 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     if let Some((days, key)) = first.filter(|(days, _)| *days <= SOON_DAYS) {
         problems.warning(
             &["take_over"],
-            format!("Cluster {}: certificates of the older tool end in {days} days", desired.name),
             format!(
-                "The first is one of {}, and nothing renews it.\nHint: Let all clients trust the CA {} too, take \
-                 take_over out, and apply before that day.",
+                "Cluster {}: certificates of the older tool end in {days} days",
+                desired.name
+            ),
+            format!(
+                "The first is one of {}, and this provider does not renew it.\nHint: Before that day, converge if you \
+                 have not, let all clients trust the CA {} too, take take_over out, and apply.",
                 desired.called(key),
                 desired.issuer.name
             ),
@@ -367,9 +377,12 @@ pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problem
         .into_iter()
         .filter(|(_, changes)| *changes)
         {
-            problems.error(&[attribute], "User and addresses cannot change yet",
-"The certificates of the older tool belong to them. Take take_over out, apply, and make \
-                 this change after it.");
+            problems.error(
+                &[attribute],
+                "User and addresses cannot change yet",
+                "The certificates of the older tool belong to them. Take take_over out, apply, and make \
+                 this change after it.",
+            );
         }
         let joins = wanted.nodes.iter().find(|(key, node)| {
             let before = prior.nodes.get(key);
@@ -399,7 +412,10 @@ pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problem
     problems.refuse_together("take_over", way, others);
     problems.warning(
         &place,
-        format!("Members of {name} go to certificates of {}", wanted.issuer.name),
+        format!(
+            "Members of {name} go to certificates of {}",
+            wanted.issuer.name
+        ),
         "Clients need the root of that CA before, beside the one that they trust, and certificates from it: \
          afterwards no other is accepted. An etcd_client_certificate gives them one.",
     );

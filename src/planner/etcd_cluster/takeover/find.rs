@@ -204,6 +204,7 @@ impl Origin {
             peer,
             server,
             roots,
+            is_untouched: true,
         })
     }
 }

@@ -18,12 +18,26 @@ use crate::{
     name::NodeKey,
 };
 
+/// Whether a change reaches members only by units of this provider, so that adopted ones converge with it.
+pub(in crate::etcd_cluster) fn is_next_change(before: &Desired, wanted: &Desired) -> bool {
+    wanted.trust == Trust::Kept
+        && (before.options != wanted.options
+            || before.version != wanted.version
+            || before.metrics_port != wanted.metrics_port
+            || before.metrics_address != wanted.metrics_address
+            || before.defragmentation_hour != wanted.defragmentation_hour)
+}
+
 /// What is left to do until all members are taken over; `None` if there is nothing.
 pub(in crate::etcd_cluster) fn plan(desired: &Desired, observed: &Observed) -> Option<Plan> {
     let is_left = |key: &NodeKey| observed.origin(key).is_some();
     let is_begun = observed.bootstrapped();
     if desired.trust != Trust::Kept || (is_begun && !desired.nodes.keys().any(is_left)) {
         return None;
+    }
+    let stays = !desired.adoption.converges && observed.is_adopted();
+    if stays && is_begun {
+        return Some(Plan::default());
     }
     let mut plan = Plan {
         blocked: unseen(desired, observed),
@@ -32,9 +46,18 @@ pub(in crate::etcd_cluster) fn plan(desired: &Desired, observed: &Observed) -> O
     if plan.blocked.is_empty() {
         prepare(desired, observed, &mut plan);
     }
-    // All members are prepared before the first is stopped.
-    if plan.blocked.is_empty() && plan.steps.is_empty() {
-        take(desired, observed, &mut plan);
+    // All members are prepared before the first is stopped. A change must announce that too: a wave ends before it.
+    let is_found = desired
+        .nodes
+        .keys()
+        .all(|key| observed.manifest(key).is_some());
+    if plan.blocked.is_empty() && (plan.steps.is_empty() || (is_begun && is_found)) {
+        if stays {
+            let nodes = desired.nodes.keys().cloned();
+            plan.steps.extend(nodes.map(|node| Step::Adopt { node }));
+        } else {
+            take(desired, observed, &mut plan);
+        }
     }
     Some(plan)
 }

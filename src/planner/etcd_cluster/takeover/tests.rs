@@ -1,14 +1,15 @@
 use expect_test::{Expect, expect};
 
-use super::{check, options_of, refuse, warn};
+use super::{check, check_change, options_of, refuse, warn};
 use crate::{
     etcd_cluster::{
-        Desired, Note, Notes, Observed, Origin, Trust,
+        Adoption, Desired, Note, Notes, Observed, Origin, Trust,
         fixture::{bare, desired, host, host_mut, key, planned, relist, silence, stop},
         kept_copies, names, stages_to_issuer,
     },
     facts::{CertificateFact, Fact, HostFacts, OwnerFact, Process, UnitFact},
     name::NodeKey,
+    on_hosts::OnHosts as _,
     problem::Problems,
 };
 
@@ -16,6 +17,10 @@ use crate::{
 fn wanted(members: usize) -> Desired {
     Desired {
         trust: Trust::Kept,
+        adoption: Adoption {
+            converges: true,
+            retired: Vec::new(),
+        },
         ..desired(members)
     }
 }
@@ -34,6 +39,7 @@ fn process(desired: &Desired, key: &NodeKey) -> Process {
     Process {
         unit: format!("{name}.service"),
         executable: "/opt/bin/etcd".to_owned(),
+        is_enabled: true,
         arguments: ["/opt/bin/etcd", "--config-file", "/etc/etcd/x.yaml"]
             .map(str::to_owned)
             .to_vec(),
@@ -85,7 +91,7 @@ fn take(desired: &Desired, seen: &mut Observed, node: &str) {
     let owner = host_mut(seen, node).owner.clone();
     *host_mut(seen, node) = host(desired, &key(node));
     host_mut(seen, node).owner = owner;
-    write_down(desired, seen, node, Note::Bootstrapped);
+    write_down(desired, seen, node, Note::TakenOver);
     write_down(desired, seen, node, Note::Started);
 }
 
@@ -174,17 +180,18 @@ fn a_member_that_is_left_to_the_older_tool_is_drift_and_nothing_else() {
 fn a_plan_says_what_changes() {
     let desired = wanted(3);
     let mut seen = older(&desired);
-    host_mut(&mut seen, "2").jobs = vec!["/etc/cron.d/etcd-backup".to_owned()];
+    host_mut(&mut seen, "2").jobs = vec!["etcd-backup.timer".to_owned()];
     expect![[r#"
         Cluster k8s takes over members of another tool
-        1 (10.0.1.11): etcd-k8s-1.service stays, /var/lib/etcd/etcd-k8s-1 stays.
-        2 (10.0.1.12): etcd-k8s-2.service stays, /var/lib/etcd/etcd-k8s-2 stays.
-        3 (10.0.1.13): etcd-k8s-3.service stays, /var/lib/etcd/etcd-k8s-3 stays.
-        Each is restarted once, one at a time, the leader last, and runs etcd 3.5.35 as etcd then. Data, URLs, certificates and clients stay as they are.
-        Until take_over is taken out, the members accept every certificate of main, also those of other clusters.
-        Options that change: quota-backend-bytes is 8589934592, then 2147483648.
-        Other tools do something for etcd by cron, and go on: 10.0.1.12: /etc/cron.d/etcd-backup.
-        Hint: Remove what backs up or renews the former member.
+        1 (10.0.1.11): etcd-k8s-1.service stays, /var/lib/etcd/etcd-k8s-1 stays, it stops using /opt/bin/etcd.
+        2 (10.0.1.12): etcd-k8s-2.service stays, /var/lib/etcd/etcd-k8s-2 stays, it stops using /opt/bin/etcd.
+        3 (10.0.1.13): etcd-k8s-3.service stays, /var/lib/etcd/etcd-k8s-3 stays, it stops using /opt/bin/etcd.
+        Options that change: auto-compaction-retention is 0, then 8; election-timeout is 1000, then 5000; quota-backend-bytes is 8589934592, then 2147483648; snapshot-count is 100000, then 10000.
+        Each is restarted once, one at a time, the leader last, and runs as etcd then. Data, URLs, certificates and clients stay as they are. From then on, and until take_over is taken out, the members accept every certificate of main, also those of its other clusters and their clients.
+        Other tools run jobs on the hosts of k8s
+        They go on, and may serve other clusters too:
+          "2: etcd-backup.timer",
+        Hint: Copy each that you no longer need into retire = [...]. Keep a backup job until an etcd_backup_schedule has taken its place.
     "#]].assert_eq(&told(&desired, &seen));
 }
 
@@ -376,7 +383,9 @@ fn kubespray_configures_by_variables() {
         /etc/ssl/etcd/ssl/member-node1.pem /etc/etcd/ssl/etcd-k8s-1-kept-peer.crt 644
         /etc/ssl/etcd/ssl/member-node1-key.pem /etc/etcd/ssl/etcd-k8s-1-kept-peer.key 400
         /etc/ssl/etcd/ssl/member-node1.pem /etc/etcd/ssl/etcd-k8s-1-kept-server.crt 644
-        /etc/ssl/etcd/ssl/member-node1-key.pem /etc/etcd/ssl/etcd-k8s-1-kept-server.key 400"#]]
+        /etc/ssl/etcd/ssl/member-node1-key.pem /etc/etcd/ssl/etcd-k8s-1-kept-server.key 400
+        /etc/ssl/etcd/ssl/member-node1.pem /etc/etcd/ssl/etcd-k8s-1-client.crt 644
+        /etc/ssl/etcd/ssl/member-node1-key.pem /etc/etcd/ssl/etcd-k8s-1-client.key 400"#]]
     .assert_eq(&copies.join("\n"));
 }
 
@@ -514,4 +523,129 @@ fn kept_certificates_keep_their_user_and_names() {
     other.nodes.get_mut(&key("1")).expect("a node").advertise = "other.example".to_owned();
     refuse(&wanted(3), &other, &mut problems);
     assert_eq!(problems.0.len(), 2, "{problems:?}");
+}
+
+/// A cluster after the apply that adopts it.
+fn adopted() -> (Desired, Observed) {
+    let desired = Desired {
+        adoption: Adoption::default(),
+        ..wanted(3)
+    };
+    let mut seen = older(&desired);
+    for node in ["1", "2", "3"] {
+        prepare(&desired, &mut seen, node);
+    }
+    assert_eq!(
+        planned(&desired, &seen),
+        "adopt 1 as it runs\nadopt 2 as it runs\nadopt 3 as it runs\n"
+    );
+    for node in ["1", "2", "3"] {
+        write_down(&desired, &mut seen, node, Note::Bootstrapped);
+    }
+    (desired, seen)
+}
+
+#[test]
+fn adopted_members_stay_until_they_are_asked_to_converge() {
+    let (desired, mut seen) = adopted();
+    assert_eq!(planned(&desired, &seen), "");
+    assert_eq!(
+        (desired.drift(&seen).len(), &*desired.status(&seen)),
+        (0, "ready")
+    );
+    let stored = Observed::load(&seen.store()).expect("read").expect("facts");
+    assert!(
+        desired.is_same(&seen, &stored),
+        "a refresh sees nothing new"
+    );
+    let restarts = |next: &Desired, seen: &Observed| {
+        planned(&next.clone().succeeding(&desired), seen)
+            .matches("with one restart")
+            .count()
+    };
+    assert_eq!(restarts(&wanted(3), &stored), 3);
+    let mut next = desired.clone();
+    next.certificate_lifetime_s += 3600;
+    assert_eq!(restarts(&next, &stored), 0);
+    next.version.patch += 1;
+    assert_eq!(restarts(&next, &stored), 3);
+    // An apply was cut off, perhaps with this member stopped.
+    write_down(&desired, &mut seen, "2", Note::TakenOver);
+    assert_eq!(restarts(&desired, &seen), 3);
+}
+
+#[test]
+fn other_changes_wait_until_members_have_converged() {
+    let (before, seen) = adopted();
+    let said = |next: &Desired| {
+        let mut problems = Problems::default();
+        check_change(&before, next, &seen, &mut problems);
+        problems
+            .0
+            .into_iter()
+            .map(|problem| problem.summary + &problem.detail)
+            .collect::<String>()
+    };
+    assert_eq!(said(&wanted(3)), "");
+    assert!(said(&desired(3)).starts_with("take_over cannot change"));
+    assert!(said(&wanted(1)).starts_with("nodes cannot change"));
+    let mut newer = wanted(3);
+    newer.version.minor += 1;
+    assert!(said(&newer).contains("Another minor version is the next change"));
+}
+
+#[test]
+fn only_the_job_that_is_named_is_retired() {
+    let (mut desired, mut seen) = adopted();
+    for node in ["1", "2"] {
+        host_mut(&mut seen, node).jobs = vec!["a.timer".to_owned(), "b.timer".to_owned()];
+    }
+    desired.adoption.retired = vec![(key("2"), "a.timer".to_owned())];
+    assert_eq!(planned(&desired, &seen), "retire a.timer on 2\n");
+}
+
+#[test]
+fn a_lost_copy_is_drift_also_after_converging() {
+    let (desired, mut seen) = adopted();
+    for node in ["1", "2", "3"] {
+        take(&desired, &mut seen, node);
+    }
+    let path = "/etc/etcd/ssl/etcd-k8s-2-kept-peer.crt";
+    host_mut(&mut seen, "2")
+        .certificates
+        .insert(path.to_owned(), CertificateFact::default());
+    assert_eq!(
+        desired.drift(&seen),
+        [format!("2 (10.0.1.12): {path} is missing")]
+    );
+    assert_eq!(
+        planned(&desired, &seen),
+        "copy the certificates of etcd-k8s-2.service on 2\n"
+    );
+    assert!(told(&desired, &seen).contains("accept every certificate of main"));
+}
+
+#[test]
+fn two_members_and_files_under_our_names_are_refused_at_plan() {
+    assert!(told(&wanted(2), &older(&wanted(2))).starts_with("A cluster of two members"));
+    let mut seen = older(&wanted(3));
+    let path = "/etc/etcd/ssl/etcd-k8s-1-peer.crt".to_owned();
+    host_mut(&mut seen, "1")
+        .certificates
+        .entry(path)
+        .or_default()
+        .present = true;
+    assert!(told(&wanted(3), &seen).contains("etcd-k8s-1-peer.crt is another tool's"));
+}
+
+#[test]
+fn a_version_that_no_new_cluster_gets_is_a_warning() {
+    let mut old = wanted(3);
+    old.version.patch = 9;
+    let view = crate::on_hosts::View::of(old, Observed::default());
+    let problems = Desired::check(crate::check::Stage::PlanCreation, &view);
+    assert!(
+        !problems.has_errors() && !problems.0.is_empty(),
+        "{problems:?}"
+    );
 }

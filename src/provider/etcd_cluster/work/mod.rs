@@ -363,6 +363,8 @@ impl ClusterWork<'_> {
             Step::RestoreMembers { nodes, stops, .. } => self.restore(nodes, *stops).await,
             Step::GoOnAlone { node } => self.go_on_alone(node).await,
             Step::KeepCertificates { node, .. } => self.keep_certificates(node).await,
+            Step::Adopt { node } => self.adopt(node).await,
+            Step::RetireJob { node, job } => self.retire_job(node, job).await,
             Step::TakeOver { node, .. } => self.take_over(node).await,
             Step::StartMembers { nodes } => {
                 self.start_all(nodes).await?;

@@ -17,7 +17,8 @@ impl ClusterWork<'_> {
     /// in the way later fails here.
     pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let host = held(&self.last).host(key).cloned().unwrap_or_default();
-        let origin = Origin::find(self.desired, key, &host)?;
+        let known = Origin::of_copies(self.desired, &held(&self.last), key);
+        let origin = known.map_or_else(|| Origin::find(self.desired, key, &host), Ok)?;
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         self.ensure(key, cluster::before_takeover(self.desired))
             .await?;
@@ -28,22 +29,50 @@ impl ClusterWork<'_> {
         }
         let roots = cluster::kept_roots(&self.desired.name, &older, root);
         let request = self.request(vec![Item::File(roots)]);
-        self.write_down(key, Note::Found(origin), request).await
+        let note = if origin.is_untouched {
+            Note::Found(origin)
+        } else {
+            Note::Nothing
+        };
+        self.write_down(key, note, request).await?;
+        Ok(Ensure::Updated)
+    }
+
+    pub(super) async fn adopt(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        self.write_down(key, Note::Bootstrapped, self.request(Vec::new()))
+            .await
+    }
+
+    pub(super) async fn retire_job(&self, key: &NodeKey, job: &str) -> Result<Ensure, HostError> {
+        let request = TakeOverRequest {
+            owner: self.owner(),
+            retired_job: job.to_owned(),
+            ..TakeOverRequest::default()
+        };
+        self.call_take_over(key, request).await
     }
 
     /// Stops a member where another tool runs it, and starts it here. If this is cut off, it is done again from its
     /// beginning.
     pub(super) async fn take_over(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let is_untouched = held(&self.notes)
+            .origin(key)
+            .is_some_and(|origin| origin.is_untouched);
+        if is_untouched {
+            // The older tool may have added a root since the adoption, which no refresh sees.
+            self.keep_certificates(key).await?;
+        }
         let origin = held(&self.notes).origin(key).cloned();
         let Some(origin) = origin else {
             return Ok(Ensure::NotNeeded);
         };
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         // From here on a failure leaves a cluster that must stand in the state.
-        self.write_down(key, Note::Bootstrapped, self.request(Vec::new()))
+        self.write_down(key, Note::TakenOver, self.request(Vec::new()))
             .await?;
         self.ask_to_take_over(key, &origin, true).await?;
         let mut items = cluster::prepared(self.desired, key, root);
+        items.extend(cluster::borrowed_client(self.desired, key));
         items.extend(cluster::written(self.desired, key, Phase::Existing));
         let mut request = self.request(items);
         request.claims_ports = true;
@@ -77,7 +106,16 @@ impl ClusterWork<'_> {
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
+            retired_job: String::new(),
         };
+        self.call_take_over(key, request).await
+    }
+
+    async fn call_take_over(
+        &self,
+        key: &NodeKey,
+        request: TakeOverRequest,
+    ) -> Result<Ensure, HostError> {
         let response = self
             .hosts
             .call(key, "TakeOver", |mut client| async move {

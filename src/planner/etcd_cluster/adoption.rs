@@ -1,0 +1,62 @@
+//! What the user asks of a cluster that another tool made.
+
+use crate::{name::NodeKey, problem::Problems};
+
+/// How far a cluster is taken from the older tool.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Adoption {
+    /// Members go to units of this provider now, with one restart each.
+    pub converges: bool,
+    /// Jobs of the older tool that are switched off, each with its node.
+    pub retired: Vec<(NodeKey, String)>,
+}
+
+impl Adoption {
+    /// Reads `converge` and `retire`.
+    pub(super) fn read(
+        converge: Option<&str>,
+        retire: &[String],
+        takes_over: bool,
+        problems: &mut Problems,
+    ) -> Self {
+        if let Some(other) = converge.filter(|word| *word != "now") {
+            let detail = format!("converge is {other:?}. Write \"now\", or leave it out.");
+            problems.error(&["converge"], "Invalid value", detail);
+        }
+        let mut retired = Vec::new();
+        for entry in retire {
+            let parts = entry.split_once(": ");
+            if let Some((Ok(key), job)) = parts.map(|(key, job)| (NodeKey::parse(key), job)) {
+                retired.push((key, job.to_owned()));
+            } else {
+                let detail = format!(
+                    "{entry:?} has no node key in front. Write it as the plan does: \"1: etcd-backup.timer\"."
+                );
+                problems.error(&["retire"], "Invalid job", detail);
+            }
+        }
+        for (attribute, is_set) in [
+            ("converge", converge.is_some()),
+            ("retire", !retire.is_empty()),
+        ] {
+            if is_set && !takes_over {
+                problems.warning(
+                    &[attribute],
+                    format!("{attribute} does nothing without take_over"),
+                    "Leave it out.",
+                );
+            }
+        }
+        Self {
+            converges: converge.is_some(),
+            retired,
+        }
+    }
+
+    /// Whether a job on the host of a node is to be switched off.
+    pub(super) fn retires(&self, key: &NodeKey, job: &str) -> bool {
+        self.retired
+            .iter()
+            .any(|(node, name)| node == key && name == job)
+    }
+}

@@ -1,0 +1,188 @@
+//! What differs between members of another tool and the configuration, and what that tool still runs.
+
+use std::collections::BTreeSet;
+
+use super::find::options_of;
+use crate::{
+    etcd_cluster::{
+        desired::Desired, kept::Trust, names, observed::Observed, origin::Origin, render::effective,
+    },
+    facts::Process,
+    name::NodeKey,
+    options::found::{is_switched_off, with_defaults},
+    problem::Problems,
+};
+
+/// Says it in warnings, so that the plan stays empty.
+pub(in crate::etcd_cluster) fn report(
+    desired: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
+    if desired.trust == Trust::Kept {
+        members(desired, observed, problems);
+        jobs(desired, observed, problems);
+    }
+}
+
+fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let (name, issuer) = (&desired.name, &desired.issuer.name);
+    let (mut lines, mut options) = (Vec::new(), BTreeSet::new());
+    for key in desired.nodes.keys() {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        let origin = match observed.manifest(key) {
+            Some(manifest) => manifest.origin,
+            None => Origin::find(desired, key, host).ok(),
+        };
+        let Some(origin) = origin else { continue };
+        let process = host
+            .processes
+            .iter()
+            .find(|process| process.unit == origin.unit);
+        lines.push(member(desired, key, &origin, process));
+        options.extend(
+            process
+                .into_iter()
+                .flat_map(|process| differences(desired, key, process)),
+        );
+        let other = observed
+            .member(key)
+            .filter(|etcd| etcd.version != desired.version.to_string());
+        options.extend(
+            other.map(|etcd| format!("version is {}, then {}", etcd.version, desired.version)),
+        );
+    }
+    let accepted = format!(
+        "until take_over is taken out, the members accept every certificate of {issuer}, also those of its other \
+         clusters and their clients."
+    );
+    if lines.is_empty() {
+        if observed.bootstrapped() {
+            let detail = format!(
+                "Those of the older tool do not name the cluster. So {accepted}\nHint: Let that CA serve no cluster \
+                 that this one does not trust."
+            );
+            problems.warning(
+                &["take_over"],
+                format!("Cluster {name} does not check names in certificates"),
+                detail,
+            );
+        }
+        return;
+    }
+    if !options.is_empty() {
+        lines.push(format!(
+            "Options that change: {}.",
+            Vec::from_iter(options).join("; ")
+        ));
+    }
+    lines.push(format!(
+        "Each is restarted once, one at a time, the leader last, and runs as {} then. Data, URLs, certificates and \
+         clients stay as they are. From then on, and {accepted}",
+        desired.user
+    ));
+    let summary = if desired.adoption.converges
+        || (observed.bootstrapped() && !observed.is_adopted())
+    {
+        format!("Cluster {name} takes over members of another tool")
+    } else {
+        lines.insert(
+            0,
+            format!(
+                "They accept no certificate of {issuer} yet. With converge = \"now\", or with the next change of an \
+             option or the version:"
+            ),
+        );
+        format!("Members of {name} run as another tool set them up")
+    };
+    problems.warning(&["take_over"], summary, lines.join("\n"));
+}
+
+/// What becomes of the unit, the data and the files of a member.
+fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Process>) -> String {
+    let change = |is: &str, becomes: String| {
+        if is == becomes {
+            format!("{is} stays")
+        } else {
+            format!("{is} becomes {becomes}")
+        }
+    };
+    let mut parts = vec![
+        change(&origin.unit, names::unit(&desired.name, key)),
+        change(&origin.data, desired.paths(key).data),
+    ];
+    if let Some(process) = process {
+        let files = [
+            std::slice::from_ref(&process.executable),
+            &process.environment_files,
+        ]
+        .concat();
+        parts.push(format!("it stops using {}", files.join(" and ")));
+        parts.extend(
+            (!process.is_enabled)
+                .then(|| "and it starts at boot, which it does not now".to_owned()),
+        );
+    }
+    format!("{}: {}.", desired.called(key), parts.join(", "))
+}
+
+fn jobs(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let mut lines = Vec::new();
+    for key in desired.nodes.keys() {
+        let jobs = observed.host(key).into_iter().flat_map(|host| &host.jobs);
+        let jobs = jobs.filter(|job| !desired.adoption.retires(key, job));
+        lines.extend(jobs.map(|job| format!("  \"{key}: {job}\",")));
+    }
+    if !lines.is_empty() {
+        let detail = format!(
+            "They go on, and may serve other clusters too:\n{}\nHint: Copy each that you no longer need into retire = [...]. \
+             Keep a backup job until an etcd_backup_schedule has taken its place.",
+            lines.join("\n")
+        );
+        problems.warning(
+            &["take_over"],
+            format!("Other tools run jobs on the hosts of {}", desired.name),
+            detail,
+        );
+    }
+}
+
+/// Options that the older tool chose, and that the configuration does not: in words.
+fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<String> {
+    let bare = |name: &str| name.trim_start_matches("experimental-").to_owned();
+    let wanted = effective(desired, key, &desired.nodes[key]).into_iter();
+    let wanted: Vec<(String, String)> = wanted.map(|(name, value)| (bare(&name), value)).collect();
+    let is_own = |name: &str| {
+        name.contains("url")
+            || name.contains("transport-security")
+            || name.contains("ca-file")
+            || name.contains("cert")
+            || name.contains("key-file")
+            || name.starts_with("initial-")
+            || name.starts_with("log")
+            || ["name", "data-dir", "config-file", "force-new-cluster"].contains(&name)
+    };
+    let options = with_defaults(options_of(process), &desired.version)
+        .into_iter()
+        .filter(|(name, _)| {
+            // Clients may depend on where it listens, and security on the names that it lets in.
+            !is_own(name) || name.starts_with("listen-") || name.contains("allowed-")
+        });
+    let items = |list: &str| {
+        list.split(',')
+            .map(|item| item.trim_matches(['[', ']', '"', ' ']).to_lowercase())
+            .collect::<BTreeSet<_>>()
+    };
+    let differs = |(name, is): (String, String)| {
+        let wanted = wanted.iter().find(|(other, _)| *other == bare(&name));
+        match wanted.map(|(_, value)| value.trim_matches('"')) {
+            Some(should) if items(should) == items(&is) || is.is_empty() => None,
+            Some(should) => Some(format!("{name} is {is}, then {should}")),
+            None if is_switched_off(&name, &is) => None,
+            None => Some(format!("{name} is {is}, then its default")),
+        }
+    };
+    options.filter_map(differs).collect()
+}

@@ -1,0 +1,113 @@
+//! What is looked after while `take_over` is set: copies of certificates, and jobs of the older tool.
+
+use crate::{
+    etcd_cluster::{
+        desired::Desired,
+        kept::{self, Trust},
+        names,
+        observed::Observed,
+        origin::Origin,
+        role::Role,
+        step::Step,
+    },
+    name::NodeKey,
+};
+
+/// Steps for it. None stops a member.
+pub(in crate::etcd_cluster) fn upkeep(desired: &Desired, observed: &Observed) -> Vec<Step> {
+    let mut steps = Vec::new();
+    if desired.trust != Trust::Kept || !observed.bootstrapped() {
+        return steps;
+    }
+    for key in desired.nodes.keys() {
+        if let Some(Origin { unit, .. }) = Origin::of_copies(desired, observed, key)
+            && !stale_copies(desired, observed, key).is_empty()
+        {
+            steps.push(Step::KeepCertificates {
+                node: key.clone(),
+                unit,
+            });
+        }
+        let jobs = observed.host(key).into_iter().flat_map(|host| &host.jobs);
+        let jobs = jobs.filter(|job| desired.adoption.retires(key, job));
+        steps.extend(jobs.map(|job| Step::RetireJob {
+            node: key.clone(),
+            job: job.clone(),
+        }));
+    }
+    steps
+}
+
+impl Origin {
+    /// Where the certificates of a node are copied from: its member as the older tool runs it now, else as it last did.
+    pub fn of_copies(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<Self> {
+        let running = || Self::find(desired, key, observed.host(key)?).ok();
+        let Some(manifest) = observed.manifest(key) else {
+            return observed.is_adopted().then(running)?;
+        };
+        match manifest.origin {
+            Some(noted) if noted.is_untouched => running().or(Some(noted)),
+            noted => noted.or(manifest.former_origin),
+        }
+    }
+}
+
+/// Why they must be copied again, as sentences of drift.
+pub(in crate::etcd_cluster) fn stale_copies(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+) -> Vec<String> {
+    let mut found = Vec::new();
+    let Some(host) = observed.host(key).filter(|_| desired.trust == Trust::Kept) else {
+        return found;
+    };
+    let Some(origin) = Origin::of_copies(desired, observed, key) else {
+        return found;
+    };
+    if origin.is_untouched && observed.origin(key).as_ref() != Some(&origin) {
+        found.push(format!(
+            "{} was set up anew since it was adopted",
+            origin.unit
+        ));
+    }
+    let roots = kept::roots_path(&desired.name);
+    if host
+        .certificates
+        .get(&roots)
+        .is_some_and(|fact| !fact.present)
+    {
+        found.push(format!("{roots} is missing"));
+    }
+    let kept = |role| kept::stem(&desired.name, key, role);
+    let client = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    let copies = [
+        (kept(Role::Peer), &origin.peer),
+        (kept(Role::Server), &origin.server),
+    ];
+    for (stem, pair) in copies
+        .into_iter()
+        .chain(origin.is_untouched.then_some((client, &origin.server)))
+    {
+        let Some(copy) = host.certificates.get(&format!("{stem}.crt")) else {
+            continue;
+        };
+        let original = host
+            .certificates
+            .get(&pair.certificate)
+            .map(|fact| &fact.fingerprint);
+        if !copy.present {
+            found.push(format!("{stem}.crt is missing"));
+        } else if copy.key_user.is_empty() {
+            found.push(format!("{stem}.key is missing"));
+        } else if original
+            .is_some_and(|original| !original.is_empty() && *original != copy.fingerprint)
+        {
+            found.push(format!(
+                "{} was renewed since it was copied",
+                pair.certificate
+            ));
+        }
+    }
+    found
+}
