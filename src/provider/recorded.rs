@@ -62,10 +62,15 @@ impl Recorded {
 
     /// All hosts that it speaks of: its own, those of its CA, and those of its cluster.
     pub(crate) fn neighbours(&self) -> BTreeSet<String> {
-        let mut hosts = BTreeSet::new();
-        collect(&self.values, &mut hosts);
-        hosts
+        hosts_in(&self.values)
     }
+}
+
+/// All hosts that a value names.
+pub(crate) fn hosts_in(value: &Value) -> BTreeSet<String> {
+    let mut hosts = BTreeSet::new();
+    collect(value, &mut hosts);
+    hosts
 }
 
 fn collect(value: &Value, hosts: &mut BTreeSet<String>) {

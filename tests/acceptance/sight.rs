@@ -24,13 +24,7 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
     let commands = |section: &str| code(SEE, section, "shell");
 
     follow(&newcomer, &commands("## 1.")?[0])?.expect_ok();
-    let started = Instant::now();
     let all = follow(&newcomer, &commands("## 2.")?[0])?;
-    let _ = writeln!(
-        std::io::stderr(),
-        "status took {} ms",
-        started.elapsed().as_millis()
-    );
     all.expect_ok();
     for words in ["ready k8s 3 of 3", "ready main", "none none"] {
         all.expect_says(words);
@@ -39,6 +33,35 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
     let anywhere = follow(&newcomer, &commands("## 5.")?[0])?;
     anywhere.expect_ok();
     assert_eq!(anywhere.text.matches("3 of 3").count(), 3, "{anywhere}");
+
+    // The login can be given by options alone.
+    let first = &site.hosts()[0];
+    let program = newcomer.home().join(".local/bin/terraform-provider-etcd");
+    for words in [&["status"][..], &["discover", &first.address().to_string()]] {
+        let mut command = std::process::Command::new(&program);
+        command
+            .current_dir(newcomer.home())
+            .args(words)
+            .args(["--user", first.user()]);
+        command.arg("--identity").arg(first.private_key_file());
+        command.arg("--known-hosts").arg(first.known_hosts_file());
+        let started = Instant::now();
+        Run::from(command.output()?).expect_ok();
+        let _ = writeln!(
+            std::io::stderr(),
+            "{} took {:?}",
+            words[0],
+            started.elapsed()
+        );
+    }
+
+    // It looks again by itself, shows the last steps, and ends when its reader does.
+    let watched = follow(
+        &newcomer,
+        "terraform-provider-etcd status --watch | sed '/^HEALTH *CLUSTER/{x;/./{x;q};x;h}'",
+    )?;
+    assert_eq!(watched.text.matches("CLUSTER").count(), 2, "{watched}");
+    watched.expect_says("etcd_cluster/k8s: ");
 
     // What needs somebody is said, and scripts hear it.
     let host = &site.hosts()[1];
@@ -70,6 +93,13 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
                  --listen-client-urls=http://127.0.0.1:12379 --advertise-client-urls=http://127.0.0.1:12379 \
                  --listen-peer-urls=http://127.0.0.1:12380";
     host.root_text(&["sh", "-c", other])?;
+    for (unit, program) in [("etcd-old", "etcd --name old"), ("step-other", "step-ca")] {
+        let path = format!("etc/systemd/system/{unit}.service");
+        fs::write(
+            host.root_directory().join(path),
+            format!("[Service]\nExecStart=/usr/bin/{program}\n"),
+        )?;
+    }
     let commands = code(TAKE_OVER, "## 1.", "shell")?;
     follow(&newcomer, &commands[0])?.expect_ok();
     newcomer.follow("tofu fmt -check -diff")?.expect_ok();
@@ -78,10 +108,14 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
         found.contains("# etcd theirs on") && found.contains("(other.service) was made by hand"),
         "{found}"
     );
+    assert_eq!(found.matches("and is stopped").count(), 1, "{found}");
+    assert_eq!(found.matches("# step-ca on").count(), 1, "{found}");
     let taken = newcomer.follow(&commands[1])?;
     taken.expect_ok();
     taken.expect_says("2 to import, 0 to add, 0 to change, 0 to destroy");
     newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
+
+    host.root_text(&["systemctl", "is-active", "other"])?;
 
     // Hosts that know of nothing any more are not "well".
     for host in site.hosts() {

@@ -12,9 +12,11 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
-use tests::{Outcome, Site, cluster::until};
+use tests::{Outcome, Site, cluster::until, page::code};
 
 use crate::killed::{Kill, apply_with_kills};
+
+const GUIDE: &str = "docs/guides/take-over-an-existing-cluster.md";
 
 /// The version that the older tools installed.
 const OLDER: &str = "3.5.21";
@@ -28,7 +30,22 @@ for role in peer server client; do
   printf '[Service]\nExecStart=/bin/true\n' > step-renew-demo-$role.service
   printf '[Timer]\nOnCalendar=daily\n[Install]\nWantedBy=timers.target\n' > step-renew-demo-$role.timer
   systemctl enable --quiet --now step-renew-demo-$role.timer
-done";
+done
+cp step-renew-demo-peer.service etcd-backup.service
+cp step-renew-demo-peer.timer etcd-backup.timer
+systemctl enable --quiet --now etcd-backup.timer
+mkdir -p /etc/cron.d
+echo '0 3 * * * root /opt/bin/etcd-backup.py' > /etc/cron.d/backup";
+
+/// An adopted cluster can be seen and saved before any member is restarted.
+const SNAPSHOT: &str = r#"resource "etcd_snapshot" "before" {
+  cluster    = etcd_cluster.demo.cluster
+  directory  = abspath("snapshots")
+  recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
+}
+data "etcd_status" "adopted" {
+  hosts = [etcd_cluster.demo.members["1"].host]
+}"#;
 
 /// A CA of another tool.
 struct OlderCa {
@@ -69,7 +86,8 @@ impl OlderCa {
 struct Layout {
     name: &'static str,
     unit: &'static str,
-    unit_file: &'static str,
+    /// `None` if a package brings it.
+    unit_file: Option<&'static str>,
     data: &'static str,
     tls: &'static str,
     /// How the service is told its options.
@@ -81,12 +99,12 @@ enum Options {
     Variables(&'static str),
 }
 
-/// One member by etcd-ansible, one by Debian's package, and one by Kubespray.
+/// One member by etcd-ansible, one by the real package of Debian 13, and one by Kubespray.
 const LAYOUTS: [Layout; 3] = [
     Layout {
         name: "etcd-demo-1",
         unit: "etcd-demo-1.service",
-        unit_file: "/etc/systemd/system/etcd-demo-1.service",
+        unit_file: Some("/etc/systemd/system/etcd-demo-1.service"),
         data: "/var/lib/etcd/etcd-demo-1",
         tls: "/etc/etcd/ssl",
         options: Options::File("/etc/etcd/etcd-demo-1-conf.yaml"),
@@ -94,7 +112,7 @@ const LAYOUTS: [Layout; 3] = [
     Layout {
         name: "two",
         unit: "etcd.service",
-        unit_file: "/usr/lib/systemd/system/etcd.service",
+        unit_file: None,
         data: "/var/lib/etcd/default",
         tls: "/etc/etcd-tls",
         options: Options::Variables("/etc/default/etcd"),
@@ -102,7 +120,7 @@ const LAYOUTS: [Layout; 3] = [
     Layout {
         name: "etcd3",
         unit: "etcd.service",
-        unit_file: "/etc/systemd/system/etcd.service",
+        unit_file: Some("/etc/systemd/system/etcd.service"),
         data: "/var/lib/etcd",
         tls: "/etc/ssl/etcd/ssl",
         options: Options::Variables("/etc/etcd.env"),
@@ -193,8 +211,17 @@ impl Layout {
                 self.data
             ),
         ])?;
+        if let Some(path) = self.unit_file {
+            fs::write(root.join(path.trim_start_matches('/')), unit)?;
+        } else {
+            // The package has started a cluster of its own.
+            host.root_text(&[
+                "sh",
+                "-ec",
+                "systemctl stop etcd; rm -rf /var/lib/etcd/default/*",
+            ])?;
+        }
         for (path, text) in [
-            (self.unit_file, &unit),
             (path, &text),
             (&format!("{tls}/ca.crt"), &ca.pem),
             (&format!("{tls}/member.crt"), &certificate),
@@ -219,13 +246,16 @@ impl Layout {
 /// A cluster of other tools, with a client that knows nothing of the provider.
 struct Older {
     site: Site,
+    ca: OlderCa,
     endpoints: String,
 }
 
 impl Older {
-    /// Sets it up, and makes the CA that it goes to.
+    /// Sets it up.
     fn new(name: &str) -> Result<Self, Box<dyn Error>> {
-        let site = Site::prepared(name, vec![HostSpec::new(Release::Bookworm); 3])?;
+        let mut hosts = vec![HostSpec::new(Release::Bookworm); 3];
+        hosts[1] = HostSpec::new(Release::Trixie).with_packages(&["etcd-server"]);
+        let site = Site::prepared(name, hosts)?;
         let programs = Program::named("etcd")?.into_iter();
         let mut programs = programs.filter(|program| program.version == OLDER);
         let programs = programs.next().ok_or("an older etcd")?;
@@ -256,13 +286,17 @@ impl Older {
         let endpoints = site.hosts().iter();
         let endpoints = endpoints.map(|host| format!("https://{}:2379", host.address()));
         let endpoints = endpoints.collect::<Vec<_>>().join(",");
-        let older = Self { site, endpoints };
+        let older = Self {
+            site,
+            ca,
+            endpoints,
+        };
         until("the older cluster serves", || {
             older.ask(&["put", "key", "kept"]).is_ok()
         })?;
-        let target = "-target=etcd_step_ca.main";
-        let apply = ["apply", "-auto-approve", "-no-color", target];
-        older.site.run(&apply)?.expect_ok();
+        until("all its members serve", || {
+            older.ask(&["endpoint", "health"]).is_ok()
+        })?;
         Ok(older)
     }
 
@@ -272,6 +306,21 @@ impl Older {
         argv.extend(["--key", "/root/c.key"]);
         argv.extend(arguments);
         Ok(self.site.hosts()[0].root_text(&argv)?)
+    }
+
+    /// What changes when a unit of the older tools is stopped or restarted.
+    fn starts(&self) -> Result<Vec<String>, Box<dyn Error>> {
+        let hosts = self.site.hosts().iter().zip(&LAYOUTS);
+        hosts
+            .map(|(host, layout)| {
+                Ok(host.root_text(&[
+                    "systemctl",
+                    "show",
+                    "--property=MainPID,InvocationID",
+                    layout.unit,
+                ])?)
+            })
+            .collect()
     }
 
     /// Ids of the members, sorted.
@@ -317,20 +366,84 @@ impl Older {
 fn a_cluster_of_other_tools_is_taken_over_while_clients_write() -> Outcome {
     let older = Older::new("takeover")?;
     let (site, before) = (&older.site, older.ids()?);
-    let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    site.write("main.tf", &site.with("take_over = true")?)?;
-    let plan = site.plan()?;
-    plan.expect_says("Cluster demo takes over members of another tool");
-    plan.expect_says(
-        "etcd.service becomes etcd-demo-3.service, /var/lib/etcd becomes /var/lib/etcd/etcd-demo-3",
-    );
+    let (starts, first) = (older.starts()?, &site.hosts()[0]);
+    // The quickstart's variables are not needed.
+    let discovery = code(GUIDE, "## 1.", "terraform")?
+        .concat()
+        .replace("10.0.1.10", &first.address().to_string());
+    site.set(&serde_json::json!({}))?;
+    site.write("main.tf", &(site.head() + &discovery))?;
+    site.apply()?.expect_ok();
+    let found = site.state("data.etcd_discovery.all")?;
+    for tool in [
+        "etcd-ansible",
+        "Debian's package",
+        "Kubespray",
+        "trusts the CA in",
+    ] {
+        assert!(found["others"].to_string().contains(tool), "{found}");
+    }
+    let text = site.head() + found["configuration"].as_str().ok_or("a text")?;
+    let line = text
+        .lines()
+        .find(|line| line.starts_with("  take_over"))
+        .ok_or_else(|| text.clone())?;
+    let configure =
+        |more: &str| site.write("main.tf", &text.replace(line, &format!("{line}\n{more}")));
+    let apply = |says: &str| {
+        let run = site.apply()?;
+        run.expect_ok();
+        run.expect_says(says);
+        site.expect_no_change()
+    };
     let written = older.write_during(|| {
-        site.apply()?.expect_ok();
+        configure("")?;
+        site.write("snapshot.tf", SNAPSHOT)?;
+        apply("adopt the members as they run; none is restarted")?;
+        let status = site.state("data.etcd_status.adopted")?;
+        assert_eq!(
+            status["clusters"]["demo"]["health"], "ready",
+            "{}",
+            status["text"]
+        );
+        site.write("snapshot.tf", "")?;
+        let plan = site.plan()?;
+        plan.expect_says("etcd.service becomes etcd-demo-3.service, /var/lib/etcd becomes /var/lib/etcd/etcd-demo-3");
+        // Debian's is the only true difference.
+        plan.expect_says("Options that change: version is 3.5.16, then 3.5.21.");
+        plan.expect_says("\"1: etcd-backup.timer\",");
+
+        // The older tool renews a certificate.
+        for (ending, text) in ["crt", "key"].iter().zip(older.ca.issue(first)?) {
+            fs::write(
+                first
+                    .root_directory()
+                    .join(format!("etc/etcd/ssl/member.{ending}")),
+                text,
+            )?;
+        }
+        configure(&code(GUIDE, "### Retire", "hcl")?[0])?;
+        apply("member.crt was renewed since it was copied")?;
+        first.root_text(&["grep", "^# retired", "/etc/cron.d/backup"])?;
+        let ticks = |timer| first.root_text(&["systemctl", "is-active", timer]).is_ok();
+        assert!(!ticks("etcd-backup.timer") && ticks("step-renew-demo-peer.timer"));
+        assert_eq!(older.starts()?, starts, "nothing was restarted");
+
+        // It also lets a member trust one more CA.
+        let (tls, added) = (
+            first.root_directory().join("etc/etcd/ssl"),
+            OlderCa::new()?.pem,
+        );
+        fs::write(tls.join("ca.crt"), format!("{}{added}", older.ca.pem))?;
+        configure(&code(GUIDE, "### Converge", "hcl")?[0])?;
+        apply("take 2 over from etcd.service with one restart")?;
+        assert!(fs::read_to_string(tls.join("demo-kept-roots.crt"))?.contains(&added));
         Ok(())
     })?;
     assert!(written > 0 && older.count("w/")? >= written, "{written}");
     assert_eq!((older.count("key")?, older.ids()?), (1, before.clone()));
-    site.expect_no_change()?;
+    first.root_text(&["rm", "/etc/etcd/ssl/etcd-demo-1-kept-server.key"])?;
+    apply("etcd-demo-1-kept-server.key is missing")?;
 
     for ((host, layout), number) in site.hosts().iter().zip(&LAYOUTS).zip(1..) {
         host.reboot()?;
@@ -347,18 +460,20 @@ fn a_cluster_of_other_tools_is_taken_over_while_clients_write() -> Outcome {
     site.expect_no_change()?;
 
     // Clients trust the CA by now.
-    site.write("main.tf", &text)?;
+    site.write("main.tf", &text.replace(line, ""))?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
     assert!(
         older.ask(&["get", "key"]).is_err(),
         "no certificate of the older CA gets in"
     );
+    // The CA that discovery wrote has the name of the cluster.
+    let ca = "--cacert=/etc/etcd/ssl/demo-root_ca.crt";
     for number in 1..=3 {
         let member = site.member(number);
-        assert!(member.etcdctl(&["get", "key"])?.contains("kept"));
+        assert!(member.etcdctl(&[ca, "get", "key"])?.contains("kept"));
     }
-    let list = site.member(1).etcdctl(&["member", "list"])?;
+    let list = site.member(1).etcdctl(&[ca, "member", "list"])?;
     assert!(before.iter().all(|id| list.contains(id)), "{list}");
     older.site.down()
 }
@@ -371,7 +486,12 @@ mod soak {
         let older = Older::new("half-taken")?;
         let (site, before) = (&older.site, older.ids()?);
         let text = fs::read_to_string(site.directory().join("main.tf"))?;
-        site.write("main.tf", &site.with("take_over = true")?)?;
+        site.run(&["apply", "-auto-approve", "-target=etcd_step_ca.main"])?
+            .expect_ok();
+        site.write(
+            "main.tf",
+            &site.with("take_over = true\nconverge = \"now\"")?,
+        )?;
         let mut kills = 0;
         let written = older.write_during(|| {
             kills = apply_with_kills(site, Kill::Calls)?;
@@ -385,6 +505,31 @@ mod soak {
         apply_with_kills(site, Kill::Steps)?;
         site.expect_no_change()?;
         assert!(site.member(2).etcdctl(&["get", "key"])?.contains("kept"));
+        older.site.down()
+    }
+
+    #[test]
+    fn an_adoption_is_given_up_without_harm_and_converges_with_the_next_change() -> Outcome {
+        let older = Older::new("adopted")?;
+        let (site, starts) = (&older.site, older.starts()?);
+        site.write("main.tf", &site.with("take_over = true")?)?;
+        apply_with_kills(site, Kill::Steps)?;
+        site.expect_no_change()?;
+        // With delete_data, too.
+        site.destroy()?.expect_ok();
+        assert_eq!(older.starts()?, starts);
+        for (host, layout) in site.hosts().iter().zip(&LAYOUTS) {
+            host.root_text(&["systemctl", "restart", layout.unit])?;
+        }
+        until("all members are back", || {
+            older.ask(&["endpoint", "health"]).is_ok()
+        })?;
+        site.apply()?.expect_ok();
+        site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
+        apply_with_kills(site, Kill::Calls)?;
+        site.expect_no_change()?;
+        site.hosts()[2].root_text(&["systemctl", "is-active", "etcd-demo-3"])?;
+        assert_eq!(older.count("key")?, 1);
         older.site.down()
     }
 }

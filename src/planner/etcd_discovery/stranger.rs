@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::tool::Tool;
-use crate::{etcd_cluster::options_of, facts::Process};
+use crate::{
+    etcd_cluster::options_of,
+    facts::{EtcdFact, Process},
+};
 
 /// An etcd that this provider did not make.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Stranger {
     /// Its name as a member.
     pub member: String,
@@ -20,6 +23,12 @@ pub struct Stranger {
     pub endpoint: String,
     /// What clients trust, and a certificate with its key that it lets in: nothing for a member without TLS.
     pub tls: Option<[String; 3]>,
+    /// All its options.
+    pub options: BTreeMap<String, String>,
+    /// It has a service, and does not run.
+    pub is_stopped: bool,
+    /// What it says of itself and its cluster, if it was asked.
+    pub answer: Option<EtcdFact>,
 }
 
 impl Stranger {
@@ -46,7 +55,24 @@ impl Stranger {
             data_directory: get("data-dir").unwrap_or_default(),
             endpoint: endpoint.unwrap_or_default().to_owned(),
             tls,
+            is_stopped: false,
+            answer: None,
+            options,
         }
+    }
+
+    /// The URL at which it can be asked, if it may be one that is adopted in place.
+    pub fn client_url(&self) -> Option<&str> {
+        let is_service =
+            !self.unit.is_empty() && !matches!(self.tool, Tool::Kubeadm | Tool::Container);
+        self.url("advertise-client-urls")
+            .filter(|_| is_service && !self.is_stopped)
+    }
+
+    /// The first URL with TLS in an option.
+    pub(super) fn url(&self, option: &str) -> Option<&str> {
+        let mut urls = self.options.get(option)?.split(',').map(str::trim);
+        urls.find(|url| url.starts_with("https://"))
     }
 
     /// What it is, in a sentence without a full stop.
@@ -55,8 +81,13 @@ impl Stranger {
             "" => String::new(),
             unit => format!(" ({unit})"),
         };
+        let state = if self.is_stopped {
+            ", and is stopped"
+        } else {
+            ""
+        };
         format!(
-            "etcd {} on {host}{unit} was made by {}, not by this provider",
+            "etcd {} on {host}{unit} was made by {}, not by this provider{state}",
             self.member, self.tool
         )
     }
@@ -70,7 +101,8 @@ impl Stranger {
                     .to_owned(),
                 "To leave it, make a cluster here and let the API servers use it: guide \"API servers\".".to_owned(),
             ],
-            Tool::Container => vec!["What runs its container manages it.".to_owned()],
+            _ if self.is_stopped => vec!["Start it if it is still a member, and discover again.".to_owned()],
+Tool::Container => vec!["What runs its container manages it.".to_owned()],
             _ => {
                 let in_place = "Take it over in place, with its data: an etcd_cluster with all its hosts as nodes and \
                                 take_over = true. If that is refused, take its data over into a new cluster.";

@@ -23,7 +23,7 @@ pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
         reach.pool.close().await;
         found
     });
-    if found.recorded.is_empty() && found.strangers.is_empty() {
+    if found.recorded.is_empty() && found.strangers.is_empty() && found.authorities.is_empty() {
         let problems = found
             .problems
             .iter()

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use tf_plugin::{Attribute, Mode, Value};
 
-use crate::recorded::{Recorded, schema};
+use crate::recorded::{Recorded, hosts_in, schema};
 
 /// Resources and import blocks for all of these, each after those that it refers to.
 pub(super) fn configuration(found: &[Recorded]) -> String {
@@ -13,7 +13,7 @@ pub(super) fn configuration(found: &[Recorded]) -> String {
 }
 
 fn block(one: &Recorded, found: &[Recorded]) -> String {
-    let address = format!("{}.{}", one.kind, label(one));
+    let address = format!("{}.{}", one.kind, label(one, found));
     let schema = schema(&one.kind).unwrap_or_default();
     let mut body = Body::default();
     for attribute in &schema.block.attributes {
@@ -37,19 +37,33 @@ fn block(one: &Recorded, found: &[Recorded]) -> String {
             body.block(nested.name, &inner);
         }
     }
+    let import = if one.id.is_empty() {
+        String::new()
+    } else {
+        format!(
+            "import {{\n  to = {address}\n  id = {}\n}}\n\n",
+            quoted(&one.import_id())
+        )
+    };
     format!(
-        "import {{\n  to = {address}\n  id = {}\n}}\n\nresource \"{}\" \"{}\" {{\n{}}}\n",
-        quoted(&one.import_id()),
+        "{import}resource \"{}\" \"{}\" {{\n{}}}\n",
         one.kind,
-        label(one),
+        label(one, found),
         body.text(1)
     )
 }
 
-/// Its name in a configuration, where no name begins with a digit.
-fn label(one: &Recorded) -> String {
+/// Its name in a configuration, where no name begins with a digit. Namesakes on other hosts are numbered: no name has `_`.
+fn label(one: &Recorded, found: &[Recorded]) -> String {
     let is_digit = one.name.starts_with(|letter: char| letter.is_ascii_digit());
-    format!("{}{}", if is_digit { "_" } else { "" }, one.name)
+    let label = format!("{}{}", if is_digit { "_" } else { "" }, one.name);
+    let mut namesakes = found
+        .iter()
+        .filter(|other| other.kind == one.kind && other.name == one.name);
+    match namesakes.position(|other| other.id == one.id && other.hosts == one.hosts) {
+        Some(0) | None => label,
+        Some(index) => format!("{label}_{}", index + 1),
+    }
 }
 
 fn is_written(attribute: &Attribute) -> bool {
@@ -60,16 +74,18 @@ fn is_written(attribute: &Attribute) -> bool {
 fn reference(name: &str, value: &Value, found: &[Recorded]) -> Option<String> {
     let (kind, is_it): (_, fn(&Recorded, &Value) -> bool) = match name {
         "issuer" => ("etcd_step_ca", |one, value| {
-            value.get("name").as_str() == Some(&*one.name)
+            let is_there = hosts_in(value).iter().any(|host| one.hosts.contains(host));
+            is_there && value.get("name").as_str() == Some(&*one.name)
         }),
         "cluster" => ("etcd_cluster", |one, value| {
             value.get("id").as_str() == Some(&*one.id)
         }),
         _ => return None,
     };
-    let mut found = found.iter().filter(|one| one.kind == kind);
-    let one = found.find(|one| is_it(one, value))?;
-    Some(format!("{kind}.{}.{name}", label(one)))
+    let one = found
+        .iter()
+        .find(|one| one.kind == kind && is_it(one, value))?;
+    Some(format!("{kind}.{}.{name}", label(one, found)))
 }
 
 /// Lines of a block.
@@ -224,7 +240,7 @@ mod tests {
         let cluster = Value::object([
             ("name", Value::string("3-a")),
             ("version", Value::string("3.5.35")),
-            ("issuer", Value::object([("name", Value::string("main"))])),
+            ("issuer", ca.clone()),
             ("nodes", nodes(&["0", "1"])),
             (
                 "extra_options",
@@ -272,5 +288,33 @@ resource "etcd_cluster" "_3-a" {
     #[test]
     fn what_a_host_answers_is_never_a_template() {
         assert_eq!(quoted("a\"${b}%{c}$\\\u{1b}"), r#""a\"$${b}%%{c}$\\""#);
+    }
+
+    #[test]
+    fn namesakes_get_labels_of_their_own_and_refer_to_their_own_ca() {
+        let found = ["a", "b"].map(|host| {
+            let node = Value::object([("host", Value::string(host))]);
+            let ca = Value::object([
+                ("name", Value::string("main")),
+                ("nodes", Value::object([("1", node)])),
+            ]);
+            let cluster = Value::object([("issuer", ca.clone())]);
+            [
+                recorded("etcd_step_ca", "main", ca),
+                recorded("etcd_cluster", "k8s", cluster),
+            ]
+            .map(|one| Recorded {
+                hosts: vec![host.to_owned()],
+                ..one
+            })
+        });
+        let text = configuration(&found.concat());
+        for part in [
+            "\"k8s\" {\n  issuer = etcd_step_ca.main.issuer",
+            "\"k8s_2\" {\n  issuer = etcd_step_ca.main_2.issuer",
+            "to = etcd_cluster.k8s_2\n  id = \"k8s@b\"",
+        ] {
+            assert!(text.contains(part), "{text}");
+        }
     }
 }

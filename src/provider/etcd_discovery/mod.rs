@@ -1,18 +1,26 @@
 //! `etcd_discovery`: what runs on hosts, and the configuration that takes it over.
 
+mod adoption;
 mod configuration;
+mod survey;
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use async_trait::async_trait;
 use host::{Bastion, Identity, Profile};
-use planner::node::NodeConfig;
+use planner::{
+    etcd_discovery::{clusters, unseen_hosts},
+    node::NodeConfig,
+};
 use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
 
-use self::configuration::{Body, quoted};
+use self::{
+    configuration::{Body, quoted},
+    survey::Survey,
+};
 use crate::{
     common::{text, texts},
-    etcd_status::{Reach, Survey, survey},
+    etcd_status::Reach,
     life::ready,
     provider::Shared,
     recorded::Recorded,
@@ -21,20 +29,22 @@ use crate::{
 /// Looks at hosts, and at those that what is found there also runs on. Resources come after those that they refer to.
 pub(crate) async fn discover(reach: &Reach, hosts: &[NodeConfig]) -> Survey {
     let mut asked: BTreeSet<String> = hosts.iter().map(|node| node.host.clone()).collect();
-    let mut found = survey(reach, hosts).await;
+    let mut found = Survey::default();
+    found.add(reach, hosts).await;
     loop {
         let others = found.recorded.iter().flat_map(Recorded::neighbours);
+        let others = others.chain(unseen_hosts(&found.strangers));
         let others: BTreeSet<String> = others.filter(|host| !asked.contains(host)).collect();
         if others.is_empty() {
             break;
         }
         asked.extend(others.iter().cloned());
-        let others: Vec<NodeConfig> = others.into_iter().map(named).collect();
-        let more = survey(reach, &others).await;
-        found.recorded.extend(more.recorded);
-        found.strangers.extend(more.strangers);
-        found.jobs.extend(more.jobs);
-        found.problems.extend(more.problems);
+        let node = |host| NodeConfig {
+            ssh_profile: hosts.first().and_then(|first| first.ssh_profile.clone()),
+            ..named(host)
+        };
+        let others: Vec<NodeConfig> = others.into_iter().map(node).collect();
+        found.add(reach, &others).await;
     }
     let order = |one: &Recorded| match one.kind.as_str() {
         "etcd_step_ca" => 0,
@@ -72,19 +82,34 @@ impl Survey {
             .collect();
         for (host, stranger) in &self.strangers {
             lines.push(stranger.sentence(host));
-            lines.extend(stranger.way());
+            match &stranger.answer {
+                Some(answer) if answer.reachable => {}
+                Some(answer) => lines.push(format!(
+                    "It does not answer to its own server certificate: {}",
+                    answer.error
+                )),
+                None => lines.extend(stranger.way()),
+            }
+        }
+        lines.extend(self.authorities.iter().cloned());
+        let mut resources = self.recorded.clone();
+        for cluster in clusters(&self.strangers) {
+            match cluster.config() {
+                Ok(config) => adoption::add(&config, &mut resources),
+                Err(why) => lines.push(why),
+            }
         }
         lines.extend(
             self.jobs
                 .iter()
-                .map(|job| format!("another tool runs by cron on {job}")),
+                .map(|job| format!("another tool runs a job on {job}")),
         );
         // Any user of a host chooses what its processes are called: a line must not end early.
         let comments = lines
             .iter()
             .map(|line| format!("# {}\n", in_one_line(line)));
         let comments: String = comments.collect();
-        let resources = configuration::configuration(&self.recorded);
+        let resources = configuration::configuration(&resources);
         let gap = if comments.is_empty() || resources.is_empty() {
             ""
         } else {
@@ -160,8 +185,8 @@ impl DataSource for EtcdDiscovery {
         Schema {
             version: 0,
             block: Block {
-                description: "What this provider made on hosts, whichever state it is in, and the configuration that \
-                              imports it. `terraform-provider-etcd discover HOST...` prints the same."
+                description: "Clusters and CAs on hosts, whoever made them, and the configuration that imports or \
+                              adopts them. `terraform-provider-etcd discover HOST...` prints the same."
                     .to_owned(),
                 attributes: vec![
                     Attribute::required(
@@ -177,17 +202,17 @@ impl DataSource for EtcdDiscovery {
                     computed(
                         "resources",
                         Type::list(resource()),
-                        "What was found: type, name, id, hosts, and what an import takes.",
+                        "What this provider made: type, name, id, hosts, and what an import takes.",
                     ),
                     computed(
                         "configuration",
                         Type::String,
-                        "Resources with import blocks, to be written to a file.",
+                        "To be written to a file: resources with import blocks, and with `take_over` for clusters of other tools.",
                     ),
                     computed(
                         "others",
                         Type::list(Type::String),
-                        "Each etcd that another tool made, with that tool.",
+                        "Each etcd that another tool made, running or stopped, with that tool, and each CA of others.",
                     ),
                     computed(
                         "problems",
@@ -229,7 +254,10 @@ impl DataSource for EtcdDiscovery {
         state.set("resources", Value::List(resources.collect()));
         state.set("configuration", Value::string(found.configuration()));
         let others = found.strangers.iter();
-        let others = others.map(|(host, one)| host::shown(&one.sentence(host)));
+        let others = others
+            .map(|(host, one)| one.sentence(host))
+            .chain(found.authorities.iter().cloned());
+        let others = others.map(|sentence| host::shown(&sentence));
         state.set("others", Value::strings(others));
         let problems = found
             .problems

@@ -12,7 +12,6 @@ use host::{
     proto::{ObserveRequest, ObserveResponse, OwnerFact},
 };
 use planner::{
-    etcd_discovery::Stranger,
     etcd_status::{
         Attached, Authority, Cluster, Finding, Fleet, Health, Instant, Problem, diagnose,
     },
@@ -154,62 +153,6 @@ fn steps(ledgers: &Ledgers) -> Vec<String> {
     steps.into_iter().skip(surplus).collect()
 }
 
-/// What runs on hosts.
-pub(crate) struct Survey {
-    pub(crate) recorded: Vec<Recorded>,
-    /// Each foreign etcd, with its host.
-    pub(crate) strangers: Vec<(String, Stranger)>,
-    /// What other tools do for etcd by the clock, each line with its host.
-    pub(crate) jobs: Vec<String>,
-    /// Hosts that could not be asked.
-    pub(crate) problems: Vec<Problem>,
-}
-
-/// Observes everything that runs on hosts, ours or not.
-pub(crate) async fn survey(reach: &Reach, hosts: &[NodeConfig]) -> Survey {
-    let request = ObserveRequest {
-        whole_ledger: true,
-        strangers: true,
-        ..ObserveRequest::default()
-    };
-    let ledgers = reach.ledgers(hosts.iter(), &request).await;
-    let (mut recorded, mut strangers, mut jobs) = (Vec::new(), Vec::new(), Vec::new());
-    for (target, answer) in &ledgers {
-        let Ok(answer) = answer else { continue };
-        recorded.extend(answer.owners.iter().filter_map(Recorded::read));
-        let own: BTreeSet<&String> = answer
-            .owners
-            .iter()
-            .flat_map(|owner| &owner.units)
-            .collect();
-        let others = answer
-            .processes
-            .iter()
-            .filter(|process| !own.contains(&process.unit));
-        let others = others.map(|process| {
-            (
-                target.host.clone(),
-                Stranger::new(&facts::process(process.clone())),
-            )
-        });
-        strangers.extend(others);
-        jobs.extend(
-            answer
-                .jobs
-                .iter()
-                .map(|job| format!("{}: {job}", target.host)),
-        );
-    }
-    strangers.sort_by(|one, other| (&one.0, &one.1.member).cmp(&(&other.0, &other.1.member)));
-    jobs.sort();
-    Survey {
-        recorded,
-        strangers,
-        jobs,
-        problems: reach.silent(hosts, &ledgers),
-    }
-}
-
 impl Seen {
     /// Puts together what was seen of each.
     pub(crate) fn fleet(&self) -> Fleet {
@@ -280,7 +223,7 @@ impl Reach {
     }
 
     /// Those of the named hosts that could not be asked.
-    fn silent(&self, hosts: &[NodeConfig], ledgers: &Ledgers) -> Vec<Problem> {
+    pub(crate) fn silent(&self, hosts: &[NodeConfig], ledgers: &Ledgers) -> Vec<Problem> {
         let problem = |node: &NodeConfig| {
             let target = (self.route)(node).map_err(|bad| bad.why);
             let why = match target.map(|target| ledgers.get(&target)) {
@@ -297,7 +240,7 @@ impl Reach {
     }
 
     /// Asks each of these hosts once.
-    async fn ledgers<'a>(
+    pub(crate) async fn ledgers<'a>(
         &self,
         nodes: impl Iterator<Item = &'a NodeConfig>,
         request: &ObserveRequest,
@@ -364,7 +307,7 @@ impl Reach {
         facts.into_iter().map(Observed::of).collect()
     }
 
-    async fn ask(&self, target: &Target, request: ObserveRequest) -> Answer {
+    pub(crate) async fn ask(&self, target: &Target, request: ObserveRequest) -> Answer {
         let look = async {
             let node = self.pool.node(target).await;
             let node = node.map_err(|error| chain(&error))?;

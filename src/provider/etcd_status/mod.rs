@@ -5,7 +5,7 @@ mod object;
 mod source;
 mod states;
 
-pub(crate) use gather::{Asked, Reach, Survey, gather, survey};
+pub(crate) use gather::{Asked, Reach, gather};
 pub(crate) use object::Depth;
 pub(crate) use source::EtcdStatus;
 pub(crate) use states::{Error as StateError, objects_of_state};

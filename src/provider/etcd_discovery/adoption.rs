@@ -1,0 +1,111 @@
+//! Resources that adopt a cluster of another tool. They have no id, and are not imported.
+
+use planner::{etcd_cluster::Config, node::NodeConfig, options};
+use tf_plugin::Value;
+
+use crate::recorded::Recorded;
+
+/// Adds the cluster, and a CA for it alone: until it has left the certificates of the older tool, its members let in
+/// every certificate of their CA.
+pub(super) fn add(config: &Config, all: &mut Vec<Recorded>) {
+    let Some((key, first)) = config.nodes.first_key_value() else {
+        return;
+    };
+    let (mut name, mut number) = (config.name.clone(), 1);
+    while all.iter().any(|other| {
+        other.name == name
+            && other
+                .hosts
+                .iter()
+                .any(|host| config.nodes.values().any(|node| node.host == *host))
+    }) {
+        number += 1;
+        name = format!("{}-{number}", config.name);
+    }
+    // The older tool may have a step-ca there, with the usual unit and port.
+    let mut port = 9001;
+    while all
+        .iter()
+        .any(|other| *other.values.get("port") == Value::integer(port))
+    {
+        port += 1;
+    }
+    let ca = Value::object([
+        ("name", Value::string(&name)),
+        ("instance", Value::string(&name)),
+        ("port", Value::integer(port)),
+        ("nodes", Value::object([(key.as_str(), node(first))])),
+        ("active_node", Value::string(key)),
+    ]);
+    let integer = |number: Option<i64>| number.map_or(Value::Null, Value::integer);
+    let mut cluster = Value::object([
+        ("name", Value::string(&name)),
+        ("version", Value::optional_string(config.version.as_deref())),
+        ("issuer", ca.clone()),
+        ("take_over", Value::Bool(true)),
+        (
+            "nodes",
+            Value::object(
+                config
+                    .nodes
+                    .iter()
+                    .map(|(key, one)| (key.as_str(), node(one))),
+            ),
+        ),
+        ("client_port", integer(config.client_port)),
+        ("peer_port", integer(config.peer_port)),
+        ("metrics_port", integer(config.metrics_port)),
+        (
+            "metrics_address",
+            Value::optional_string(config.metrics_address.as_deref()),
+        ),
+    ]);
+    for (attribute, option) in options::attributes() {
+        let Some(text) = config.options.get(attribute) else {
+            continue;
+        };
+        cluster.set(
+            attribute,
+            if option.is_number() {
+                integer(text.parse().ok())
+            } else {
+                Value::string(text)
+            },
+        );
+    }
+    if !config.extra_options.is_empty() {
+        let extra = config.extra_options.iter();
+        cluster.set(
+            "extra_options",
+            Value::object(extra.map(|(name, text)| (name.as_str(), Value::string(text)))),
+        );
+    }
+    let hosts = config
+        .nodes
+        .values()
+        .map(|node| node.host.clone())
+        .collect();
+    for (kind, hosts, values) in [
+        ("etcd_step_ca", vec![first.host.clone()], ca),
+        ("etcd_cluster", hosts, cluster),
+    ] {
+        all.push(Recorded {
+            kind: kind.to_owned(),
+            name: name.clone(),
+            id: String::new(),
+            hosts,
+            values,
+        });
+    }
+}
+
+fn node(node: &NodeConfig) -> Value {
+    Value::object([
+        ("host", Value::string(&node.host)),
+        ("address", Value::optional_string(node.address.as_deref())),
+        (
+            "advertise",
+            Value::optional_string(node.advertise.as_deref()),
+        ),
+    ])
+}
