@@ -255,6 +255,11 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
         watched.root_directory().join("root/alerts.yaml"),
     )?;
     watched.root_text(&["promtool", "check", "rules", "/root/alerts.yaml"])?;
+    fs::write(
+        watched.root_directory().join("root/cases.yaml"),
+        include_str!("alerts.yaml"),
+    )?;
+    watched.root_text(&["promtool", "test", "rules", "/root/cases.yaml"])?;
     let link = code("docs/guides/see-your-clusters.md", "## 8.", "shell")?.concat();
     let link = link.replace("sudo ", "").replace("k8s", "demo");
     watched.root_text(&["sh", "-ec", &link])?;
