@@ -99,6 +99,9 @@ pub(super) fn measure(
         place.plan(what, &[&with("more_clusters", json!(19))])?,
         None,
     );
+    let what = "Status of 20 clusters on 3 hosts";
+    let seconds = place.on_call(what, &lab.hosts()[0], &["status"])?;
+    figures.seconds(what, "1 s", seconds, None);
     let what = "Removing 17 of them";
     figures.seconds(
         what,

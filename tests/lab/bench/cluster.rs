@@ -37,6 +37,13 @@ pub(super) fn measure(
     let create = create?;
     let second = place.apply("second cluster", &["-var=wanted={more_clusters=1}"])?;
     let plan = place.plan("plan", &["-var=wanted={more_clusters=1}"])?;
+    let host = &lab.hosts()[0];
+    let status = place.on_call("status", host, &["status"])?;
+    let discovery = place.on_call(
+        "discovery",
+        host,
+        &["discover", &host.address().to_string()],
+    )?;
     let handshake = handshake(&provider.binary)?;
     lab.down()?;
 
@@ -46,6 +53,14 @@ pub(super) fn measure(
     figures.seconds("Second cluster on the same hosts", "4 s", second, etcd);
     let floor = ("tofu plan of nothing and one SSH login", nothing + login);
     figures.seconds("Plan without change", "0.5 s", plan, Some(floor));
+    let floor = Some(("one SSH login", login));
+    figures.seconds("Status of 2 clusters", "1 s", status, floor);
+    figures.seconds(
+        "Discovery of a host, and of the 2 that it leads to",
+        "0.5 s",
+        discovery,
+        floor,
+    );
     let what = "Start of the provider to its handshake";
     figures.add((what, "ms", handshake * 1000.0), "50 ms", None);
     figures.add(("Resident memory in apply", "MiB", peak), "60 MiB", None);

@@ -74,6 +74,31 @@ impl<'a> Place<'a> {
         self.tofu(what, &[&["plan", "-detailed-exitcode"], variables].concat())
     }
 
+    /// Seconds of a command of the provider's own program, with the login of `host`.
+    pub(super) fn on_call(
+        &self,
+        what: &'static str,
+        host: &Host,
+        arguments: &[&str],
+    ) -> Result<f64, Error> {
+        let mut program = command::command(&[&self.provider.binary]);
+        program
+            .current_dir(&self.directory)
+            .args(arguments)
+            .args(["--user", host.user()]);
+        program.arg("--identity").arg(host.private_key_file());
+        program.arg("--known-hosts").arg(host.known_hosts_file());
+        let mut once = || {
+            timed(|| {
+                command::output(&mut program)
+                    .map(drop)
+                    .map_err(|source| Error::Measure { what, source })
+            })
+        };
+        // On a crowded machine a member may answer late, and a warning ends with 1.
+        once().or_else(|_| once())
+    }
+
     fn tofu(&self, what: &'static str, arguments: &[&str]) -> Result<f64, Error> {
         let mut tofu = self
             .provider
