@@ -24,6 +24,12 @@ pub trait Provider: Send + Sync + 'static {
     fn data_sources(&self) -> Vec<Arc<dyn DataSource>> {
         Vec::new()
     }
+    /// Its ephemeral resources. They are read like data sources, but Core stores nothing of them. There is nothing to renew
+    /// or to close.
+    fn ephemeral_resources(&self) -> Vec<Arc<dyn DataSource>> {
+        Vec::new()
+    }
+
     /// Its functions.
     fn functions(&self) -> Vec<Arc<dyn Function>> {
         Vec::new()

@@ -27,11 +27,15 @@ pub(super) struct Callable {
     pub(super) signature: Signature,
 }
 
+/// Data sources or ephemeral resources by name.
+pub(super) type Sources = BTreeMap<String, Arc<Entry<dyn DataSource>>>;
+
 /// All objects of the provider by name.
 pub(super) struct Catalog {
     pub(super) provider: Entry<dyn Provider>,
     pub(super) resources: BTreeMap<String, Arc<Entry<dyn Resource>>>,
-    pub(super) data_sources: BTreeMap<String, Arc<Entry<dyn DataSource>>>,
+    pub(super) data_sources: Sources,
+    pub(super) ephemeral_resources: Sources,
     pub(super) functions: BTreeMap<String, Arc<Callable>>,
 }
 
@@ -57,11 +61,11 @@ impl Catalog {
             let (schema, identity) = (object.schema(), object.identity());
             (name, Arc::new(Entry::new(object, schema, identity)))
         });
-        let data_sources = provider.data_sources().into_iter().map(|object| {
+        let source = |object: Arc<dyn DataSource>| {
             let name = object.type_name().to_owned();
             let schema = object.schema();
             (name, Arc::new(Entry::new(object, schema, None)))
-        });
+        };
         let functions = provider.functions().into_iter().map(|function| {
             let signature = function.signature();
             let name = signature.name.to_owned();
@@ -74,19 +78,33 @@ impl Catalog {
         Self {
             provider: Entry::new(Arc::clone(provider), provider.schema(), None),
             resources: resources.collect(),
-            data_sources: data_sources.collect(),
+            data_sources: provider.data_sources().into_iter().map(source).collect(),
+            ephemeral_resources: provider
+                .ephemeral_resources()
+                .into_iter()
+                .map(source)
+                .collect(),
             functions: functions.collect(),
         }
     }
 
     pub(super) fn metadata(&self) -> wire::get_metadata::Response {
-        use wire::get_metadata::{DataSourceMetadata, FunctionMetadata, ResourceMetadata};
+        use wire::get_metadata::{
+            DataSourceMetadata, EphemeralResourceMetadata, FunctionMetadata, ResourceMetadata,
+        };
         wire::get_metadata::Response {
             server_capabilities: Some(capabilities()),
             data_sources: self
                 .data_sources
                 .keys()
                 .map(|name| DataSourceMetadata {
+                    type_name: name.clone(),
+                })
+                .collect(),
+            ephemeral_resources: self
+                .ephemeral_resources
+                .keys()
+                .map(|name| EphemeralResourceMetadata {
                     type_name: name.clone(),
                 })
                 .collect(),
@@ -112,6 +130,11 @@ impl Catalog {
             provider: Some(self.provider.schema.to_wire()),
             resource_schemas: self
                 .resources
+                .iter()
+                .map(|(name, entry)| (name.clone(), schemas(&entry.schema)))
+                .collect(),
+            ephemeral_resource_schemas: self
+                .ephemeral_resources
                 .iter()
                 .map(|(name, entry)| (name.clone(), schemas(&entry.schema)))
                 .collect(),

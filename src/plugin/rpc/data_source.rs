@@ -1,8 +1,12 @@
-//! The calls that are about one data source.
+//! The calls that are about one data source or ephemeral resource.
 
 use std::sync::Arc;
 
-use super::{Rpc, catalog::Entry, decode, encode, unknown_type};
+use super::{
+    Work,
+    catalog::{Entry, Sources},
+    decode, encode, unknown_type,
+};
 use crate::{
     diagnostic::Diagnostics,
     provider::DataSource,
@@ -10,56 +14,45 @@ use crate::{
     value::Value,
 };
 
-fn prepare(
-    rpc: &Rpc,
-    name: &str,
-    config: Option<&DynamicValue>,
-) -> Result<(Value, Arc<Entry<dyn DataSource>>), Diagnostics> {
-    let found = rpc.catalog.data_sources.get(name).cloned();
-    let entry = found.ok_or_else(|| unknown_type(name))?;
-    Ok((decode(config, &entry.ty)?, entry))
+/// One such call.
+pub(super) struct Call<'a> {
+    /// Its name in the protocol.
+    pub(super) rpc: &'static str,
+    pub(super) sources: &'a Sources,
+    pub(super) type_name: String,
+    pub(super) config: Option<DynamicValue>,
 }
 
-pub(super) async fn validate(
-    rpc: &Rpc,
-    request: wire::validate_data_source_config::Request,
-) -> wire::validate_data_source_config::Response {
-    let name = &request.type_name;
-    let diagnostics = match prepare(rpc, name, request.config.as_ref()) {
-        Err(diagnostics) => diagnostics,
-        Ok((config, entry)) => {
-            let work = async move { entry.object.validate(&config).await };
-            let run = rpc
-                .work
-                .run("ValidateDataSourceConfig", name, work, |failed| failed);
-            run.await
-        }
-    };
-    wire::validate_data_source_config::Response {
-        diagnostics: diagnostics.into_wire(),
+impl Call<'_> {
+    fn prepare(&self) -> Result<(Value, Arc<Entry<dyn DataSource>>), Diagnostics> {
+        let found = self.sources.get(&self.type_name).cloned();
+        let entry = found.ok_or_else(|| unknown_type(&self.type_name))?;
+        Ok((decode(self.config.as_ref(), &entry.ty)?, entry))
     }
-}
 
-pub(super) async fn read(
-    rpc: &Rpc,
-    request: wire::read_data_source::Request,
-) -> wire::read_data_source::Response {
-    let name = &request.type_name;
-    let (state, diagnostics) = match prepare(rpc, name, request.config.as_ref()) {
-        Err(diagnostics) => (None, diagnostics),
-        Ok((config, entry)) => {
-            let object = Arc::clone(&entry.object);
-            let work = async move { object.read(config).await };
-            let failed = |failed| (Value::Null, failed);
-            let (state, mut diagnostics) = rpc.work.run("ReadDataSource", name, work, failed).await;
-            let (state, defect) = encode(state, &entry.ty);
-            diagnostics.extend(defect);
-            (Some(state), diagnostics)
-        }
-    };
-    wire::read_data_source::Response {
-        state,
-        diagnostics: diagnostics.into_wire(),
-        deferred: None,
+    pub(super) async fn validate(self, work: &Work) -> Vec<wire::Diagnostic> {
+        let diagnostics = match self.prepare() {
+            Err(diagnostics) => diagnostics,
+            Ok((config, entry)) => {
+                let validate = async move { entry.object.validate(&config).await };
+                work.run(self.rpc, &self.type_name, validate, |failed| failed)
+                    .await
+            }
+        };
+        diagnostics.into_wire()
+    }
+
+    pub(super) async fn read(self, work: &Work) -> (Option<DynamicValue>, Vec<wire::Diagnostic>) {
+        let (config, entry) = match self.prepare() {
+            Ok(prepared) => prepared,
+            Err(diagnostics) => return (None, diagnostics.into_wire()),
+        };
+        let object = Arc::clone(&entry.object);
+        let read = async move { object.read(config).await };
+        let failed = |failed| (Value::Null, failed);
+        let (state, mut diagnostics) = work.run(self.rpc, &self.type_name, read, failed).await;
+        let (state, defect) = encode(state, &entry.ty);
+        diagnostics.extend(defect);
+        (Some(state), diagnostics.into_wire())
     }
 }

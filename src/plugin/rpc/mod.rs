@@ -45,6 +45,14 @@ impl Rpc {
         }
     }
 
+    /// Refuses a name that no ephemeral resource has.
+    fn check_ephemeral(&self, name: &str) -> Vec<wire::Diagnostic> {
+        if self.catalog.ephemeral_resources.contains_key(name) {
+            return Vec::new();
+        }
+        unknown_type(name).into_wire()
+    }
+
     /// What runs.
     pub(crate) fn work(&self) -> Work {
         self.work.clone()
@@ -237,7 +245,16 @@ impl Service for Rpc {
         request: Request<wire::validate_data_source_config::Request>,
     ) -> Answer<wire::validate_data_source_config::Response> {
         let request = request.into_inner();
-        Ok(Response::new(data_source::validate(self, request).await))
+        let call = data_source::Call {
+            rpc: "ValidateDataSourceConfig",
+            sources: &self.catalog.data_sources,
+            type_name: request.type_name,
+            config: request.config,
+        };
+        let diagnostics = call.validate(&self.work).await;
+        Ok(Response::new(wire::validate_data_source_config::Response {
+            diagnostics,
+        }))
     }
 
     async fn read_data_source(
@@ -245,7 +262,18 @@ impl Service for Rpc {
         request: Request<wire::read_data_source::Request>,
     ) -> Answer<wire::read_data_source::Response> {
         let request = request.into_inner();
-        Ok(Response::new(data_source::read(self, request).await))
+        let call = data_source::Call {
+            rpc: "ReadDataSource",
+            sources: &self.catalog.data_sources,
+            type_name: request.type_name,
+            config: request.config,
+        };
+        let (state, diagnostics) = call.read(&self.work).await;
+        Ok(Response::new(wire::read_data_source::Response {
+            state,
+            diagnostics,
+            deferred: None,
+        }))
     }
 
     async fn generate_resource_config(
@@ -262,10 +290,16 @@ impl Service for Rpc {
         &self,
         request: Request<wire::validate_ephemeral_resource_config::Request>,
     ) -> Answer<wire::validate_ephemeral_resource_config::Response> {
+        let request = request.into_inner();
+        let call = data_source::Call {
+            rpc: "ValidateEphemeralResourceConfig",
+            sources: &self.catalog.ephemeral_resources,
+            type_name: request.type_name,
+            config: request.config,
+        };
+        let diagnostics = call.validate(&self.work).await;
         Ok(Response::new(
-            wire::validate_ephemeral_resource_config::Response {
-                diagnostics: unknown_type(&request.into_inner().type_name).into_wire(),
-            },
+            wire::validate_ephemeral_resource_config::Response { diagnostics },
         ))
     }
 
@@ -273,8 +307,17 @@ impl Service for Rpc {
         &self,
         request: Request<wire::open_ephemeral_resource::Request>,
     ) -> Answer<wire::open_ephemeral_resource::Response> {
+        let request = request.into_inner();
+        let call = data_source::Call {
+            rpc: "OpenEphemeralResource",
+            sources: &self.catalog.ephemeral_resources,
+            type_name: request.type_name,
+            config: request.config,
+        };
+        let (result, diagnostics) = call.read(&self.work).await;
         Ok(Response::new(wire::open_ephemeral_resource::Response {
-            diagnostics: unknown_type(&request.into_inner().type_name).into_wire(),
+            result,
+            diagnostics,
             ..Default::default()
         }))
     }
@@ -284,7 +327,7 @@ impl Service for Rpc {
         request: Request<wire::renew_ephemeral_resource::Request>,
     ) -> Answer<wire::renew_ephemeral_resource::Response> {
         Ok(Response::new(wire::renew_ephemeral_resource::Response {
-            diagnostics: unknown_type(&request.into_inner().type_name).into_wire(),
+            diagnostics: self.check_ephemeral(&request.into_inner().type_name),
             ..Default::default()
         }))
     }
@@ -294,7 +337,7 @@ impl Service for Rpc {
         request: Request<wire::close_ephemeral_resource::Request>,
     ) -> Answer<wire::close_ephemeral_resource::Response> {
         Ok(Response::new(wire::close_ephemeral_resource::Response {
-            diagnostics: unknown_type(&request.into_inner().type_name).into_wire(),
+            diagnostics: self.check_ephemeral(&request.into_inner().type_name),
         }))
     }
 
