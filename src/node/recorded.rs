@@ -5,11 +5,11 @@ use crate::{
     imager::Built,
     proto::{
         AddLearnerResponse, BackUpResponse, ClearJournalResponse, ControlUnitResponse,
-        CreateCertificateRequestResponse, EnsureResponse, ForgetConsumerResponse,
-        InitialiseCaResponse, InstallCertificateResponse, InstallResponse, MemberResponse, Outcome,
-        PlaceCaResponse, RemoveResponse, RenewCertificateResponse, RestoreDataResponse,
-        SealCaResponse, SetDataAsideResponse, SignResponse, StageSnapshotResponse,
-        TakeOverResponse, WriteJournalResponse,
+        CreateCertificateRequestResponse, EnsureResponse, EnterConsumerResponse,
+        ForgetConsumerResponse, InitialiseCaResponse, InstallCertificateResponse, InstallResponse,
+        MemberResponse, Outcome, PlaceCaResponse, RemoveResponse, RenewCertificateResponse,
+        RestoreDataResponse, SealCaResponse, SetDataAsideResponse, SignResponse,
+        StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
     },
 };
 
@@ -42,6 +42,7 @@ by_outcome!(
     InstallCertificateResponse,
     RenewCertificateResponse,
     InitialiseCaResponse,
+    EnterConsumerResponse,
     ForgetConsumerResponse,
     ClearJournalResponse,
     MemberResponse,

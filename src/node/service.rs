@@ -365,6 +365,21 @@ impl Node for Service {
             .await
     }
 
+    async fn enter_consumer(
+        &self,
+        request: Request<wire::EnterConsumerRequest>,
+    ) -> Answer<wire::EnterConsumerResponse> {
+        let about = About::new("EnterConsumer", &request);
+        let request = request.into_inner();
+        let name = request.consumer.clone().unwrap_or_default().name;
+        let about = about.of(&request.ca_directory, &name);
+        self.change(about, move |root, _| {
+            let outcome = ca::enter_again(root, &request)?.into();
+            Ok(wire::EnterConsumerResponse { outcome })
+        })
+        .await
+    }
+
     async fn forget_consumer(
         &self,
         request: Request<wire::ForgetConsumerRequest>,

@@ -209,7 +209,7 @@ pub(crate) async fn issue(
 }
 
 /// How long the other nodes of a CA are waited for when one has signed.
-const OTHERS: Duration = Duration::from_secs(2);
+pub(crate) const OTHERS: Duration = Duration::from_secs(2);
 
 /// Asks all hosts of the CA side by side: the active one signs, and the others learn the consumer, should they take
 /// over.

@@ -16,7 +16,10 @@ use lab::{
 };
 use tests::{Outcome, Site, cluster::until, page::code};
 
-use crate::{backups::Age, renewal::expire};
+use crate::{
+    backups::Age,
+    renewal::{expire, forced},
+};
 
 const GUIDE: &str = "docs/guides/lost-ca.md";
 
@@ -328,6 +331,19 @@ resource "etcd_backup_schedule" "ca" {{
         first.root_directory().join(saved.strip_prefix("/")?),
         site.directory().join(name),
     )?;
+    // The backup does not know this cluster.
+    let cluster = format!(
+        r#"
+resource "etcd_cluster" "late" {{
+  name   = "late"
+  issuer = etcd_step_ca.main.issuer
+  nodes  = {{ {} }}
+}}
+"#,
+        node("2", second)
+    );
+    site.write("late.tf", &cluster)?;
+    site.apply()?.expect_ok();
     first.kill()?;
 
     // As the guide says.
@@ -363,5 +379,12 @@ resource "etcd_backup_schedule" "ca" {{
         (&state["root_fingerprint"], state["status"].as_str()),
         (&root, Some("ready"))
     );
+    let register = second.root_text(&["cat", "/etc/step-ca/consumers.json"])?;
+    let register: serde_json::Value = serde_json::from_str(&register)?;
+    assert_eq!(
+        register["consumers"]["late"],
+        site.state("etcd_cluster.late")?["id"]
+    );
+    second.root_text(&["sh", "-ec", &forced("step-renew-late-peer")])?;
     site.down()
 }

@@ -45,6 +45,11 @@ fn certificates(host: &Host) -> Result<[String; 3], Box<dyn Error>> {
     Ok([of(&port(2379))?, of(&port(2380))?, of(client)?])
 }
 
+/// A script that runs the command of a renewal service, whether it is due or not.
+pub(crate) fn forced(service: &str) -> String {
+    format!("$(sed -n 's/^ExecStart=//p' /etc/systemd/system/{service}.service) --force")
+}
+
 /// Start and process of a member, which a restart changes.
 fn process(member: &Member<'_>) -> Result<String, Box<dyn Error>> {
     let unit = format!("etcd-demo-{}", member.key);

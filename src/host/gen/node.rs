@@ -765,6 +765,9 @@ pub struct Consumer {
     /// What it was made from, as an import finds it again; empty if an older build entered it.
     #[prost(string, tag = "3")]
     pub record: ::prost::alloc::string::String,
+    /// The name that its members look for in certificates of clients; empty if it is not known.
+    #[prost(string, tag = "4")]
+    pub client_name: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1449,6 +1452,20 @@ pub struct PlaceCaRequest {
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PlaceCaResponse {
+    #[prost(enumeration = "Outcome", tag = "1")]
+    pub outcome: i32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EnterConsumerRequest {
+    #[prost(string, tag = "1")]
+    pub ca_directory: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub consumer: ::core::option::Option<Consumer>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EnterConsumerResponse {
     #[prost(enumeration = "Outcome", tag = "1")]
     pub outcome: i32,
 }
@@ -2425,6 +2442,31 @@ pub mod node_client {
             );
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "PlaceCa"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Enters a consumer into the CA's register without a signature.
+        pub async fn enter_consumer(
+            &mut self,
+            request: impl tonic::IntoRequest<super::EnterConsumerRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EnterConsumerResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/EnterConsumer",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "EnterConsumer"));
             self.inner.unary(req, path, codec).await
         }
         /// Takes a consumer out of the CA's register.

@@ -156,6 +156,7 @@ impl Sent for proto::Consumer {
     fn make_printable(&mut self) {
         self.name.make_printable();
         self.id.make_printable();
+        self.client_name.make_printable();
     }
 }
 impl Sent for proto::PortFact {
@@ -293,6 +294,10 @@ impl Sent for proto::SealCaResponse {
     }
 }
 impl Sent for proto::PlaceCaResponse {
+    fn make_printable(&mut self) {
+    }
+}
+impl Sent for proto::EnterConsumerResponse {
     fn make_printable(&mut self) {
     }
 }

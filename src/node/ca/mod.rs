@@ -22,7 +22,7 @@ pub(crate) use initialise::initialise;
 pub(crate) use key::trial;
 pub(crate) use pair::lost;
 pub(crate) use protection::{closed, exposed};
-pub(crate) use register::{Register, forget};
+pub(crate) use register::{Register, enter_again, forget};
 pub(crate) use sign::{Signed, sign, stands_by};
 
 /// The root certificate below the directory of a CA.

@@ -8,10 +8,11 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+use super::configuration::Configuration;
 use crate::{
     failure::Failed,
     lock::{self, Lock},
-    proto::{Consumer, ForgetConsumerRequest, Outcome, failure::Kind},
+    proto::{Consumer, EnterConsumerRequest, ForgetConsumerRequest, Outcome, failure::Kind},
     record,
     root::Root,
 };
@@ -33,6 +34,9 @@ pub(crate) struct Register {
     /// What they were made from, by name: removing the CA finds what was left unfinished.
     #[serde(default)]
     records: BTreeMap<String, String>,
+    /// The names that let their clients in, by name.
+    #[serde(default)]
+    pub(super) client_names: BTreeMap<String, String>,
 }
 
 impl Register {
@@ -47,15 +51,17 @@ impl Register {
             written_by: record::VERSION.to_owned(),
             consumers: BTreeMap::new(),
             records: BTreeMap::new(),
+            client_names: BTreeMap::new(),
         };
         Ok(record::read(&Self::path(place), FORMAT)?.unwrap_or_else(empty))
     }
 
     /// All consumers, as answers have them.
     pub(crate) fn all(self) -> Vec<Consumer> {
-        let mut records = self.records;
+        let (mut records, mut client_names) = (self.records, self.client_names);
         let consumer = |(name, id): (String, String)| Consumer {
             record: records.remove(&name).unwrap_or_default(),
+            client_name: client_names.remove(&name).unwrap_or_default(),
             name,
             id,
         };
@@ -72,8 +78,13 @@ fn lock(root: &Root, directory: &str, holder: &str) -> Result<Lock, Failed> {
 }
 
 /// Enters a consumer; another one of the same name is a conflict.
-pub(super) fn enter(root: &Root, directory: &str, consumer: &Consumer) -> Result<(), Failed> {
-    let Consumer { name, id, record } = consumer;
+pub(super) fn enter(root: &Root, directory: &str, consumer: &Consumer) -> Result<Outcome, Failed> {
+    let Consumer {
+        name,
+        id,
+        record,
+        client_name,
+    } = consumer;
     if name.is_empty() || id.is_empty() {
         return Err(Failed::invalid(
             "consumer",
@@ -84,8 +95,7 @@ pub(super) fn enter(root: &Root, directory: &str, consumer: &Consumer) -> Result
     let _lock = lock(root, directory, name)?;
     let mut register = Register::load(&place)?;
     match register.consumers.get(name) {
-        Some(known) if known == id => Ok(()),
-        Some(known) => Err(Failed::new(
+        Some(known) if known != id => Err(Failed::new(
             Kind::Conflict,
             name,
             format!(
@@ -96,12 +106,36 @@ pub(super) fn enter(root: &Root, directory: &str, consumer: &Consumer) -> Result
             "Two of one name under one CA would let each other's clients in: choose another name \
              or another CA.",
         )),
-        None => {
-            register.consumers.insert(name.clone(), id.clone());
-            register.records.insert(name.clone(), record.clone());
-            register.save(&place)
+        _ => {
+            let mut outcome = Outcome::NotNeeded;
+            // An older build, or a client certificate of the cluster, has entered less.
+            for (known, value) in [
+                (&mut register.consumers, id),
+                (&mut register.records, record),
+                (&mut register.client_names, client_name),
+            ] {
+                if !value.is_empty() && known.get(name).is_none_or(String::is_empty) {
+                    known.insert(name.clone(), value.clone());
+                    outcome = Outcome::Updated;
+                }
+            }
+            if outcome == Outcome::Updated {
+                register.save(&place)?;
+            }
+            Ok(outcome)
         }
     }
+}
+
+/// Enters a consumer that has its certificates already: a backup of the CA may be older than they are.
+pub(crate) fn enter_again(root: &Root, request: &EnterConsumerRequest) -> Result<Outcome, Failed> {
+    let directory = &request.ca_directory;
+    Configuration::load(&root.wanted(directory)?)?;
+    enter(
+        root,
+        directory,
+        &request.consumer.clone().unwrap_or_default(),
+    )
 }
 
 /// Takes a consumer out.
@@ -116,6 +150,7 @@ pub(crate) fn forget(root: &Root, request: &ForgetConsumerRequest) -> Result<Out
     }
     register.consumers.remove(&consumer.name);
     register.records.remove(&consumer.name);
+    register.client_names.remove(&consumer.name);
     register.save(&place)?;
     Ok(Outcome::Updated)
 }
@@ -126,6 +161,7 @@ mod tests {
 
     fn consumer(name: &str, id: &str) -> Consumer {
         Consumer {
+            client_name: String::new(),
             name: name.to_owned(),
             id: id.to_owned(),
             record: format!("what {name} was made from"),

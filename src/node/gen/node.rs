@@ -765,6 +765,9 @@ pub struct Consumer {
     /// What it was made from, as an import finds it again; empty if an older build entered it.
     #[prost(string, tag = "3")]
     pub record: ::prost::alloc::string::String,
+    /// The name that its members look for in certificates of clients; empty if it is not known.
+    #[prost(string, tag = "4")]
+    pub client_name: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1454,6 +1457,20 @@ pub struct PlaceCaResponse {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EnterConsumerRequest {
+    #[prost(string, tag = "1")]
+    pub ca_directory: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub consumer: ::core::option::Option<Consumer>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EnterConsumerResponse {
+    #[prost(enumeration = "Outcome", tag = "1")]
+    pub outcome: i32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ForgetConsumerRequest {
     #[prost(string, tag = "1")]
     pub ca_directory: ::prost::alloc::string::String,
@@ -2104,6 +2121,14 @@ pub mod node_server {
             &self,
             request: tonic::Request<super::PlaceCaRequest>,
         ) -> std::result::Result<tonic::Response<super::PlaceCaResponse>, tonic::Status>;
+        /// Enters a consumer into the CA's register without a signature.
+        async fn enter_consumer(
+            &self,
+            request: tonic::Request<super::EnterConsumerRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EnterConsumerResponse>,
+            tonic::Status,
+        >;
         /// Takes a consumer out of the CA's register.
         async fn forget_consumer(
             &self,
@@ -2966,6 +2991,51 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PlaceCaSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/EnterConsumer" => {
+                    #[allow(non_camel_case_types)]
+                    struct EnterConsumerSvc<T: Node>(pub Arc<T>);
+                    impl<
+                        T: Node,
+                    > tonic::server::UnaryService<super::EnterConsumerRequest>
+                    for EnterConsumerSvc<T> {
+                        type Response = super::EnterConsumerResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::EnterConsumerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::enter_consumer(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EnterConsumerSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

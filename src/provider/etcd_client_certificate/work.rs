@@ -64,7 +64,7 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
         consumer: Consumer {
             name: desired.cluster.name.to_string(),
             id: desired.cluster.id.clone(),
-            record: String::new(),
+            ..Consumer::default()
         },
         foreign: None,
     };

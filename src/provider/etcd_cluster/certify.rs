@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use host::proto::{CaQuery, Consumer, ForgetConsumerRequest, ObserveRequest};
+use host::proto::{CaQuery, Consumer, EnterConsumerRequest, ForgetConsumerRequest, ObserveRequest};
 use planner::{
-    etcd_cluster::{Desired, KEY_MODE, Registered, Role, names, subject},
+    etcd_cluster::{Desired, KEY_MODE, Registered, Role, admitted, names, subject},
     name::NodeKey,
 };
 use tf_plugin::Diagnostics;
 
 use crate::{
-    certify::{Order, of_ca},
-    hosts::Hosts,
+    certify::{OTHERS, Order, of_ca},
+    hosts::{Hosts, soon},
     report::sentence,
 };
 
@@ -97,7 +97,37 @@ fn consumer(desired: &Desired) -> Consumer {
         name: desired.name.to_string(),
         id: desired.id.clone(),
         record: desired.record.clone(),
+        client_name: admitted(desired, Role::Client),
     }
+}
+
+/// Enters the cluster into the register on all nodes of its CA that answer; warns if none has taken it.
+pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
+    let requests = ca.keys().map(|key| {
+        let request = EnterConsumerRequest {
+            ca_directory: desired.issuer.directory.clone(),
+            consumer: Some(consumer(desired)),
+        };
+        ca.call(key, "EnterConsumer", |mut client| async move {
+            client.enter_consumer(request).await
+        })
+    });
+    let answers = soon(requests, Result::is_ok, OTHERS).await;
+    let mut diagnostics = Diagnostics::new();
+    if let Some(Err(error)) = answers.iter().max_by_key(|answer| answer.is_ok()) {
+        diagnostics.warning(
+            format!(
+                "The CA {} may not have {} in its register",
+                desired.issuer.name, desired.name
+            ),
+            format!(
+                "{} Certificates are valid and renew all the same, but the CA could be destroyed while this cluster needs \
+                 it.\nHint: When the CA answers, change renew_trigger of the cluster and apply.",
+                sentence(&error.line())
+            ),
+        );
+    }
+    diagnostics
 }
 
 /// Takes the cluster out of the CA's register; warns of what went wrong.

@@ -168,18 +168,21 @@ impl Kind for EtcdCluster {
         final_snapshot::take(target, state).await
     }
 
-    /// A CA that signs for it no more must not keep its name.
+    /// A CA that signs for it no more must not keep its name. One on other hosts may come from a backup that lacks it.
     async fn after_change(
         context: &Arc<Context>,
         target: &Target<Desired>,
         prior: &Value,
     ) -> Diagnostics {
-        let former = target.desired.former_issuer.as_ref();
-        let handle =
-            former.and_then(|_| issuer::read(prior.get("issuer"), &mut Diagnostics::new()));
-        let Some(handle) = handle else {
+        let Some(handle) = issuer::read(prior.get("issuer"), &mut Diagnostics::new()) else {
             return Diagnostics::new();
         };
+        if handle.issuer == target.desired.issuer {
+            return Diagnostics::new();
+        }
+        if target.desired.former_issuer.is_none() {
+            return certify::enter(&target.ca, &target.desired).await;
+        }
         match Hosts::new(context, &handle.nodes) {
             Ok(ca) => {
                 let desired = Desired {

@@ -396,6 +396,13 @@ impl Node for Helper {
         Err(Status::unimplemented("the CA has one host"))
     }
 
+    async fn enter_consumer(
+        &self,
+        _: Request<wire::EnterConsumerRequest>,
+    ) -> Answer<wire::EnterConsumerResponse> {
+        Err(Status::unimplemented("the CA has one host"))
+    }
+
     async fn forget_consumer(
         &self,
         request: Request<wire::ForgetConsumerRequest>,

@@ -124,6 +124,7 @@ pub(crate) async fn request(station: &mut Station) -> SignRequest {
 
 pub(crate) fn consumer(name: &str, id: &str) -> Consumer {
     Consumer {
+        client_name: String::new(),
         name: name.to_owned(),
         id: id.to_owned(),
         record: String::new(),
