@@ -176,6 +176,7 @@ pub(crate) async fn issue(
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
         foreign: order.foreign,
+        is_short_lived: false,
     };
     let name = &order.issuer.name;
     let signed = if request.foreign.is_some() {
@@ -213,7 +214,11 @@ pub(crate) const OTHERS: Duration = Duration::from_secs(2);
 
 /// Asks all hosts of the CA side by side: the active one signs, and the others learn the consumer, should they take
 /// over.
-async fn sign(ca: &Hosts, name: &Name, request: SignRequest) -> Result<SignResponse, HostError> {
+pub(crate) async fn sign(
+    ca: &Hosts,
+    name: &Name,
+    request: SignRequest,
+) -> Result<SignResponse, HostError> {
     let asked = ca.keys().map(|key| {
         let request = request.clone();
         let signed = ca.call(key, "Sign", |mut client| async move {

@@ -21,7 +21,7 @@ use crate::{
     etcd_backup_key::EtcdBackupKey,
     etcd_backup_schedule::EtcdBackupSchedule,
     etcd_backups::EtcdBackups,
-    etcd_client_certificate::EtcdClientCertificate,
+    etcd_client_certificate::{EphemeralCertificate, EtcdClientCertificate},
     etcd_cluster::EtcdCluster,
     etcd_discovery::EtcdDiscovery,
     etcd_snapshot::EtcdSnapshot,
@@ -267,6 +267,10 @@ impl Provider for EtcdProvider {
             Arc::new(EtcdStatus(Arc::clone(&self.shared))),
             Arc::new(EtcdDiscovery(Arc::clone(&self.shared))),
         ]
+    }
+
+    fn ephemeral_resources(&self) -> Vec<Arc<dyn DataSource>> {
+        vec![Arc::new(EphemeralCertificate(Arc::clone(&self.shared)))]
     }
 
     fn functions(&self) -> Vec<Arc<dyn Function>> {

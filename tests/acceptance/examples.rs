@@ -68,10 +68,12 @@ fn every_example_is_valid() -> Outcome {
         ));
     }
     let provider = fs::read_to_string(examples().join("provider/provider.tf"))?;
-    for entry in fs::read_dir(examples().join("data-sources"))?.flatten() {
-        let text = fs::read_to_string(entry.path().join("data-source.tf"))?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        configurations.push((name, format!("{provider}\n{text}")));
+    for kind in ["data-source", "ephemeral-resource"] {
+        for entry in fs::read_dir(examples().join(format!("{kind}s")))?.flatten() {
+            let text = fs::read_to_string(entry.path().join(format!("{kind}.tf")))?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            configurations.push((name, format!("{provider}\n{text}")));
+        }
     }
     let configured = count(&examples())? - 1;
     assert_eq!(

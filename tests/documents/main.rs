@@ -94,18 +94,30 @@ fn every_resource_has_its_page_and_example() {
 }
 
 #[test]
-fn every_data_source_has_its_page_and_example() {
-    for source in EtcdProvider::new().data_sources() {
-        let name = source.type_name();
-        let about = Page {
-            name,
-            kind: "Data Source",
-            examples: &[example(&format!("data-sources/{name}/data-source.tf"))],
-            import: "",
-        };
-        let short = name.strip_prefix("etcd_").unwrap_or(name);
-        let path = format!("data-sources/{short}.md");
-        check(&path, &page(&about, &source.schema()));
+fn every_data_source_and_ephemeral_resource_has_its_page_and_example() {
+    let provider = EtcdProvider::new();
+    for (kind, stem, sources) in [
+        ("Data Source", "data-source", provider.data_sources()),
+        (
+            "Ephemeral Resource",
+            "ephemeral-resource",
+            provider.ephemeral_resources(),
+        ),
+    ] {
+        for source in sources {
+            let name = source.type_name();
+            let about = Page {
+                name,
+                kind,
+                examples: &[example(&format!("{stem}s/{name}/{stem}.tf"))],
+                import: "",
+            };
+            let short = name.strip_prefix("etcd_").unwrap_or(name);
+            check(
+                &format!("{stem}s/{short}.md"),
+                &page(&about, &source.schema()),
+            );
+        }
     }
 }
 
@@ -143,6 +155,7 @@ fn every_schema_is_valid_and_described() {
         .collect();
     schemas.push(("provider".to_owned(), EtcdProvider::new().schema()));
     let sources = EtcdProvider::new().data_sources().into_iter();
+    let sources = sources.chain(EtcdProvider::new().ephemeral_resources());
     schemas.extend(sources.map(|one| (one.type_name().to_owned(), one.schema())));
     for (name, schema) in schemas {
         assert_eq!(schema.problems(), Vec::<String>::new(), "{name}");

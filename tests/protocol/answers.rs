@@ -19,7 +19,10 @@ async fn what_is_asked_in_vain_is_answered_with_an_error_and_no_status() -> Outc
     names.extend([String::new(), "etcd_nothing".to_owned()]);
     for name in names {
         for (call, errors) in every_call(&plugin, &name).await? {
-            assert!(!errors.is_empty(), "{call} of {name:?}");
+            // These carry nothing but the name, and Core closes whatever it has opened.
+            let is_valid = schemas.ephemeral_resource_schemas.contains_key(&name)
+                && (call.starts_with("renew_") || call.starts_with("close_"));
+            assert_eq!(errors.is_empty(), is_valid, "{call} of {name:?}");
         }
     }
     plugin.shutdown().await?;

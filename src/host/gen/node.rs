@@ -1383,6 +1383,9 @@ pub struct SignRequest {
     /// Asked instead of a CA on this host. It has no register of ours.
     #[prost(message, optional, tag = "9")]
     pub foreign: ::core::option::Option<ForeignCa>,
+    /// For a client alone, and not renewable. The register is left as it is: a plan asks for these too.
+    #[prost(bool, tag = "10")]
+    pub is_short_lived: bool,
 }
 /// A step-ca that others run.
 #[allow(clippy::all)]

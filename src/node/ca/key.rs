@@ -50,11 +50,7 @@ const POINT: usize = 65;
 /// # Errors
 /// Why the CA could not sign.
 pub(crate) fn trial(place: &Path) -> Result<(), String> {
-    let read = |name: &str| {
-        let read = bounded::read(&place.join(name));
-        read.map(|content| Secret::new(content.bytes))
-            .map_err(|error| format!("reading {name} failed: {error}"))
-    };
+    let read = |name| read(place, name);
     let pair = INTERMEDIATE_PAIR;
     let certificate = read(pair.certificate)?;
     let certificate = std::str::from_utf8(certificate.expose()).unwrap_or_default();
@@ -102,6 +98,25 @@ pub(super) fn signs(
     UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, public)
         .verify(&text, signature.as_ref())
         .map_err(|_| format!("{key_file} does not belong to {certificate_file}"))
+}
+
+fn read(place: &Path, name: &str) -> Result<Secret, String> {
+    let read = bounded::read(&place.join(name));
+    read.map(|content| Secret::new(content.bytes))
+        .map_err(|error| format!("reading {name} failed: {error}"))
+}
+
+/// The key of the intermediate, ready to sign.
+pub(super) fn open(place: &Path) -> Result<rcgen::KeyPair, String> {
+    trial(place)?;
+    let pair = INTERMEDIATE_PAIR;
+    let (key, password) = (read(place, pair.key)?, read(place, pair.password)?);
+    std::str::from_utf8(key.expose())
+        .ok()
+        .and_then(Encrypted::parse)
+        .and_then(|key| key.open(password.expose().trim_ascii_end()))
+        .and_then(|der| rcgen::KeyPair::try_from(der.expose()).ok())
+        .ok_or_else(|| format!("{} is not encrypted as step does it", pair.key))
 }
 
 struct Encrypted {

@@ -11,6 +11,7 @@ mod password;
 mod protection;
 mod register;
 mod request;
+mod short_lived;
 mod sign;
 mod token;
 

@@ -15,7 +15,7 @@ use serde_json::{Value as Json, json};
 use super::{
     Configuration, PROVISIONER_KEY, ROOT,
     client::{loopback, text},
-    foreign, register, request,
+    foreign, register, request, short_lived,
     token::{self, Grant, Signer},
 };
 use crate::{
@@ -76,6 +76,11 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
     if let Some(foreign) = &request.foreign {
         return foreign::sign(&request, foreign).await;
     }
+    if request.is_short_lived {
+        request::check(&request)?;
+        refuse_standby(root, &request.ca_directory)?;
+        return short_lived::sign(&root.wanted(&request.ca_directory)?, &request);
+    }
     // Checking and entering wait for locks and disks.
     let prepared = tokio::task::spawn_blocking({
         let (root, request) = (root.clone(), request.clone());
@@ -98,6 +103,16 @@ pub(crate) fn stands_by(ledger: &Ledger, directory: &str) -> bool {
     let owner = owners.find(|owner| owner.items.contains_key(directory));
     let manifest = owner.and_then(|owner| Manifest::parse(&owner.manifest));
     manifest.is_some_and(|manifest| !manifest.signs)
+}
+
+/// Only the active node signs.
+pub(super) fn refuse_standby(root: &Root, directory: &str) -> Result<(), Failed> {
+    if stands_by(&Ledger::load(root)?, directory) {
+        let message = format!("the CA in {directory} stands by");
+        let hint = "If the active node is lost, name this one in active_node and apply.";
+        return Err(Failed::new(Kind::Standby, directory, message).hint(hint));
+    }
+    Ok(())
 }
 
 struct Prepared {
@@ -131,11 +146,7 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
     let consumer = request.consumer.clone().unwrap_or_default();
     register::enter(root, &request.ca_directory, &consumer)?;
     // It knows the consumer from now on, should it have to take over.
-    if stands_by(&Ledger::load(root)?, &request.ca_directory) {
-        let message = format!("the CA in {} stands by", request.ca_directory);
-        let hint = "If the active node is lost, name this one in active_node and apply.";
-        return Err(Failed::new(Kind::Standby, &request.ca_directory, message).hint(hint));
-    }
+    refuse_standby(root, &request.ca_directory)?;
     Ok(Prepared {
         configuration,
         root_pem,

@@ -80,8 +80,8 @@ pub use earlier::{Leftover, Reach, leftovers};
 pub use former::{Former, FormerPlace};
 pub use from_kept::{kept_before, stages_to_issuer};
 pub use install::{
-    before_takeover, borrowed_client, data, handed_over, idle_timers, kept_copies, next_disks, prepared,
-    to_start, to_vote, units, user, written,
+    before_takeover, borrowed_client, data, handed_over, idle_timers, kept_copies, next_disks,
+    prepared, to_start, to_vote, units, user, written,
 };
 pub use kept::{Trust, roots as kept_roots, server_name, stem as kept_stem};
 pub use leave::knowing;
@@ -106,8 +106,8 @@ pub use renewing::{renewing, tls_ports};
 pub use resource::Answers;
 pub use restore::{Restoration, begun_with, revision_bump, scope as scope_of, too_large, unfit};
 pub use restored::{Restore, Restored};
-pub use role::{Role, may_have};
-pub(crate) use role::{common_name, is_reserved};
+pub(crate) use role::is_reserved;
+pub use role::{Role, common_name, may_have};
 pub use run::{Note, Notes, Run, speaker, spokesman};
 pub(crate) use safety::quorum;
 pub use safety::{Unsafe, may_disrupt};

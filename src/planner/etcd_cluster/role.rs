@@ -87,6 +87,6 @@ pub(super) fn server_name(client_name: &str) -> String {
 }
 
 /// The common name for `role`: with etcd's own authentication, the name of a user (`AuthInfoFromTLS`).
-pub(crate) fn common_name(cluster: &Name, role: Role) -> String {
+pub fn common_name(cluster: &Name, role: Role) -> String {
     format!("{cluster}.{role}{ROLES}")
 }

@@ -1,6 +1,7 @@
 //! `etcd_client_certificate`: client certificates on hosts that use a cluster.
 
 mod config;
+mod ephemeral;
 mod schema;
 mod work;
 
@@ -23,6 +24,8 @@ use crate::{
     report::HostError,
     session,
 };
+
+pub(crate) use ephemeral::EphemeralCertificate;
 
 /// The resource.
 pub(crate) struct EtcdClientCertificate;

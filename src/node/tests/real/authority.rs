@@ -119,6 +119,7 @@ pub(crate) async fn request(station: &mut Station) -> SignRequest {
         lifetime_seconds: 24 * 3600,
         consumer: Some(consumer("k8s", CLUSTER_ID)),
         foreign: None,
+        is_short_lived: false,
     }
 }
 

@@ -1,0 +1,172 @@
+//! The ephemeral `etcd_client_certificate`: a key in memory and a short-lived certificate, for one run.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use host::proto::{Consumer, SignRequest};
+use planner::{
+    duration,
+    etcd_cluster::{Role, common_name},
+};
+use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
+use tf_plugin::{
+    Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value, provider::DataSource,
+};
+
+use crate::{
+    certify, cluster,
+    common::{self, text},
+    etcd_cluster::handle_type,
+    hosts::Hosts,
+    life::ready,
+    provider::Shared,
+    report, root_certificate,
+};
+
+/// The ephemeral resource.
+pub(crate) struct EphemeralCertificate(pub(crate) Arc<Shared>);
+
+#[async_trait]
+impl DataSource for EphemeralCertificate {
+    fn type_name(&self) -> &'static str {
+        "etcd_client_certificate"
+    }
+
+    fn schema(&self) -> Schema {
+        let pem = |name, description| Attribute::computed(name, Type::String, description);
+        let attributes = vec![
+            Attribute::required(
+                "cluster",
+                handle_type(),
+                "The cluster that lets it in: `etcd_cluster.NAME.cluster`.",
+            ),
+            Attribute::optional(
+                "lifetime",
+                Type::String,
+                "How long it is valid, `1m` to `24h`. Default: `1h`.",
+            ),
+            pem(
+                "certificate",
+                "The certificate and the intermediate that signed it, in PEM.",
+            ),
+            pem("private_key", "Its key, in PEM.").sensitive(),
+            pem("root_certificate", "The root of the cluster's CA, in PEM."),
+        ];
+        let description = "A short-lived client certificate for other providers and for commands of the same run. Each plan \
+                           and each apply gets a new one from the active node of the CA. Neither it nor its key is stored \
+                           in a state or a plan, and it cannot be renewed.";
+        Schema {
+            version: 0,
+            block: Block {
+                description: description.to_owned(),
+                attributes,
+                blocks: Vec::new(),
+            },
+        }
+    }
+
+    async fn validate(&self, config: &Value) -> Diagnostics {
+        lifetime_s(config).err().unwrap_or_default()
+    }
+
+    async fn read(&self, mut config: Value) -> (Value, Diagnostics) {
+        if !config.is_wholly_known() {
+            common::unknown(
+                &mut config,
+                &["certificate", "private_key", "root_certificate"],
+            );
+            return (config, Diagnostics::new());
+        }
+        let diagnostics = self.issue(&mut config).await.err();
+        (config, diagnostics.unwrap_or_default())
+    }
+}
+
+impl EphemeralCertificate {
+    async fn issue(&self, config: &mut Value) -> Result<(), Diagnostics> {
+        let mut diagnostics = Diagnostics::new();
+        let given = config.get("cluster");
+        let read = cluster::identify(given, &mut diagnostics)
+            .and_then(|cluster| Some((cluster, cluster::read_issuer(given, &mut diagnostics)?)));
+        let (cluster, handle) = read.ok_or(diagnostics)?;
+        let failed = |why: &str, hint: &str| {
+            let summary = format!("No client certificate for cluster {}", cluster.name);
+            Diagnostic::error(summary, report::sentence(why) + &report::hint(hint))
+                .at(Path::attribute("cluster"))
+        };
+        let (issuer, name) = (&handle.issuer, common_name(&cluster.name, Role::Client));
+        let (key, csr_pem) = new_key(&name, &cluster.client_name)
+            .map_err(|error| failed(&format!("making a key failed: {error}"), ""))?;
+        let request = SignRequest {
+            ca_directory: issuer.directory.clone(),
+            csr_pem,
+            common_name: name,
+            dns_names: vec![cluster.client_name.clone()],
+            lifetime_seconds: lifetime_s(config)?,
+            consumer: Some(Consumer {
+                name: cluster.name.to_string(),
+                ..Consumer::default()
+            }),
+            is_short_lived: true,
+            ..SignRequest::default()
+        };
+        let ca = Hosts::new(&ready(&self.0.get())?, &handle.nodes)?;
+        let signed = certify::sign(&ca, &issuer.name, request)
+            .await
+            .map_err(|error| {
+                let first = "If this run is to repair the CA, apply with -target on the CA first.";
+                failed(&error.line(), format!("{} {first}", error.hint()).trim())
+            })?;
+        let fingerprint = issuer.fingerprint.as_deref().unwrap_or_default();
+        let root = root_certificate::find(&signed.root_pem, fingerprint).ok_or_else(|| {
+            let why = format!(
+                "the CA {} no longer has the root {fingerprint}",
+                issuer.name
+            );
+            failed(&why, "put the CA back from its backup.")
+        })?;
+        config.set("certificate", Value::string(signed.chain_pem));
+        config.set("private_key", Value::string(key.serialize_pem()));
+        config.set("root_certificate", Value::string(root));
+        Ok(())
+    }
+}
+
+/// A key and its signing request in PEM.
+fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen::Error> {
+    let key = KeyPair::generate()?;
+    let mut params = CertificateParams::new([dns_name.to_owned()])?;
+    params.distinguished_name = DistinguishedName::new();
+    params
+        .distinguished_name
+        .push(DnType::CommonName, common_name);
+    let request = params.serialize_request(&key)?.pem()?;
+    Ok((key, request))
+}
+
+fn lifetime_s(config: &Value) -> Result<u32, Diagnostics> {
+    let given = text(config, "lifetime").unwrap_or_else(|| "1h".to_owned());
+    let seconds = duration::milliseconds(&given).and_then(|ms| u32::try_from(ms / 1000).ok());
+    seconds
+        .filter(|seconds| (60..=24 * 3600).contains(seconds))
+        .ok_or_else(|| {
+            let detail = format!("\"{given}\" is not a duration from \"1m\" to \"24h\".");
+            Diagnostic::error("Invalid lifetime", detail)
+                .at(Path::attribute("lifetime"))
+                .into()
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lives_from_a_minute_to_a_day() {
+        let read = |text| lifetime_s(&Value::object([("lifetime", Value::string(text))])).ok();
+        assert_eq!(
+            ["59s", "1m", "24h", "25h", "soon"].map(read),
+            [None, Some(60), Some(86_400), None, None]
+        );
+    }
+}
