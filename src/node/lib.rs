@@ -67,6 +67,7 @@ pub mod proto {
 }
 
 pub use backup::{rehearse, run as backup};
+pub use ca::issue;
 pub use defragment::run as defragment;
 pub use record::VERSION_LINE;
 pub use remove::leave;

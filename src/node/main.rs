@@ -12,6 +12,8 @@ etcd-node, the helper of terraform-provider-etcd on this host
   etcd-node status         what was made here, and how it is
   etcd-node renew --certificate FILE --key FILE --issuer FILE [--force]
                            renew a certificate if two thirds of its life are over
+  etcd-node issue --cluster NAME --ca NAME
+                           print a client certificate of one hour for the signing request on standard input
   etcd-node backup NAME [--now]
                            take a backup of this schedule, if it is this host's turn or with --now
   etcd-node defragment CONFIGURATION
@@ -30,6 +32,10 @@ enum Command<'a> {
     Backup {
         name: &'a str,
         is_forced: bool,
+    },
+    Issue {
+        cluster: &'a str,
+        ca: &'a str,
     },
     Rehearse(&'a str),
     Defragment(&'a str),
@@ -60,6 +66,7 @@ fn parse<'a>(words: &[&'a str]) -> Result<Command<'a>, String> {
             name,
             is_forced: true,
         }),
+        ["issue", "--cluster", cluster, "--ca", ca] => Ok(Command::Issue { cluster, ca }),
         ["rehearse", name] => Ok(Command::Rehearse(name)),
         ["defragment", configuration] => Ok(Command::Defragment(configuration)),
         ["serve", nonce] => Ok(Command::Serve(nonce)),
@@ -136,6 +143,7 @@ async fn run(command: Command<'_>) -> Result<String, String> {
             .map(|()| String::new())
             .map_err(|error| error.to_string()),
         Command::Backup { name, is_forced } => Box::pin(node::backup(name, is_forced)).await,
+        Command::Issue { cluster, ca } => node::issue(cluster, ca),
         Command::Rehearse(name) => Box::pin(node::rehearse(name)).await,
         Command::Defragment(configuration) => Box::pin(node::defragment(configuration)).await,
         Command::Renew {
@@ -227,6 +235,7 @@ mod tests {
             &["serve"],
             &["serve", "a", "b"],
             &["leave", "etcd_cluster/k8s"],
+            &["issue", "--cluster", "a", "--ca", "main", "--cluster", "b"],
             &["remove"],
         ] {
             assert!(parse(bad).is_err(), "{bad:?}");

@@ -11,6 +11,7 @@ use crate::{
     node::{self, Node, NodeConfig},
     problem::Problems,
     rendered::sha256,
+    system_user,
 };
 
 use super::names;
@@ -28,6 +29,8 @@ pub struct Config {
     pub active_node: String,
     /// step-ca runs on the others too.
     pub standbys_renew: bool,
+    /// Users and `%groups` of its hosts that get client certificates, by cluster.
+    pub may_issue: BTreeMap<String, Vec<String>>,
     /// Port; 9000.
     pub port: Option<i64>,
     /// Provisioner; `etcd-provisioner`.
@@ -61,6 +64,8 @@ pub struct Desired {
     pub active: NodeKey,
     /// step-ca runs on the others too, and renews what it is asked to.
     pub standbys_renew: bool,
+    /// Users and `%groups` of its hosts that get client certificates, by cluster.
+    pub may_issue: BTreeMap<String, Vec<String>>,
     /// Port of the API.
     pub port: u16,
     /// Name of the provisioner.
@@ -160,6 +165,7 @@ impl Desired {
                 ),
             );
         }
+        check_may_issue(config, problems);
         if problems.has_errors() {
             return None;
         }
@@ -172,6 +178,7 @@ impl Desired {
             },
             active: NodeKey::parse(&config.active_node).ok()?,
             standbys_renew: config.standbys_renew,
+            may_issue: config.may_issue.clone(),
             nodes,
             port: port?,
             provisioner,
@@ -264,6 +271,27 @@ impl Desired {
             self.lifetimes.join(",")
         );
         sha256(text.as_bytes())
+    }
+}
+
+/// These names go into sudo's rules, where anything but a plain word could grant more.
+fn check_may_issue(config: &Config, problems: &mut Problems) {
+    for (cluster, users) in &config.may_issue {
+        if let Err(error) = Name::parse(cluster) {
+            problems.error(
+                &["may_issue"],
+                "Invalid name of a cluster",
+                format!("{error}."),
+            );
+        }
+        for user in users {
+            if !system_user::is_name(user.strip_prefix('%').unwrap_or(user)) {
+                let detail = format!(
+                    "{user:?} is neither a user such as \"ada\" nor a group such as \"%oncall\"."
+                );
+                problems.error(&["may_issue"], "Invalid user", detail);
+            }
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 //! Drift and plan are both made from this one list, so every sentence has a step, or a reason why
 //! there is none.
 
-use super::{copies, desired::Desired, names, observed::Observed, render, step::Step};
+use super::{copies, desired::Desired, names, observed::Observed, render, step::Step, sudo};
 use crate::{
     access::{PUBLIC, shut},
     drop_in, duration,
@@ -155,6 +155,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     found
         .extend(closed.map(|path| drift(format!("step-ca cannot read {path}"), configure.clone())));
     unit_file(desired, key, host, &mut found);
+    sudo_rules(desired, key, host, &mut found);
     let has_keys = !is_copy || source.is_some();
     if has_keys && desired.runs_on(key) {
         unit(desired, key, host, reconfigured, &step_ca, &mut found);
@@ -295,6 +296,12 @@ fn programs(
         .iter()
         .filter_map(|path| shut(path, host.files.get(path)?, PUBLIC));
     found.extend(shut.map(|sentence| drift(sentence, install.clone())));
+}
+
+fn sudo_rules(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {
+    for sentence in sudo::differences(desired, host) {
+        found.push(drift(sentence, Step::WriteSudoRules { node: key.clone() }));
+    }
 }
 
 fn unit_file(desired: &Desired, key: &NodeKey, host: &HostFacts, found: &mut Vec<Finding>) {

@@ -19,6 +19,7 @@ mod root;
 mod status;
 mod steady;
 mod step;
+pub mod sudo;
 mod warnings;
 
 pub use checks::View;

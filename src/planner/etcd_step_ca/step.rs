@@ -46,6 +46,11 @@ pub enum Step {
         /// On which node.
         node: NodeKey,
     },
+    /// The rules of sudo for `etcd-node issue`.
+    WriteSudoRules {
+        /// On which node.
+        node: NodeKey,
+    },
     /// Starts at boot.
     EnableUnit {
         /// On which node.
@@ -107,6 +112,7 @@ impl Step {
                 (node, format!("write the configuration of the CA on {node}"))
             }
             Self::WriteFiles { node } => (node, format!("write the unit on {node}")),
+            Self::WriteSudoRules { node } => (node, format!("set who may issue on {node}")),
             Self::EnableUnit { node } => (node, format!("enable the unit on {node}")),
             Self::StartUnit { node } => (node, format!("start step-ca on {node}")),
             Self::RestartUnit { node } => (

@@ -8,7 +8,7 @@ use planner::{
 use tf_plugin::{Diagnostics, Path, Value};
 
 use crate::{
-    common::{integer, record, text},
+    common::{integer, record, text, texts},
     nodes,
     on_hosts::Read,
     report,
@@ -17,10 +17,11 @@ use crate::{
 use super::schema;
 
 /// Attributes that must be known for anything to be said.
-const DECISIVE: [&str; 9] = [
+const DECISIVE: [&str; 10] = [
     "name",
     "active_node",
     "standbys_renew",
+    "may_issue",
     "port",
     "instance",
     "provisioner_name",
@@ -46,7 +47,9 @@ pub(super) fn read(
     let nodes = nodes::read(values.get("nodes"), diagnostics);
     let has_bad_nodes = diagnostics.has_errors();
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
-        || DECISIVE.iter().any(|name| values.get(name).is_unknown());
+        || DECISIVE
+            .iter()
+            .any(|name| !values.get(name).is_wholly_known());
     if is_unknown {
         return Read {
             nodes,
@@ -55,12 +58,17 @@ pub(super) fn read(
         };
     }
     let mut bad_numbers = Diagnostics::new();
+    let may_issue = values.get("may_issue");
+    let clusters = may_issue.as_map().into_iter().flatten();
     let config = Config {
         name: text(values, "name").unwrap_or_default(),
         instance: text(values, "instance"),
         nodes: nodes.entries.clone(),
         active_node: text(values, "active_node").unwrap_or_default(),
         standbys_renew: values.get("standbys_renew").as_bool() == Some(true),
+        may_issue: clusters
+            .map(|(cluster, _)| (cluster.clone(), texts(may_issue, cluster)))
+            .collect(),
         port: integer(
             values.get("port"),
             Path::attribute("port"),

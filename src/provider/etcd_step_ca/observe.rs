@@ -19,6 +19,7 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
         file(planner_ca::LINK.to_owned(), false),
         file(planner_ca::unit_file(desired).path, true),
         file(root_path(&desired.name), false),
+        file(planner_ca::sudo::path(&desired.name), false),
     ];
     let directories = planner_ca::program_directories().into_iter();
     files.extend(directories.map(|path| file(path, false)));

@@ -42,6 +42,12 @@ pub(super) fn attributes() -> Vec<Attribute> {
              an apply. New ones come from the active node alone. Default: `false`.",
         ),
         Attribute::optional(
+            "may_issue",
+            Type::map(Type::list(Type::String)),
+            "Users and `%groups` of the CA's hosts, by the name of a cluster. A sudo rule lets them \
+             [get client certificates of one hour](../guides/certificates.md#for-a-person) for that cluster, and nothing else.",
+        ),
+        Attribute::optional(
             "port",
             Type::Number,
             "Port of the CA. Cannot change. Default: `9000`.",

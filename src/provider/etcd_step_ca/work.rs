@@ -336,6 +336,11 @@ impl Work for CaWork<'_> {
             Step::CopyKeys { node, from } => self.copy(node, from).await,
             Step::Configure { node } => self.initialise(node, true, false).await,
             Step::WriteFiles { node } => self.write(node).await,
+            Step::WriteSudoRules { node } => {
+                let mut request = self.request(None);
+                request.items = common::items(planner_ca::sudo::items(self.desired));
+                ensure(self.hosts, node, request).await
+            }
             Step::EnableUnit { node } => {
                 control(
                     self.hosts,

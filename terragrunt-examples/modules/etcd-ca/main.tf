@@ -12,6 +12,7 @@ resource "etcd_step_ca" "this" {
   nodes               = var.nodes
   active_node         = var.active_node
   standbys_renew      = var.standbys_renew
+  may_issue           = var.may_issue
   port                = var.port
   instance            = var.instance
   provisioner_name    = var.provisioner_name

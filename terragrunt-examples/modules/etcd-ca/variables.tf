@@ -22,6 +22,12 @@ variable "standbys_renew" {
   default     = null
 }
 
+variable "may_issue" {
+  description = "Users and groups of the CA's hosts that get short-lived client certificates, by cluster."
+  type        = map(list(string))
+  default     = null
+}
+
 variable "port" {
   description = "Port of the CA."
   type        = number

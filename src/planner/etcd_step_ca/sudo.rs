@@ -1,0 +1,91 @@
+//! The sudo rules that let users of the CA's hosts get client certificates.
+
+use std::fmt::Write as _;
+
+use super::desired::Desired;
+use crate::{
+    facts::HostFacts, finding, item::Item, name::Name, rendered::RenderedFile,
+    renewal::TIMER_HELPER,
+};
+
+/// Path of the rules.
+pub fn path(ca: &Name) -> String {
+    format!("/etc/sudoers.d/etcd-issue-{ca}")
+}
+
+/// The rules; none if no user may issue. sudo compares all arguments, so a user gets nothing else of the helper.
+fn file(desired: &Desired) -> Option<RenderedFile> {
+    let (ca, mut rules) = (&desired.name, String::new());
+    for (cluster, users) in &desired.may_issue {
+        for user in users {
+            let _ = writeln!(
+                rules,
+                "\"{user}\" ALL=(root) NOPASSWD: {TIMER_HELPER} issue --cluster {cluster} --ca {ca}"
+            );
+        }
+    }
+    let content = format!("# Written by terraform-provider-etcd.\n{rules}");
+    (!rules.is_empty()).then(|| RenderedFile {
+        mode: 0o440,
+        ..RenderedFile::public(path(ca), content)
+    })
+}
+
+/// What a host gets or loses.
+pub fn items(desired: &Desired) -> Vec<Item> {
+    match file(desired) {
+        Some(file) => vec![Item::TimerHelper, Item::File(file)],
+        None => vec![Item::Absent(path(&desired.name))],
+    }
+}
+
+/// What differs on a host, in sentences; an empty one for what only the configuration has changed.
+pub(super) fn differences(desired: &Desired, host: &HostFacts) -> Vec<String> {
+    let path = path(&desired.name);
+    let fact = host.files.get(&path);
+    let Some(file) = file(desired) else {
+        let left = fact.filter(|fact| !fact.owner.is_empty());
+        return left
+            .map(|_| format!("{path} still lets users issue"))
+            .into_iter()
+            .collect();
+    };
+    let opened = fact.filter(|fact| fact.mode != file.mode || fact.user != file.user);
+    let mut found = finding::of_files(host, &[], &[file], &[]);
+    found.extend(opened.map(|_| format!("{path} has another owner or mode")));
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_step_ca::fixture::{config, problems, read};
+
+    #[test]
+    fn a_rule_holds_one_user_and_one_command() {
+        let with = |cluster: &str, user: &str| {
+            let mut config = config();
+            config
+                .may_issue
+                .insert(cluster.to_owned(), vec![user.to_owned()]);
+            config
+        };
+        let rules = file(&read(&with("k8s", "%oncall"))).expect("rules").content;
+        assert_eq!(
+            rules.lines().nth(1),
+            Some(
+                "\"%oncall\" ALL=(root) NOPASSWD: /opt/etcd-node/current/etcd-node issue --cluster k8s --ca main"
+            )
+        );
+        for (cluster, user) in [
+            ("*", "ada"),
+            ("k8s, ALL", "ada"),
+            ("k8s", "ALL"),
+            ("k8s", "%"),
+            ("k8s", "a\" ALL=ALL\n#"),
+        ] {
+            assert_eq!(problems(&with(cluster, user)).len(), 1, "{cluster} {user}");
+        }
+        assert_eq!(file(&read(&config())), None);
+    }
+}
