@@ -103,14 +103,15 @@ fn a_host_that_only_uses_a_cluster_keeps_a_certificate_for_it() -> Outcome {
     site.apply()?.expect_ok();
     site.expect_no_change()?;
 
-    // Drift, an input that is known only after apply, another group, and no more reloads: all in one apply.
+    // Drift, an input that is known only after apply, another group, no timer and no more reloads: all in one apply.
     client.root_text(&["sh", "-c", spoil])?;
     let changed = configuration(&site).replace(
         "reload_unit         = \"metrics.service\"",
-        "group = terraform_data.group.output",
+        "group = terraform_data.group.output\nrenewal_timers = false\nrenew_trigger = \"once\"",
     );
     let group = "resource \"terraform_data\" \"group\" {\n input = \"users\"\n}\n";
-    site.write("main.tf", &(changed + group))?;
+    let changed = changed + group;
+    site.write("main.tf", &changed)?;
     site.apply()?.expect_ok();
     assert_eq!(
         client.root_text(&["stat", "-c", "%G", "/etc/metrics/client.key"])?,
@@ -120,6 +121,20 @@ fn a_host_that_only_uses_a_cluster_keeps_a_certificate_for_it() -> Outcome {
         client.root_text(&["find", "/etc/systemd", "-name", "*-metrics-reload.*"])?,
         ""
     );
+
+    let ticks = ["systemctl", "is-active", "etcd-client-metrics-renew.timer"];
+    assert!(client.root_text(&ticks).is_err());
+    let certificate = || client.root_text(&["cat", "/etc/metrics/client.crt"]);
+    let before = certificate()?;
+    site.write(
+        "main.tf",
+        &changed
+            .replace("\"once\"", "\"again\"")
+            .replace("renewal_timers = false", ""),
+    )?;
+    site.apply()?.expect_ok();
+    assert_ne!(certificate()?, before);
+    client.root_text(&ticks)?;
 
     site.run(&["state", "rm", CERTIFICATE])?.expect_ok();
     let plan = site.plan()?;

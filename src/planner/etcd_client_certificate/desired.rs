@@ -42,6 +42,10 @@ pub struct Config {
     pub sans: Vec<String>,
     /// Lifetime as a Go duration.
     pub certificate_lifetime: Option<String>,
+    /// Whether timers renew it; they do.
+    pub renewal_timers: Option<bool>,
+    /// Another one has it issued anew.
+    pub renew_trigger: Option<String>,
     /// Where the root certificate goes.
     pub ca_file: String,
     /// Where the certificate goes.
@@ -75,6 +79,12 @@ pub struct Desired {
     pub sans: Vec<String>,
     /// Lifetime in seconds.
     pub lifetime_s: u32,
+    /// Timers on the hosts renew it.
+    pub has_timers: bool,
+    /// Another one has it issued anew.
+    pub renew_trigger: Option<String>,
+    /// Fingerprints of certificates that this change replaces.
+    pub replaced: Vec<String>,
     /// Path of the root certificate.
     pub ca_file: String,
     /// Path of the certificate.
@@ -171,6 +181,9 @@ impl Desired {
             key_mode: key_mode?,
             sans: config.sans.clone(),
             lifetime_s: lifetime_s?,
+            has_timers: config.renewal_timers != Some(false),
+            renew_trigger: config.renew_trigger.clone(),
+            replaced: Vec::new(),
             ca_file: config.ca_file.clone(),
             certificate_file: config.certificate_file.clone(),
             key_file: config.key_file.clone(),

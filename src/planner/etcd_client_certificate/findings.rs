@@ -94,7 +94,8 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
     let wanted = subject(desired);
     let sans = fact.dns_names.iter().chain(&fact.ip_addresses);
     let is_other = split_sans(sans.cloned()) != (wanted.dns_names, wanted.ip_addresses)
-        || lives_otherwise(fact, desired.lifetime_s);
+        || lives_otherwise(fact, desired.lifetime_s)
+        || desired.replaced.contains(&fact.fingerprint);
     let group = host.files.get(key).map(|file| &file.group);
     let what = if !fact.chain_error.is_empty() {
         format!("{path} was not issued by {}", desired.issuer.name)

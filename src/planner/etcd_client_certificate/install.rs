@@ -32,7 +32,10 @@ pub fn subject(desired: &Desired) -> Subject {
 
 /// Units that are enabled and started: what renews, and what tells the unit of a person of it.
 pub fn units(desired: &Desired) -> Vec<String> {
-    let mut units = vec![format!("{}.timer", renewal_stem(desired))];
+    let mut units = Vec::new();
+    if desired.has_timers {
+        units.push(format!("{}.timer", renewal_stem(desired)));
+    }
     if desired.reload_unit.is_some() {
         units.push(format!("{}.path", reload_stem(desired)));
     }
@@ -59,23 +62,28 @@ pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
         issuer: &desired.issuer.file_path(),
         lifetime_s: desired.lifetime_s,
     };
-    let mut files = renewal.files(&renewal_stem(desired)).to_vec();
+    let [service, timer] = renewal.files(&renewal_stem(desired));
+    let mut files = vec![service];
+    files.extend(desired.has_timers.then_some(timer));
     if let Some(unit) = &desired.reload_unit {
         files.extend(reload(desired, unit));
     }
     files
 }
 
-/// Paths of the units that an earlier `reload_unit` may have left.
+/// Paths of the units that an earlier configuration may have left.
 pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
-    if desired.reload_unit.is_some() {
-        return Vec::new();
+    let mut paths = Vec::new();
+    if !desired.has_timers {
+        paths.push(format!(
+            "/etc/systemd/system/{}.timer",
+            renewal_stem(desired)
+        ));
     }
-    reload(desired, "")
-        .into_iter()
-        .rev()
-        .map(|file| file.path)
-        .collect()
+    if desired.reload_unit.is_none() {
+        paths.extend(reload(desired, "").into_iter().rev().map(|file| file.path));
+    }
+    paths
 }
 
 /// The unit that renews may start nothing, so systemd itself looks for new certificates.

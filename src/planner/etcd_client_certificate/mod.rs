@@ -13,5 +13,5 @@ mod step;
 pub use checks::View;
 pub use desired::{Cluster, Config, Desired, default_paths};
 pub use install::{installed, observed_paths, subject, units};
-pub use plan::plan;
+pub use plan::{plan, renewing};
 pub use step::{Manifest, Step};

@@ -1,6 +1,7 @@
 //! From findings to the next steps, in order.
 
 use super::{
+    checks::View,
     desired::Desired,
     findings::{findings, is_valid},
     step::Step,
@@ -12,11 +13,30 @@ pub fn plan(desired: &Desired, seen: &Observed) -> (Vec<Step>, Vec<String>) {
     finding::plan(desired, seen, |key, host| findings(desired, key, host))
 }
 
+/// What is wanted, without the certificates that hosts have now if `renew_trigger` has changed.
+pub fn renewing(view: &View) -> Desired {
+    let mut wanted = view.wanted.clone();
+    let before = view.before.as_ref().map(|before| &before.renew_trigger);
+    if wanted.renew_trigger.is_some()
+        && before.is_some_and(|before| *before != wanted.renew_trigger)
+    {
+        let present = wanted.nodes.keys().filter_map(|key| {
+            view.seen
+                .host(key)?
+                .certificates
+                .get(&wanted.certificate_file)
+        });
+        wanted.replaced = present.map(|fact| fact.fingerprint.clone()).collect();
+    }
+    wanted
+}
+
 /// What a creation is announced as, before any fact is known.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let nodes = desired.nodes.keys().map(|key| {
         let (called, cluster) = (desired.called(key), &desired.cluster.name);
-        format!("issue a client certificate for cluster {cluster} on {called}, with a timer that renews it")
+        let with = if desired.has_timers { "with" } else { "without" };
+        format!("issue a client certificate for cluster {cluster} on {called}, {with} a timer that renews it")
     });
     nodes.collect()
 }

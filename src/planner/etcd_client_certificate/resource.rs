@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{
     checks::{View, check},
     desired::Desired,
-    plan::{announce_creation, drift, plan, status},
+    plan::{announce_creation, drift, plan, renewing, status},
 };
 use crate::{
     check::Stage,
@@ -76,7 +76,7 @@ impl OnHosts for Desired {
     }
 
     fn outlook(view: &View) -> Outlook {
-        let (steps, blocked) = plan(&view.wanted, &with_new_hosts(view));
+        let (steps, blocked) = plan(&renewing(view), &with_new_hosts(view));
         Outlook::of(&steps, blocked)
     }
 

@@ -19,7 +19,7 @@ use crate::{
 const PATHS: [&str; 3] = ["ca_file", "certificate_file", "key_file"];
 
 /// Attributes that must be known for anything to be said.
-const DECISIVE: [&str; 11] = [
+const DECISIVE: [&str; 13] = [
     "name",
     "cluster",
     "user",
@@ -27,6 +27,8 @@ const DECISIVE: [&str; 11] = [
     "key_mode",
     "sans",
     "certificate_lifetime",
+    "renewal_timers",
+    "renew_trigger",
     "ca_file",
     "certificate_file",
     "key_file",
@@ -104,6 +106,8 @@ fn config(values: &Value, nodes: &Nodes, cluster: &Cluster) -> Config {
         key_mode: text("key_mode"),
         sans: texts(values, "sans"),
         certificate_lifetime: text("certificate_lifetime"),
+        renewal_timers: values.get("renewal_timers").as_bool(),
+        renew_trigger: text("renew_trigger"),
         ca_file: text("ca_file").unwrap_or(ca_file),
         certificate_file: text("certificate_file").unwrap_or(certificate_file),
         key_file: text("key_file").unwrap_or(key_file),

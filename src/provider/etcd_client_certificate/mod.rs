@@ -10,7 +10,7 @@ use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
     archives::Archives,
     check::Stage,
-    etcd_client_certificate::{Desired, Step, observed_paths, plan, units},
+    etcd_client_certificate::{Desired, Step, observed_paths, plan, renewing, units},
     name::NodeKey,
     observed::Observed,
     on_hosts::OnHosts as _,
@@ -93,7 +93,11 @@ impl Kind for EtcdClientCertificate {
     }
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
-        take_all::<Self>(job, limits).await
+        let desired = &Desired {
+            replaced: renewing(&job.view).replaced,
+            ..job.desired.clone()
+        };
+        take_all::<Self>(Job { desired, ..job }, limits).await
     }
 }
 

@@ -62,6 +62,16 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "Lifetime of certificates, `1h` to `26280h`. They are renewed after two thirds of it. Default: `17520h` \
              (two years).",
         ),
+        Attribute::optional(
+            "renewal_timers",
+            Type::Bool,
+            "Let timers on the hosts renew the certificates. With `false`, each plan names those that are due, and an \
+             apply renews them. Default: `true`.",
+        ),
+        text(
+            "renew_trigger",
+            "Any text, such as a date. When it changes, the certificates are issued anew, for the same keys.",
+        ),
         path("ca_file", "the root certificate", "ca.crt"),
         path("certificate_file", "the certificate", "client.crt"),
         path("key_file", "its key", "client.key"),
