@@ -38,6 +38,7 @@ mod program;
 pub mod release;
 pub mod rendered;
 mod renewal;
+pub mod roots;
 pub mod space;
 mod steady;
 mod step;

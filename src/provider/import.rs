@@ -15,6 +15,7 @@ use crate::{
     life::{made, ready},
     nodes,
     report::ToDiagnostic,
+    root_certificate,
 };
 
 /// What the creation of a cluster made for the names in its certificates.
@@ -182,7 +183,10 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
 /// answers of a host pass.
 fn make_printable(record: &mut serde_json::Value) {
     match record {
-        serde_json::Value::String(text) => *text = host::shown(text),
+        // A certificate needs its line breaks.
+        serde_json::Value::String(text) if root_certificate::only(text).is_none() => {
+            *text = host::shown(text);
+        }
         serde_json::Value::Array(items) => items.iter_mut().for_each(make_printable),
         serde_json::Value::Object(members) => members.values_mut().for_each(make_printable),
         _ => {}

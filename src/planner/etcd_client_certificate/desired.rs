@@ -11,6 +11,7 @@ use crate::{
     place,
     problem::Problems,
     renewal::read_lifetime,
+    roots::Roots,
     system_user,
 };
 
@@ -46,6 +47,8 @@ pub struct Config {
     pub renewal_timers: Option<bool>,
     /// Another one has it issued anew.
     pub renew_trigger: Option<String>,
+    /// The roots that are trusted, where that is not the one of the issuer alone.
+    pub trusted_roots: Roots,
     /// Where the root certificate goes.
     pub ca_file: String,
     /// Where the certificate goes.
@@ -83,6 +86,8 @@ pub struct Desired {
     pub has_timers: bool,
     /// Another one has it issued anew.
     pub renew_trigger: Option<String>,
+    /// The roots that are trusted, where that is not the one of the issuer alone.
+    pub trusted_roots: Roots,
     /// Fingerprints of certificates that this change replaces.
     pub replaced: Vec<String>,
     /// Path of the root certificate.
@@ -167,6 +172,7 @@ impl Desired {
         if let Some(unit) = &config.reload_unit {
             check_unit(unit, problems);
         }
+        config.trusted_roots.check(&issuer, problems);
         if problems.has_errors() {
             return None;
         }
@@ -183,6 +189,7 @@ impl Desired {
             lifetime_s: lifetime_s?,
             has_timers: config.renewal_timers != Some(false),
             renew_trigger: config.renew_trigger.clone(),
+            trusted_roots: config.trusted_roots.clone(),
             replaced: Vec::new(),
             ca_file: config.ca_file.clone(),
             certificate_file: config.certificate_file.clone(),

@@ -10,6 +10,7 @@ use crate::{
     facts::{CertificateFact, HostFacts},
     finding::{self, Finding},
     name::NodeKey,
+    rendered::sha256,
     renewal::{is_late, lives_otherwise},
 };
 
@@ -42,9 +43,17 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
     }
     let root = host.certificates.get(&desired.ca_file);
     let wanted = desired.issuer.fingerprint.as_ref();
-    if root.is_none_or(|root| Some(&root.fingerprint) != wanted) {
+    let hash = |path: &str| host.files.get(path).map(|file| file.sha256.clone());
+    if let Some(bundle) = desired.trusted_roots.bundle() {
+        if hash(&desired.ca_file) != Some(sha256(bundle.as_bytes())) {
+            install(String::new());
+        }
+    } else if root.is_none_or(|root| Some(&root.fingerprint) != wanted) {
         let (path, ca) = (&desired.ca_file, &desired.issuer.name);
         install(format!("{path} is not the root certificate of {ca}"));
+    } else if hash(&desired.ca_file) != hash(&desired.issuer.root_path()) {
+        // Former `trusted_roots` follow that root.
+        install(String::new());
     }
     if let Some(sentence) = certificate(desired, host) {
         let step = Step::Issue { node: node.clone() };

@@ -46,7 +46,8 @@ fn renewal_stem(desired: &Desired) -> String {
     format!("etcd-client-{}-renew", desired.name)
 }
 
-fn reload_stem(desired: &Desired) -> String {
+/// Name of the units that reload `reload_unit`, without their ending.
+pub fn reload_stem(desired: &Desired) -> String {
     format!("etcd-client-{}-reload", desired.name)
 }
 
@@ -126,7 +127,10 @@ pub fn installed(desired: &Desired, root: &str) -> Vec<Item> {
     items.extend(desired.issuer.items(root));
     items.push(Item::File(RenderedFile::public(
         desired.ca_file.clone(),
-        root.to_owned(),
+        desired
+            .trusted_roots
+            .bundle()
+            .unwrap_or_else(|| root.to_owned()),
     )));
     items.push(Item::TimerHelper);
     items.extend(files(desired).into_iter().map(Item::File));

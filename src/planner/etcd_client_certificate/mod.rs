@@ -12,6 +12,6 @@ mod step;
 
 pub use checks::View;
 pub use desired::{Cluster, Config, Desired, default_paths};
-pub use install::{installed, observed_paths, subject, units};
-pub use plan::{plan, renewing};
+pub use install::{installed, observed_paths, reload_stem, subject, units};
+pub use plan::{plan, reloaded, renewing};
 pub use step::{Manifest, Step};

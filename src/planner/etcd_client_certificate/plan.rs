@@ -31,11 +31,24 @@ pub fn renewing(view: &View) -> Desired {
     wanted
 }
 
+/// The unit that this change reloads at its end: systemd watches the certificate, and not the roots.
+pub fn reloaded(view: &View) -> Option<&str> {
+    let has_other_roots = view.before.as_ref()?.trusted_roots != view.wanted.trusted_roots;
+    view.wanted
+        .reload_unit
+        .as_deref()
+        .filter(|_| has_other_roots)
+}
+
 /// What a creation is announced as, before any fact is known.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let nodes = desired.nodes.keys().map(|key| {
         let (called, cluster) = (desired.called(key), &desired.cluster.name);
-        let with = if desired.has_timers { "with" } else { "without" };
+        let with = if desired.has_timers {
+            "with"
+        } else {
+            "without"
+        };
         format!("issue a client certificate for cluster {cluster} on {called}, {with} a timer that renews it")
     });
     nodes.collect()

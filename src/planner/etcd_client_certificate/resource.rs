@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{
     checks::{View, check},
     desired::Desired,
-    plan::{announce_creation, drift, plan, renewing, status},
+    plan::{announce_creation, drift, plan, reloaded, renewing, status},
 };
 use crate::{
     check::Stage,
@@ -77,7 +77,11 @@ impl OnHosts for Desired {
 
     fn outlook(view: &View) -> Outlook {
         let (steps, blocked) = plan(&renewing(view), &with_new_hosts(view));
-        Outlook::of(&steps, blocked)
+        let mut outlook = Outlook::of(&steps, blocked);
+        outlook.steps.extend(
+            reloaded(view).map(|unit| format!("reload {unit}, on one host after the other")),
+        );
+        outlook
     }
 
     fn is_gone(seen: &Observed) -> bool {

@@ -46,12 +46,16 @@ fn other_ca(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
         "Apply the change from {is} to {should} alone, and this one after it. Nothing was changed."
     );
     problems.refuse_together("the CA", &way, others);
+    if wanted.trusted_roots.is_set() {
+        return;
+    }
     problems.warning(
         &["issuer"],
         format!("Cluster {} goes from the CA {is} to {should}", prior.name),
         format!(
-            "Clients on other hosts need the root of {should} before, beside the one that they trust, and certificates \
-             from it afterwards; an etcd_client_certificate gets both in the same apply.\nHint: If {should} only stands \
+            "Clients on other hosts are refused until they have the root of {should} and certificates from it; an \
+             etcd_client_certificate gets both at the end of this apply. To refuse none, first apply trusted_roots with \
+             the roots of both CAs.\nHint: If {should} only stands \
              for the CA, as mock_outputs do, apply the unit of the CA {is} first: a destroy that was refused takes its \
              outputs away, and an apply brings them back."
         ),

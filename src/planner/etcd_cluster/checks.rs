@@ -11,7 +11,7 @@ use super::{
     names,
     not_applied::check_seen,
     observed::Observed,
-    other_ca::{is_ahead, warn},
+    other_ca::{check_roots, is_ahead, warn},
     place::misplaced,
     quota::check_quota,
     readdress,
@@ -52,7 +52,7 @@ const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
 const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 
-const CHECKS: [Check<View>; 28] = [
+const CHECKS: [Check<View>; 30] = [
     // The apply of a plan that was refused for these never comes.
     row(PLANS, |view, problems| {
         check_settings(view.before.as_ref(), &view.wanted, problems);
@@ -216,6 +216,12 @@ const CHECKS: [Check<View>; 28] = [
         ],
         |view, problems| {
             relocate::admit(&view.wanted, &with(view, &view.answers.disks), problems);
+        },
+    ),
+    row(
+        &[Stage::PlanCreation, Stage::PlanChange, Stage::Change],
+        |view, problems| {
+            check_roots(&view.wanted, &view.seen, problems);
         },
     ),
     // The database may have grown since the plan.

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use semver::Version;
 
 use super::{
-    disks::{Disks, Paths},
     adoption::Adoption,
+    disks::{Disks, Paths},
     former::{Former, FormerPlace},
     kept::{Trust, roots_path},
     metrics::MetricsAddress,
@@ -25,7 +25,9 @@ use crate::{
     options::Options,
     problem::Problems,
     rendered::sha256,
-    renewal, system_user, version,
+    renewal,
+    roots::Roots,
+    system_user, version,
 };
 
 /// A cluster as the user wrote it. Types are checked; meaning is not.
@@ -63,6 +65,8 @@ pub struct Config {
     pub renewal_timers: Option<bool>,
     /// Another one has all certificates issued anew.
     pub renew_trigger: Option<String>,
+    /// The roots that are trusted, where that is not the one of the issuer alone.
+    pub trusted_roots: Roots,
     /// What the creation put into the names in certificates; none before it, or if an older build made it.
     pub certificate_scope: Option<String>,
     /// The system user of the members; none if an older build made the cluster.
@@ -114,6 +118,8 @@ pub struct Desired {
     pub has_timers: bool,
     /// Another one has all certificates issued anew.
     pub renew_trigger: Option<String>,
+    /// The roots that are trusted, where that is not the one of the issuer alone.
+    pub trusted_roots: Roots,
     /// It is another one than before. A change that begins knows it.
     pub is_renewed: bool,
     /// Fingerprints of certificates that this change replaces.
@@ -134,6 +140,8 @@ pub struct Desired {
     pub issuer: Issuer,
     /// The former CA, if it is another one. A change that begins knows it.
     pub former_issuer: Option<Issuer>,
+    /// The former `trusted_roots`, if they are others. A change that begins knows them.
+    pub former_roots: Option<Roots>,
     /// Both CAs, on the way from one to the other.
     pub overlap: Option<Overlap>,
     /// What it puts up with on that way; none if it is on none.
@@ -200,6 +208,7 @@ impl Desired {
             .clone()
             .unwrap_or_else(|| names::GROUP.to_owned());
         system_user::check(&user, problems);
+        config.trusted_roots.check(&issuer, problems);
         if problems.has_errors() {
             return None;
         }
@@ -220,6 +229,7 @@ impl Desired {
             certificate_lifetime_s: lifetime?,
             has_timers: config.renewal_timers != Some(false),
             renew_trigger: config.renew_trigger.clone(),
+            trusted_roots: config.trusted_roots.clone(),
             is_renewed: false,
             replaced: BTreeSet::new(),
             certificate_scope: config.certificate_scope.clone(),
@@ -230,6 +240,7 @@ impl Desired {
             former_places: BTreeMap::new(),
             issuer,
             former_issuer: None,
+            former_roots: None,
             overlap: None,
             passage: None,
             trust: if config.takes_over {
@@ -286,8 +297,19 @@ impl Desired {
     pub fn trusted_path(&self) -> String {
         match (&self.overlap, self.trust) {
             (Some(overlap), _) => overlap.path(),
-            (None, Trust::Issuer) => self.issuer.root_path(),
+            (None, Trust::Issuer) => self
+                .trusted_roots
+                .path(&self.name)
+                .unwrap_or_else(|| self.issuer.root_path()),
             (None, Trust::Kept | Trust::Both) => roots_path(&self.name),
+        }
+    }
+
+    /// The roots by which the helper checks its member. New `trusted_roots` are not on the host when their change begins.
+    pub fn checking_path(&self) -> String {
+        match self.former_roots {
+            Some(_) => self.issuer.root_path(),
+            None => self.trusted_path(),
         }
     }
 

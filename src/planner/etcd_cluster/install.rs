@@ -30,6 +30,9 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
     );
     items.extend(data(desired, key));
     items.extend(desired.issuer.items(root));
+    let roots = &desired.trusted_roots;
+    let bundle = roots.path(&desired.name).zip(roots.bundle());
+    items.extend(bundle.map(|(path, text)| Item::File(RenderedFile::public(path, text))));
     items.extend([
         link("root_ca.crt"),
         link("peer-ca.crt"),

@@ -3,11 +3,14 @@
 //! A member reads the roots that it trusts when it starts, and its certificates at each handshake. So all members first
 //! trust both CAs, then get certificates from the new one, and then trust that alone. Nothing is asked of the former CA:
 //! it may be lost.
+//!
+//! With `trusted_roots` the user takes the first and the last stage by applies of their own, and clients follow in between.
 
 use std::collections::BTreeSet;
 
 use super::{
     desired::Desired,
+    kept::Trust,
     membership::{Standing, standing},
     names,
     observed::Observed,
@@ -36,7 +39,7 @@ pub fn stages(desired: &Desired, observed: &Observed) -> Vec<Desired> {
         former_issuer: None,
         ..desired.clone()
     };
-    let Some(overlap) = overlap(desired) else {
+    let Some(overlap) = overlap(desired).filter(|_| !desired.trusted_roots.is_set()) else {
         return vec![wanted];
     };
     let silent: BTreeSet<NodeKey> = silent(desired, observed).cloned().collect();
@@ -217,6 +220,14 @@ pub(super) fn announce(desired: &Desired, observed: &Observed) -> Outlook {
             Some(_) => steps.push(format!(
                 "issue all certificates anew from {next}, without a restart"
             )),
+            None if stage.trusted_roots.is_set() => {
+                steps.push(format!(
+                    "issue all certificates anew from {next}, which the members trust already"
+                ));
+                let plan = plan(stage, observed);
+                steps.extend(plan.sentences());
+                blocked.extend(plan.blocked);
+            }
             None => {
                 let is_together = passage.is_some_and(|passage| passage.is_together);
                 if is_together {
@@ -233,6 +244,37 @@ pub(super) fn announce(desired: &Desired, observed: &Observed) -> Outlook {
         }
     }
     Outlook::of(&steps, blocked)
+}
+
+/// Refuses certificates from the next CA while a member may not have read `trusted_roots`.
+pub(super) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let path = desired.trusted_roots.path(&desired.name);
+    if path.is_some() && (desired.trust != Trust::Issuer || desired.was_kept) {
+        problems.error(
+            &["trusted_roots"],
+            "The members have the certificates of another tool",
+            "Take take_over out and apply; set trusted_roots after that. Nothing was changed.",
+        );
+    }
+    let Some(former) = &desired.former_issuer else {
+        return;
+    };
+    let is_behind = |key| {
+        path.as_ref().is_some_and(|path| {
+            !trusted(desired, observed, key).contains(path) || owes_restart(observed, key)
+        })
+    };
+    let mut seen = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.host(key).is_some());
+    if desired.former_roots.is_some() || seen.any(is_behind) {
+        problems.error(&["trusted_roots"], "trusted_roots and the CA cannot change in one apply",
+format!(
+                "Not all members of {} run with these trusted_roots yet. Apply with {} as the issuer first, and change the \
+                 issuer after that. Nothing was changed.",
+desired.name, former.name));
+    }
 }
 
 /// Warns where no quorum is left while a member restarts.
@@ -279,7 +321,11 @@ fn restart(desired: &Desired, key: &NodeKey) -> String {
 /// What hosts do not need any more when the way is done.
 pub fn left_behind(desired: &Desired) -> Vec<Item> {
     let Some(overlap) = overlap(desired) else {
-        return Vec::new();
+        let former = desired.former_roots.iter();
+        return former
+            .filter_map(|roots| roots.path(&desired.name))
+            .map(Item::Absent)
+            .collect();
     };
     let former = &overlap.former;
     let paths = [overlap.path(), former.root_path(), former.file_path()];
@@ -589,5 +635,32 @@ mod tests {
         assert!(!steps.is_empty());
         let asks = |step: &&Step| matches!(step, Step::IssueCertificate { .. });
         assert_eq!(steps.iter().find(asks), None);
+    }
+
+    #[test]
+    fn members_that_run_with_both_roots_go_without_a_restart() {
+        let (mut before, mut wanted) = (desired(3), moving());
+        before
+            .trusted_roots
+            .0
+            .insert("f00d".to_owned(), "root".to_owned());
+        wanted.trusted_roots = before.trusted_roots.clone();
+        let is_refused = |seen: &Observed| {
+            let mut problems = Problems::default();
+            check_roots(&wanted, seen, &mut problems);
+            problems.has_errors()
+        };
+        assert!(is_refused(&observed(&desired(3))), "they trust one root");
+        let seen = observed(&before);
+        assert!(!is_refused(&seen));
+        let steps = announced(&wanted, &seen);
+        assert!(
+            steps.contains("anew from next") && !steps.contains("restart"),
+            "{steps}"
+        );
+
+        let mut problems = Problems::default();
+        before.trusted_roots.check(&before.issuer, &mut problems);
+        assert!(problems.has_errors(), "the root of main is not among them");
     }
 }

@@ -3,8 +3,9 @@
 use planner::{
     etcd_client_certificate::{Cluster, Config, Desired, default_paths},
     problem::Problems,
+    roots,
 };
-use tf_plugin::{Diagnostics, Value};
+use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::schema;
 use crate::{
@@ -12,14 +13,14 @@ use crate::{
     common::{record, text, texts},
     nodes::{self, Nodes},
     on_hosts::Read,
-    report,
+    report, root_certificate,
 };
 
 /// Attributes for the files, in the order of [`default_paths`].
 const PATHS: [&str; 3] = ["ca_file", "certificate_file", "key_file"];
 
 /// Attributes that must be known for anything to be said.
-const DECISIVE: [&str; 13] = [
+const DECISIVE: [&str; 14] = [
     "name",
     "cluster",
     "user",
@@ -29,6 +30,7 @@ const DECISIVE: [&str; 13] = [
     "certificate_lifetime",
     "renewal_timers",
     "renew_trigger",
+    "trusted_roots",
     "ca_file",
     "certificate_file",
     "key_file",
@@ -76,7 +78,7 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
     };
     let desired = known.and_then(|(cluster, issuer)| {
         let mut problems = Problems::default();
-        let config = config(values, &nodes, &cluster);
+        let config = config(values, &nodes, &cluster, diagnostics);
         let desired = Desired::read(&config, cluster, issuer.issuer.clone(), &mut problems);
         if is_wrong {
             problems.leave_out(&["nodes"]);
@@ -95,7 +97,12 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
     }
 }
 
-fn config(values: &Value, nodes: &Nodes, cluster: &Cluster) -> Config {
+fn config(
+    values: &Value,
+    nodes: &Nodes,
+    cluster: &Cluster,
+    diagnostics: &mut Diagnostics,
+) -> Config {
     let text = |name| text(values, name);
     let [ca_file, certificate_file, key_file] = default_paths(cluster.name.as_str());
     Config {
@@ -108,11 +115,33 @@ fn config(values: &Value, nodes: &Nodes, cluster: &Cluster) -> Config {
         certificate_lifetime: text("certificate_lifetime"),
         renewal_timers: values.get("renewal_timers").as_bool(),
         renew_trigger: text("renew_trigger"),
+        trusted_roots: root_certificate::trusted(values, diagnostics),
         ca_file: text("ca_file").unwrap_or(ca_file),
         certificate_file: text("certificate_file").unwrap_or(certificate_file),
         key_file: text("key_file").unwrap_or(key_file),
         reload_unit: text("reload_unit"),
     }
+}
+
+/// Warns of a client that stays behind while its cluster prepares for another CA.
+pub(super) fn check_roots(values: &Value) -> Diagnostics {
+    let members = values.get("cluster").get("members").as_map();
+    let mut files = members
+        .into_iter()
+        .flatten()
+        .filter_map(|(_, member)| text(member.get("client_certificate"), "ca_file"));
+    if !values.get("trusted_roots").is_null() || !files.any(|file| file.ends_with(roots::FILE_END))
+    {
+        return Diagnostics::new();
+    }
+    let detail = "When the cluster gets another issuer, this client refuses the members until it has read the new root. Set \
+                  trusted_roots = etcd_cluster.NAME.trusted_roots here.";
+    Diagnostic::warning(
+        "The cluster has trusted_roots, and this client has none",
+        detail,
+    )
+    .at(Path::attribute("cluster"))
+    .into()
 }
 
 /// Flags of a kube-apiserver.

@@ -10,7 +10,7 @@ use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
     archives::Archives,
     check::Stage,
-    etcd_client_certificate::{Desired, Step, observed_paths, plan, renewing, units},
+    etcd_client_certificate::{Desired, Step, observed_paths, plan, reloaded, renewing, units},
     name::NodeKey,
     observed::Observed,
     on_hosts::OnHosts as _,
@@ -19,7 +19,7 @@ use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 use crate::{
     common,
-    executor::{Ensure, Limits},
+    executor::{Ensure, Error, Limits},
     on_hosts::{Job, Kind, Ran, Read, Steps, take_all},
     report::HostError,
     session,
@@ -52,6 +52,10 @@ impl Kind for EtcdClientCertificate {
 
     fn complete(change: &Change, planned: &mut Value, _archives: &Archives) {
         config::complete(&change.config, planned);
+    }
+
+    fn check(values: &Value, _archives: &Archives) -> Diagnostics {
+        config::check_roots(values)
     }
 
     fn set_derived(state: &mut Value, _desired: &Desired) {
@@ -97,7 +101,12 @@ impl Kind for EtcdClientCertificate {
             replaced: renewing(&job.view).replaced,
             ..job.desired.clone()
         };
-        take_all::<Self>(Job { desired, ..job }, limits).await
+        let (hosts, reloads) = (&job.target.hosts, reloaded(&job.view).is_some());
+        let mut ran = take_all::<Self>(Job { desired, ..job }, limits).await;
+        if ran.result.is_ok() && reloads {
+            ran.result = work::reload(hosts, desired).await.map_err(Error::Observe);
+        }
+        ran
     }
 }
 

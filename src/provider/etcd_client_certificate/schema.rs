@@ -72,13 +72,19 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "renew_trigger",
             "Any text, such as a date. When it changes, the certificates are issued anew, for the same keys.",
         ),
+        Attribute::optional(
+            "trusted_roots",
+            Type::list(Type::String),
+            "Root certificates in PEM for `ca_file`: `etcd_cluster.NAME.trusted_roots`. The client then keeps working while \
+             its cluster [goes to another CA](../guides/certificates.md#go-to-another-ca). Default: the root of the cluster's CA.",
+        ),
         path("ca_file", "the root certificate", "ca.crt"),
         path("certificate_file", "the certificate", "client.crt"),
         path("key_file", "its key", "client.key"),
         text(
             "reload_unit",
             "Service that is reloaded after each renewal, or restarted if it cannot reload. An API server needs none: \
-             it reads the certificate anew for each connection. It does need a restart when its cluster gets another CA.",
+             it reads the certificate anew for each connection. It does need a restart when `ca_file` gets another root.",
         ),
     ];
     attributes.extend(common::deletion_attributes("certificate"));

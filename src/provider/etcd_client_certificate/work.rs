@@ -2,7 +2,7 @@
 
 use host::proto::{Consumer, EnsureRequest, control_unit_request::Verb};
 use planner::{
-    etcd_client_certificate::{Desired, Manifest, installed, subject, units},
+    etcd_client_certificate::{Desired, Manifest, installed, reload_stem, subject, units},
     name::NodeKey,
     on_hosts::OnHosts as _,
 };
@@ -11,6 +11,7 @@ use crate::{
     certify::{self, Order},
     common::{self, control, ensure},
     executor::Ensure,
+    hosts::Hosts,
     on_hosts::{Job, Target},
     report::HostError,
 };
@@ -69,4 +70,13 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
         foreign: None,
     };
     certify::issue(&job.target.hosts, &job.target.ca, key, order).await
+}
+
+/// Has `reload_unit` read its files anew, on one host after the other.
+pub(super) async fn reload(hosts: &Hosts, desired: &Desired) -> Result<(), HostError> {
+    let unit = format!("{}.service", reload_stem(desired));
+    for key in hosts.keys() {
+        control(hosts, key, &desired.owner(), &unit, Verb::Start, true).await?;
+    }
+    Ok(())
 }

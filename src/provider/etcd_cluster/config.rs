@@ -19,7 +19,7 @@ use crate::{
     issuer,
     nodes::{self, Nodes},
     on_hosts::Read,
-    report,
+    report, root_certificate,
 };
 
 /// The backup that the data was taken from.
@@ -44,6 +44,7 @@ fn decisive() -> impl Iterator<Item = &'static str> {
         "certificate_lifetime",
         "renewal_timers",
         "renew_trigger",
+        "trusted_roots",
         "user",
         "restore",
         "take_over",
@@ -145,6 +146,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         certificate_lifetime: text(values, "certificate_lifetime"),
         renewal_timers: values.get("renewal_timers").as_bool(),
         renew_trigger: text(values, "renew_trigger"),
+        trusted_roots: root_certificate::trusted(values, diagnostics),
         certificate_scope: text(values, "certificate_scope"),
         user: text(values, "user"),
         archives: Archives::default(),

@@ -100,7 +100,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
     }
     EtcdQuery {
         endpoint: desired.local_endpoint(&desired.nodes[key]),
-        ca_path: desired.trusted_path(),
+        ca_path: desired.checking_path(),
         certificate_path: format!("{stem}.crt"),
         key_path: format!("{stem}.key"),
         timeout_ms: 0,
@@ -240,6 +240,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let mut of_programs = names::program_directories(&desired.version);
     of_programs.push(names::link(&desired.version).0);
     queries.extend(directories.chain(of_programs).map(plain));
+    queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
     let written = files(desired, key, &desired.nodes[key], Phase::Existing);
     queries.extend(written.into_iter().map(|file| FileQuery {
         path: file.path,

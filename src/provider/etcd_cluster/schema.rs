@@ -88,6 +88,13 @@ fn wanted() -> Vec<Attribute> {
              [written by hand](../guides/your-own-ca.md).",
         ),
         Attribute::optional(
+            "trusted_roots",
+            Type::list(Type::String),
+            "Root certificates in PEM that the members trust, that of `issuer` among them. With two, the cluster \
+             [goes to another CA and refuses no client](../guides/certificates.md#go-to-another-ca). A change restarts the \
+             members, one at a time. Default: the root of `issuer`.",
+        ),
+        Attribute::optional(
             "issuer_password",
             Type::String,
             "Password of the provisioner of a step-ca that you run yourself. It is needed when certificates are issued, \

@@ -126,6 +126,12 @@ variable "renew_trigger" {
   default     = null
 }
 
+variable "trusted_roots" {
+  description = "Root certificates that the members trust on the way to another CA, that of the issuer among them."
+  type        = list(string)
+  default     = null
+}
+
 variable "user" {
   description = "System user of the members."
   type        = string

@@ -56,7 +56,8 @@ pub(super) fn prepared(
         found.extend(sentence.map(|sentence| drift(sentence, Remedy::Prepare)));
     }
     let root = desired.issuer.root_path();
-    for path in [root.clone(), desired.issuer.file_path()] {
+    let paths = [root.clone(), desired.issuer.file_path()].into_iter();
+    for path in paths.chain(desired.trusted_roots.path(&desired.name)) {
         match (host.files.get(&path), other_root(desired, host)) {
             (None, _) => found.push(drift(format!("{path} is missing"), Remedy::Prepare)),
             (Some(_), Some((is, should))) if path == root => found.push(drift(

@@ -99,6 +99,8 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
     let hosts = &job.target.hosts;
     let renewing = Job {
         desired: &desired,
+        view: job.view.clone(),
+        announced: job.announced.clone(),
         ..job
     };
     let mut ran = Box::pin(through_versions(renewing, limits)).await;
@@ -107,6 +109,13 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         && let Err(error) = signing::are_shown(hosts, &desired, &ran.seen).await
     {
         ran.result = Err(Error::Observe(error));
+    }
+    // While a host is away the state keeps the former roots, and names their file to others.
+    let is_everywhere = hosts.keys().all(|key| ran.seen.host(key).is_some());
+    if ran.result.is_ok() && desired.former_roots.is_some() && is_everywhere {
+        ran.result = other_ca::clean(&job, &ran.seen)
+            .await
+            .map_err(Error::Observe);
     }
     ran
 }

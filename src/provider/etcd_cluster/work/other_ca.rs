@@ -92,10 +92,10 @@ async fn trust_both(
 }
 
 /// Points the links of people to the root that counts, and takes away what is no longer needed.
-async fn clean(job: &Job<'_, Desired>, seen: &Observed) -> Result<(), HostError> {
-    let root = certify::root(&job.target.hosts, &job.target.ca, &job.desired.issuer).await?;
+pub(super) async fn clean(job: &Job<'_, Desired>, seen: &Observed) -> Result<(), HostError> {
     let links = |key: &NodeKey| {
-        let items = cluster::prepared(job.desired, key, &root);
+        // Links do not need the text of the root.
+        let items = cluster::prepared(job.desired, key, "");
         items
             .into_iter()
             .filter(|item| matches!(item, Item::Link { .. }))
