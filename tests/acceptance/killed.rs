@@ -25,6 +25,8 @@ const MOST_KILLS: usize = 60;
 pub(crate) enum Kill {
     /// After each step.
     Steps,
+    /// The same, and again whenever a later stage writes the files of a member or restarts it.
+    Stages,
     /// In the middle of each kind of call to a host.
     Calls,
 }
@@ -33,7 +35,7 @@ pub(crate) enum Kill {
 fn events(log: &Path, kill: Kill) -> BTreeSet<String> {
     let text = fs::read_to_string(log).unwrap_or_default();
     let (mark, field) = match kill {
-        Kill::Steps => ("step done", "step="),
+        Kill::Steps | Kill::Stages => ("step done", "step="),
         Kill::Calls => ("calling", "call="),
     };
     let event = |line: &str| {
@@ -63,7 +65,10 @@ pub(crate) fn apply_and_kill(
     loop {
         let done = events(log, kill);
         if let Some(new) = done.difference(known).next().cloned() {
-            known.insert(new);
+            let comes_again = new.starts_with("restart") || new.starts_with("write");
+            if !(matches!(kill, Kill::Stages) && comes_again) {
+                known.insert(new);
+            }
             before()?;
             // It may have come to its end meanwhile.
             let _ = kill_provider(&child);

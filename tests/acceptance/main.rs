@@ -9,6 +9,7 @@ mod backup_key;
 mod backups;
 mod bad_input;
 mod builds;
+mod certificates;
 mod clients;
 mod data;
 mod downloads;

@@ -1,0 +1,180 @@
+//! A cluster goes to another CA while a client works, and every apply is killed after each of its steps.
+
+use std::{
+    error::Error,
+    fs,
+    io::{self, Write as _},
+    thread,
+};
+
+use tests::{Outcome, Site, page::code};
+
+use crate::{
+    certificates::GUIDE,
+    killed::{Kill, apply_with_kills},
+};
+
+const ISSUER: &str = "issuer              = etcd_step_ca.main.issuer\n";
+const APP: &str = "/etc/etcd-client/ssl/etcd-demo";
+
+/// etcdctl on the third host, with all endpoints. Each request makes new connections, so each checks certificates.
+struct Client<'a> {
+    site: &'a Site,
+    roots: &'a str,
+    stem: &'a str,
+}
+
+impl Client<'_> {
+    fn ask(&self, words: &str) -> Result<String, Box<dyn Error>> {
+        let Self { site, roots, stem } = self;
+        let urls: Vec<String> = site
+            .hosts()
+            .iter()
+            .map(|host| format!("https://{}:2379", host.address()))
+            .collect();
+        let command = format!(
+            "/opt/bin/etcdctl --endpoints {} --cacert {roots} --cert {stem}.crt --key {stem}.key --command-timeout 20s {words}",
+            urls.join(",")
+        );
+        Ok(site.hosts()[2].root_text(&["sh", "-c", &command])?)
+    }
+
+    /// Writes and reads until the applies are done. No read fails and no write is lost. Gives the writes that got no answer.
+    fn work_through_kills(&self) -> Result<Vec<String>, Box<dyn Error>> {
+        self.ask("del --prefix w/")?;
+        let (mut written, mut failed) = (0, Vec::new());
+        let kills = thread::scope(|scope| {
+            let applies = scope.spawn(|| {
+                apply_with_kills(self.site, Kill::Stages).map_err(|error| error.to_string())
+            });
+            while !applies.is_finished() {
+                match self.ask(&format!("put w/{written} x")) {
+                    Ok(_) => written += 1,
+                    Err(error) => failed.push(error.to_string()),
+                }
+                self.ask("get w/0")?;
+            }
+            Ok::<_, Box<dyn Error>>(applies.join().expect("the applies end well")?)
+        })?;
+        let _ = writeln!(
+            io::stderr(),
+            "{kills} kills, {written} writes, without an answer: {failed:?}"
+        );
+        let kept = self.ask("get --prefix --keys-only w/")?;
+        assert!(kills > 3 && written > 0 && kept.split_whitespace().count() >= written);
+        // A client that is refused waits until its time is over. These were under way on a member that stopped.
+        assert!(
+            failed.iter().all(|why| why.contains("code = Unavailable")),
+            "{failed:?}"
+        );
+        self.site.expect_no_change()?;
+        Ok(failed)
+    }
+}
+
+/// Makes the next CA, and gives the configuration for each further step of the guide.
+fn prepare(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
+    let steps = code(GUIDE, "## Go to another CA", "terraform")?;
+    site.write(
+        "next.tf",
+        &steps[0].replace("10.0.1.11", &site.hosts()[1].address().to_string()),
+    )?;
+    site.apply()?.expect_ok();
+    let text = fs::read_to_string(site.directory().join("main.tf"))?;
+    Ok(steps[1..]
+        .iter()
+        .map(|lines| text.replace(ISSUER, lines))
+        .collect())
+}
+
+/// Stands for a service that reads its roots only when it is told to.
+const SERVICE: &str = "
+cat > /etc/systemd/system/app.service <<END
+[Service]
+ExecStart=/bin/sleep infinity
+ExecReload=/bin/cp /etc/etcd-client/ssl/etcd-demo-ca.crt /run/roots.new
+ExecReload=/bin/mv /run/roots.new /run/roots
+END
+systemctl start app
+";
+
+#[test]
+fn three_applies_refuse_no_client() -> Outcome {
+    let site = Site::running("both-cas")?;
+    let third = &site.hosts()[2];
+    third.root_text(&["sh", "-ec", SERVICE])?;
+    let app = code(GUIDE, "## For a service", "terraform")?
+        .concat()
+        .replace("10.0.2.10", &third.address().to_string());
+    site.write(
+        "app.tf",
+        &app.replace("\n}", "\nreload_unit = \"app.service\"\n}"),
+    )?;
+    let steps = prepare(&site)?;
+    let keep = format!(
+        "systemctl reload app; cp {APP}-client.crt /run/old.crt; cp {APP}-client.key /run/old.key"
+    );
+    third.root_text(&["sh", "-ec", &keep])?;
+    let client = Client {
+        site: &site,
+        roots: "/run/roots",
+        stem: &format!("{APP}-client"),
+    };
+    let old = Client {
+        stem: "/run/old",
+        ..client
+    };
+    let roots = || third.root_text(&["grep", "-c", "BEGIN", "/run/roots"]);
+    let process = || third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"]);
+
+    site.write("main.tf", &steps[1])?;
+    site.plan()?
+        .expect_says("trusted_roots and the CA cannot change in one apply");
+    site.write("main.tf", &steps[0])?;
+    client.work_through_kills()?;
+    assert_eq!(roots()?, "2");
+
+    let started = process()?;
+    site.write("main.tf", &steps[1])?;
+    assert_eq!(client.work_through_kills()?, [""; 0]);
+    assert_eq!(process()?, started);
+    old.ask("get w/0")?;
+
+    site.write("main.tf", &steps[2])?;
+    client.work_through_kills()?;
+    assert_eq!(roots()?, "1");
+    assert!(
+        old.ask("get w/0 --command-timeout 2s").is_err(),
+        "the former CA lets no client in"
+    );
+    assert_eq!(
+        third.root_text(&[
+            "find",
+            "/etc/etcd",
+            "-name",
+            "*-roots.crt",
+            "-o",
+            "-xtype",
+            "l"
+        ])?,
+        ""
+    );
+    site.down()
+}
+
+#[test]
+fn one_apply_is_resumed_after_each_step() -> Outcome {
+    let site = Site::running("killed-ca")?;
+    site.write("main.tf", &prepare(&site)?[2])?;
+    let root =
+        |host: usize| site.hosts()[host].root_text(&["cat", "/etc/step-ca/certs/root_ca.crt"]);
+    let both = format!("echo '{}\n{}' > /run/roots", root(0)?, root(1)?);
+    site.hosts()[2].root_text(&["sh", "-ec", &both])?;
+    let client = Client {
+        site: &site,
+        roots: "/run/roots",
+        stem: "/etc/etcd/ssl/etcd-demo-3-client",
+    };
+    client.work_through_kills()?;
+    site.down()
+}
