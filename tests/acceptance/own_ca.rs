@@ -49,11 +49,15 @@ resource "etcd_step_ca" "other" {{
     let cluster = format!("{before}root_fingerprint = \"{}\"{after}", root.trim());
     let cluster = cluster.replace("ca.example", &address);
     let cluster = cluster.replace("10.0.1.11", &second.address().to_string());
-    site.write("main.tf", &format!("{ca}{cluster}"))?;
+
     let apply = |password: &str| {
         let password = format!("provisioner_password={password}");
         site.run(&["apply", "-auto-approve", "-no-color", "-var", &password])
     };
+    let mistaken = cluster.replace(root.trim(), &"0".repeat(64));
+    site.write("main.tf", &format!("{ca}{mistaken}"))?;
+    apply("s3cret")?.expect_says("See that urls and root_fingerprint of the issuer are right");
+    site.write("main.tf", &format!("{ca}{cluster}"))?;
     let refused = apply("wrong")?;
     assert_eq!(refused.code, 1, "{refused}");
     refused.expect_says("the password does not open it");

@@ -277,3 +277,38 @@ fn certificates_are_renewed_under_load_without_a_restart() -> Outcome {
     site.expect_no_change()?;
     site.down()
 }
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn twenty_renewals_in_a_row_fail_no_request() -> Outcome {
+        let site = Site::running("twenty")?;
+        let members = [1, 2, 3].map(|number| site.member(number));
+        let processes =
+            || -> Result<Vec<_>, Box<dyn Error>> { members.iter().map(process).collect() };
+        let started = processes()?;
+        let mut shown = std::collections::BTreeSet::new();
+        for host in site.hosts() {
+            shown.extend(certificates(host)?);
+            host.root_text(&["sh", "-ec", AT_ONCE])?;
+        }
+        let renew =
+            "systemctl start step-renew-demo-peer step-renew-demo-server step-renew-demo-client";
+        let requests = under_load(&members, || {
+            for host in site.hosts().iter().cycle().take(20 * 3) {
+                host.root_text(&["sh", "-ec", renew])?;
+                shown.extend(certificates(host)?);
+            }
+            Ok(())
+        })?;
+        assert_eq!(shown.len(), 21 * 9, "each renewal was shown at once");
+        assert!(requests > 0, "clients were at work");
+        assert_eq!(processes()?, started, "no member was restarted");
+        for host in site.hosts() {
+            host.root_text(&["sh", "-ec", AS_WRITTEN])?;
+        }
+        site.expect_no_change()?;
+        site.down()
+    }
+}
