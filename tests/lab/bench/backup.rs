@@ -124,7 +124,7 @@ pub(super) fn measure(
 }
 
 /// A new identity of `age`, and its recipient.
-fn key(home: &Home) -> Result<[String; 2], Error> {
+pub(super) fn key(home: &Home) -> Result<[String; 2], Error> {
     let program = Program::newest("age")?.ensure(home)?.join("age-keygen");
     let what = "a key for backups";
     let identity = command::output(&mut Command::new(program));

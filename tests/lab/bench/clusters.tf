@@ -33,6 +33,7 @@ variable "wanted" {
     renew_trigger  = optional(string)
     ca_nodes       = optional(list(string), ["1"])
     active_node    = optional(string, "1")
+    ca_recipient   = optional(string)
   })
   default = {}
 }
@@ -72,7 +73,7 @@ locals {
 
 resource "etcd_step_ca" "main" {
   name        = "main"
-  nodes       = { for key in var.wanted.ca_nodes : key => local.nodes[key] }
+  nodes       = { for key in var.wanted.ca_nodes : key => { host = var.hosts[key - 1] } }
   active_node = var.wanted.active_node
 }
 
@@ -142,4 +143,12 @@ resource "etcd_backup_schedule" "first" {
     access_key_id     = var.bucket.access_key_id
     secret_access_key = var.bucket.secret_access_key
   }
+}
+
+resource "etcd_backup_schedule" "ca" {
+  count      = var.wanted.ca_recipient == null ? 0 : 1
+  name       = "ca"
+  issuer     = etcd_step_ca.main.issuer
+  recipients = [var.wanted.ca_recipient]
+  directory  = "/srv/backups"
 }

@@ -3,6 +3,7 @@
 //! Each run begins with hosts that have never seen the provider. The figures are medians.
 
 mod backup;
+mod ca;
 mod change;
 mod cluster;
 mod figures;
@@ -113,6 +114,7 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
         }
         if parts.contains(&Part::Changes) {
             change::measure(home, &provider, &archives, &mut figures)?;
+            ca::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Backups) {
             backup::measure(home, &provider, &archives, &mut figures)?;

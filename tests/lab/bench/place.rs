@@ -99,7 +99,8 @@ impl<'a> Place<'a> {
         once().or_else(|_| once())
     }
 
-    fn tofu(&self, what: &'static str, arguments: &[&str]) -> Result<f64, Error> {
+    /// Seconds of any command.
+    pub(super) fn tofu(&self, what: &'static str, arguments: &[&str]) -> Result<f64, Error> {
         let mut tofu = self
             .provider
             .command(self.home, Cli::Tofu, &self.directory)?;
