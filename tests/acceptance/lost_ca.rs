@@ -97,9 +97,10 @@ fn a_cluster_goes_to_another_ca_without_the_lost_one() -> Outcome {
             written
         })
     })?;
+    let is_refusal = |why: &String| why.contains("x509") || why.contains("tls:");
     // A write that is under way when its member stops may end without an answer; etcd's client does not repeat it.
     assert!(
-        written > 0 && lost.len() <= 4,
+        written > 0 && lost.len() <= 4 && !lost.iter().any(is_refusal),
         "{written} writes, and {lost:?}"
     );
     let count = ask(&[
@@ -255,7 +256,18 @@ fn a_cluster_whose_certificates_have_ended_goes_to_another_ca() -> Outcome {
 
 #[test]
 fn a_ca_is_put_back_on_another_host_from_its_backup() -> Outcome {
-    let site = Site::new("saved-ca", vec![HostSpec::new(Release::Bookworm); 2])?;
+    put_back("saved-ca", |site, ca, _| {
+        site.write("main.tf", ca)?;
+        site.run(&["state", "rm", "etcd_backup_schedule.ca"])?
+            .expect_ok();
+        site.apply()?.expect_ok();
+        Ok(())
+    })
+}
+
+/// Loses a CA, and unpacks its backup on the second host. `apply` gets the CA with that host as active node, and its schedule.
+fn put_back(name: &str, apply: impl FnOnce(&Site, &str, &str) -> Outcome) -> Outcome {
+    let site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 2])?;
     let [first, second] = site.hosts() else {
         return Err("two hosts".into());
     };
@@ -369,10 +381,7 @@ resource "etcd_cluster" "late" {{
         String::from_utf8_lossy(&done.stderr)
     );
     let nodes = format!("{}, {}", node("1", first), node("2", second));
-    site.write("main.tf", &ca(&nodes, "2"))?;
-    site.run(&["state", "rm", "etcd_backup_schedule.ca"])?
-        .expect_ok();
-    site.apply()?.expect_ok();
+    apply(&site, &ca(&nodes, "2"), &schedule)?;
     let _ = writeln!(io::stderr(), "the CA is back after {:?}", begun.elapsed());
     let state = site.state("etcd_step_ca.main")?;
     assert_eq!(
@@ -387,4 +396,35 @@ resource "etcd_cluster" "late" {{
     );
     second.root_text(&["sh", "-ec", &forced("step-renew-late-peer")])?;
     site.down()
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_ca_that_was_put_back_is_saved_again() -> Outcome {
+        put_back("saved-again", |site, ca, schedule| {
+            let text = format!("{ca}{schedule}");
+            site.write("main.tf", &text)?;
+            site.run(&[
+                "apply",
+                "-auto-approve",
+                "-no-color",
+                "-target=etcd_step_ca.main",
+            ])?
+            .expect_ok();
+            let lost = format!("\"1\" = {{ host = \"{}\" }}, ", site.hosts()[0].address());
+            let text = text
+                .replace(&lost, "")
+                .replace("node     = \"1\"", "node = \"2\"")
+                .replace(
+                    "deletion_protection",
+                    "forget_unreachable = true\ndeletion_protection",
+                );
+            site.write("main.tf", &text)?;
+            site.apply()?.expect_ok();
+            site.hosts()[1].root_text(&["sh", "-c", "ls /srv/backups/ca-main/*/*/*.db.age"])?;
+            site.expect_no_change()
+        })
+    }
 }
