@@ -130,6 +130,15 @@ impl Kind for EtcdCluster {
     }
 
     fn given_up(desired: &Desired) -> String {
+        if desired.issuer.is_foreign() {
+            return format!(
+                "What was made stays on the hosts; the next apply goes on from there. To give it up, run on each \
+                 host\n  sudo {} leave {} {}",
+                names::TIMER_HELPER,
+                desired.owner(),
+                desired.id
+            );
+        }
         format!(
             "What was made stays on the hosts; the next apply goes on from there. To give it up, destroy its CA if \
              that serves no other cluster: it takes this one away too. Else run on each host\n  sudo {} leave \
