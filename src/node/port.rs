@@ -1,6 +1,6 @@
 //! The listener on a port, by the kernel's tables.
 
-use std::{collections::HashMap, fs};
+use std::{cell::LazyCell, collections::HashMap, fs};
 
 use crate::{
     ledger::{Ledger, has_extension},
@@ -10,14 +10,16 @@ use crate::{
 /// State of a listening socket in /proc/net/tcp (`TCP_LISTEN`, `include/net/tcp_states.h`).
 const LISTEN: &str = "0A";
 
-pub(crate) fn facts(wanted: &[u32], ledger: &Ledger) -> Vec<PortFact> {
-    if wanted.is_empty() {
-        return Vec::new();
-    }
-    let mut sockets = HashMap::new();
-    for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
-        sockets.extend(listeners(&fs::read_to_string(table).unwrap_or_default()));
-    }
+/// Who has claimed each port, and who listens on those that none of `askers` has claimed. The latter takes a walk through
+/// all sockets and open files of the host, which a refresh must not pay for each cluster.
+pub(crate) fn facts(wanted: &[u32], ledger: &Ledger, askers: &[String]) -> Vec<PortFact> {
+    let sockets = LazyCell::new(|| {
+        let mut sockets = HashMap::new();
+        for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
+            sockets.extend(listeners(&fs::read_to_string(table).unwrap_or_default()));
+        }
+        sockets
+    });
     let facts = wanted.iter().map(|port| {
         let claimed_by = ledger
             .owners
@@ -25,7 +27,11 @@ pub(crate) fn facts(wanted: &[u32], ledger: &Ledger) -> Vec<PortFact> {
             .find(|(_, owner)| owner.ports.iter().any(|own| u32::from(*own) == *port))
             .map(|(name, _)| name.clone())
             .unwrap_or_default();
-        let socket = sockets.get(port);
+        let socket = if askers.contains(&claimed_by) {
+            None
+        } else {
+            sockets.get(port)
+        };
         let (process, unit) = socket.map(|socket| holder(socket)).unwrap_or_default();
         PortFact {
             port: *port,
@@ -116,7 +122,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let root = crate::root::Root::below(directory.path());
         let ledger = Ledger::load(&root).expect("new");
-        let facts = facts(&[port, 1], &ledger);
+        let facts = facts(&[port, 1], &ledger, &[]);
         assert!(facts[0].listening && !facts[0].process.is_empty());
         assert!(!facts[1].listening);
     }

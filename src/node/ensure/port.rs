@@ -35,7 +35,7 @@ pub(super) fn claim(
         .filter(|port| !former.contains(port))
         .map(|port| u32::from(*port))
         .collect();
-    for fact in port::facts(&new, ledger) {
+    for fact in port::facts(&new, ledger, &[]) {
         // An adopted member listens already.
         let is_own = !fact.unit.is_empty() && ledger.units(owner).any(|unit| unit == fact.unit);
         if fact.listening && !is_own {

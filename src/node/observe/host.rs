@@ -4,9 +4,16 @@ use std::{
     collections::{BTreeMap, HashMap},
     fs,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket},
+    sync::LazyLock,
 };
 
 use crate::{clock, program, proto::Host, record, root::Root};
+
+/// Asked once for all resources of a run; 0 without systemd.
+static SYSTEMD_VERSION: LazyLock<u32> = LazyLock::new(|| {
+    let text = program::run("systemctl", &["--version"]).unwrap_or_default();
+    systemd_version(&text).unwrap_or(0)
+});
 
 pub(super) fn fact(root: &Root) -> Host {
     let read = |path: &str| {
@@ -27,10 +34,7 @@ pub(super) fn fact(root: &Root) -> Host {
         os_id: field(&release, "ID"),
         os_version: field(&release, "VERSION_ID"),
         init: proc("/proc/1/comm").trim().to_owned(),
-        systemd_version: program::run("systemctl", &["--version"])
-            .ok()
-            .and_then(|text| systemd_version(&text))
-            .unwrap_or(0),
+        systemd_version: *SYSTEMD_VERSION,
         boot_id: proc("/proc/sys/kernel/random/boot_id").trim().to_owned(),
         now_ms: clock::now_ms(),
         helper_version: record::VERSION.to_owned(),

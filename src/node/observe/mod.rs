@@ -113,7 +113,7 @@ fn look(root: &Root, request: &ObserveRequest) -> Result<ObserveResponse, Failed
                 fact
             })
             .collect(),
-        ports: port::facts(&request.ports, &ledger),
+        ports: port::facts(&request.ports, &ledger, &request.owners),
         users: request
             .users
             .iter()
