@@ -16,6 +16,7 @@ mod plan;
 mod render;
 mod resource;
 mod root;
+mod run;
 mod status;
 mod steady;
 mod step;
@@ -28,6 +29,7 @@ pub use names::{LINK, directory, owner, program_directories, unit, user};
 pub use observed::{Manifest, Observed};
 pub use plan::{plan, wave};
 pub use render::file as unit_file;
+pub use run::{away, manifest, stops};
 pub use step::Step;
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use host::proto::{
     control_unit_request::Verb,
 };
 use planner::{
-    etcd_step_ca::{self as planner_ca, Desired, Manifest, Observed, Step},
+    etcd_step_ca::{self as planner_ca, Desired, Observed, Step},
     facts::Fact,
     item::Item,
     name::NodeKey,
@@ -63,7 +63,7 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         locked: job.locked,
         desired: job.desired,
         claims: job.announced.is_some(),
-        away: away(job.desired, &job.view.seen),
+        away: planner_ca::away(job.desired, &job.view.seen),
         last: Mutex::new(job.view.seen),
         waiting: Mutex::new(None),
     };
@@ -75,14 +75,6 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         exists: false,
         found: Vec::new(),
     }
-}
-
-fn away(desired: &Desired, seen: &Observed) -> BTreeSet<NodeKey> {
-    let others = desired.nodes.keys().filter(|key| **key != desired.active);
-    others
-        .filter(|key| seen.host(key).is_none())
-        .cloned()
-        .collect()
 }
 
 impl CaWork<'_> {
@@ -120,29 +112,9 @@ impl CaWork<'_> {
         planner_ca::unit(self.desired.instance.as_ref())
     }
 
-    /// What is written down on a host. Whether it signs stays as it is until a step of its own changes that.
-    fn manifest(&self, key: &NodeKey, started_with: String) -> String {
-        let known = {
-            let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-            let owner = last.host(key).and_then(|host| host.owner.as_ref());
-            owner.and_then(|owner| Manifest::parse(&owner.manifest))
-        };
-        let signs = known.map_or(*key == self.desired.active, |known| known.signs);
-        self.manifest_of(key, started_with, signs)
-    }
-
-    fn manifest_of(&self, key: &NodeKey, started_with: String, signs: bool) -> String {
-        let manifest = Manifest {
-            format: 1,
-            id: self.desired.id.clone(),
-            node: key.clone(),
-            instance: self.desired.instance.as_ref().map(ToString::to_string),
-            port: self.desired.port,
-            started_with,
-            signs,
-            record: self.desired.record.clone(),
-        };
-        manifest.to_json()
+    fn manifest(&self, step: &Step) -> String {
+        let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        planner_ca::manifest(self.desired, &last, step).to_json()
     }
 
     fn request(&self, manifest: Option<String>) -> EnsureRequest {
@@ -154,8 +126,8 @@ impl CaWork<'_> {
         }
     }
 
-    async fn prepare(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let mut request = self.request(Some(self.manifest(key, String::new())));
+    async fn prepare(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
+        let mut request = self.request(Some(self.manifest(step)));
         request.claims_ports = true;
         request.ports = vec![self.desired.port.into()];
         ensure(self.hosts, key, request).await?;
@@ -217,10 +189,10 @@ impl CaWork<'_> {
     }
 
     /// Has a node sign, or stand by.
-    async fn appoint(&self, key: &NodeKey, signs: bool) -> Result<Ensure, HostError> {
-        let manifest = self.manifest_of(key, self.desired.configuration_hash(), signs);
+    async fn appoint(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
+        let manifest = self.manifest(step);
         ensure(self.hosts, key, self.request(Some(manifest))).await?;
-        if !signs && !self.desired.standbys_renew {
+        if planner_ca::stops(self.desired, step) {
             for verb in [Verb::Disable, Verb::Stop] {
                 control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
             }
@@ -271,9 +243,9 @@ impl CaWork<'_> {
         ensure(self.hosts, key, request).await
     }
 
-    async fn start(&self, key: &NodeKey, verb: Verb) -> Result<Ensure, HostError> {
+    async fn start(&self, key: &NodeKey, step: &Step, verb: Verb) -> Result<Ensure, HostError> {
         let done = control(self.hosts, key, &self.owner(), &self.unit(), verb, true).await?;
-        let manifest = self.manifest(key, self.desired.configuration_hash());
+        let manifest = self.manifest(step);
         ensure(self.hosts, key, self.request(Some(manifest))).await?;
         Ok(done)
     }
@@ -329,7 +301,7 @@ impl Work for CaWork<'_> {
 
     async fn apply(&self, step: &Step) -> Result<Ensure, HostError> {
         match step {
-            Step::PrepareHost { node } => self.prepare(node).await,
+            Step::PrepareHost { node } => self.prepare(node, step).await,
             Step::InstallPrograms { node } => self.install(node).await,
             Step::Initialise { node } => self.initialise(node, false, false).await,
             Step::RenewIntermediate { node } => self.initialise(node, false, true).await,
@@ -352,11 +324,10 @@ impl Work for CaWork<'_> {
                 )
                 .await
             }
-            Step::StartUnit { node } => self.start(node, Verb::Start).await,
-            Step::RestartUnit { node } => self.start(node, Verb::Restart).await,
+            Step::StartUnit { node } => self.start(node, step, Verb::Start).await,
+            Step::RestartUnit { node } => self.start(node, step, Verb::Restart).await,
             Step::AwaitHealthy { node } => self.healthy(node).await,
-            Step::Activate { node } => self.appoint(node, true).await,
-            Step::StandBy { node } => self.appoint(node, false).await,
+            Step::Activate { node } | Step::StandBy { node } => self.appoint(node, step).await,
             Step::ClaimCreation { node } => {
                 session::clear(self.hosts, node, &self.owner(), &self.desired.id).await
             }
