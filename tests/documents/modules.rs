@@ -41,3 +41,25 @@ fn a_module_passes_on_every_attribute() {
         }
     }
 }
+
+#[test]
+fn the_module_for_many_clusters_passes_on_every_variable() {
+    let read = |file: &str| {
+        fs::read_to_string(root().join("terragrunt-examples/modules").join(file)).expect("a file")
+    };
+    let (one, wave) = (
+        read("etcd-cluster/variables.tf"),
+        read("etcd-clusters/wave/main.tf"),
+    );
+    let allowed = read("etcd-clusters/variables.tf");
+    let names = one
+        .lines()
+        .filter_map(|line| line.strip_prefix("variable ")?.split('"').nth(1));
+    for name in names.filter(|name| *name != "name") {
+        assert!(wave.contains(&format!("\n  {name} ")), "{name} is dropped");
+        assert!(
+            allowed.contains(&format!("\"{name}\"")),
+            "{name} is refused"
+        );
+    }
+}
