@@ -308,8 +308,8 @@ impl Desired {
     /// The roots by which the helper checks its member. New `trusted_roots` are not on the host when their change begins.
     pub fn checking_path(&self) -> String {
         match self.former_roots {
-            Some(_) => self.issuer.root_path(),
-            None => self.trusted_path(),
+            Some(_) if self.overlap.is_none() => self.issuer.root_path(),
+            _ => self.trusted_path(),
         }
     }
 

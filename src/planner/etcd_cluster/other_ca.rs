@@ -29,6 +29,7 @@ use crate::{
     name::NodeKey,
     on_hosts::Outlook,
     problem::Problems,
+    roots,
 };
 
 /// The cluster at each stage of its way to the wanted CA, by what its members were told to trust. The last one is wanted.
@@ -128,7 +129,7 @@ fn is_over(desired: &Desired, observed: &Observed) -> bool {
         if has_expired(desired, key, host) {
             continue;
         }
-        if text.contains(BOTH) {
+        if text.contains(BOTH) && !text.contains(roots::FILE_END) {
             of_former += 1;
             of_next += 1;
         } else if !text.contains(&next) {
@@ -174,8 +175,7 @@ pub fn serves_unseen(desired: &Desired, observed: &Observed) -> Option<Refusal> 
             "the member on {} serves, but its host does not answer here: the others would cut it off",
             desired.called(key)
         ),
-        hint: "let this machine reach that host again, or take the node out of nodes by an apply of its own."
-            .to_owned(),
+        hint: "let this machine reach that host again, or take the node out of nodes by an apply of its own.".to_owned(),
     })
 }
 
@@ -268,12 +268,17 @@ pub(super) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
         .nodes
         .keys()
         .filter(|key| observed.host(key).is_some());
-    if desired.former_roots.is_some() || seen.any(is_behind) {
-        problems.error(&["trusted_roots"], "trusted_roots and the CA cannot change in one apply",
-format!(
+    // Without trusted_roots the way of one apply is taken, which needs nothing of a lost CA.
+    if path.is_some() && (desired.former_roots.is_some() || seen.any(is_behind)) {
+        problems.error(
+            &["trusted_roots"],
+            "trusted_roots and the CA cannot change in one apply",
+            format!(
                 "Not all members of {} run with these trusted_roots yet. Apply with {} as the issuer first, and change the \
-                 issuer after that. Nothing was changed.",
-desired.name, former.name));
+                 issuer after that. If that CA is lost, leave trusted_roots out. Nothing was changed.",
+                desired.name, former.name
+            ),
+        );
     }
 }
 
@@ -321,11 +326,8 @@ fn restart(desired: &Desired, key: &NodeKey) -> String {
 /// What hosts do not need any more when the way is done.
 pub fn left_behind(desired: &Desired) -> Vec<Item> {
     let Some(overlap) = overlap(desired) else {
-        let former = desired.former_roots.iter();
-        return former
-            .filter_map(|roots| roots.path(&desired.name))
-            .map(Item::Absent)
-            .collect();
+        // Former `trusted_roots` stay: backups and clients name that file until they are applied too.
+        return Vec::new();
     };
     let former = &overlap.former;
     let paths = [overlap.path(), former.root_path(), former.file_path()];
@@ -477,7 +479,8 @@ mod tests {
             issue all certificates anew from next, without a restart
             let all members trust next alone
             restart 1; the cluster stops meanwhile
-            restart 2; the cluster stops meanwhile"#]].assert_eq(&announced(&wanted, &seen));
+            restart 2; the cluster stops meanwhile"#]]
+        .assert_eq(&announced(&wanted, &seen));
         assert_eq!(
             warned(&wanted, &seen),
             ["Cluster k8s stops for seconds at each restart"]
@@ -544,7 +547,8 @@ mod tests {
             issue the client certificate of 2
             write configuration and units on 2
             restart all members together with new certificates: no quorum lets each other in with the former ones
-            wait until 1, 2 are healthy"#]].assert_eq(&announced(&wanted, &seen));
+            wait until 1, 2 are healthy"#]]
+        .assert_eq(&announced(&wanted, &seen));
         let [stage] = &stages(&wanted, &seen)[..] else {
             panic!("there is nothing to keep up");
         };
@@ -561,7 +565,8 @@ mod tests {
             write configuration and units on 2
             restart all members together with new certificates: no quorum lets each other in with the former ones
             wait until 1, 2 are healthy
-        "#]].assert_eq(&lines(stage, &seen, &plan(stage, &seen)));
+        "#]]
+        .assert_eq(&lines(stage, &seen, &plan(stage, &seen)));
         // It was cut off when the first one had its new certificates.
         let host = host_mut(&mut seen, "1");
         for fact in host
@@ -662,5 +667,23 @@ mod tests {
         let mut problems = Problems::default();
         before.trusted_roots.check(&before.issuer, &mut problems);
         assert!(problems.has_errors(), "the root of main is not among them");
+    }
+
+    #[test]
+    fn trusted_roots_do_not_block_the_way_out_of_a_lost_ca() {
+        let (mut before, mut wanted) = (desired(3), moving());
+        before
+            .trusted_roots
+            .0
+            .insert("beef".to_owned(), "root".to_owned());
+        wanted.former_roots = Some(before.trusted_roots.clone());
+        let (mut seen, mut problems) = (observed(&before), Problems::default());
+        lose(&mut seen, "3");
+        check_roots(&wanted, &seen, &mut problems);
+        assert_eq!(problems.0, []);
+        assert_eq!(
+            stages(&wanted, &seen)[0].checking_path(),
+            "/etc/etcd/ssl/main-next-roots.crt"
+        );
     }
 }

@@ -7,7 +7,7 @@ use planner::{
     name::NodeKey,
 };
 
-use super::{LOOK, stages::Stages};
+use super::{LOOK, signing::are_shown, stages::Stages};
 use crate::{
     certify, common,
     etcd_cluster::observe,
@@ -46,6 +46,12 @@ pub(super) async fn go_to(job: Job<'_, Desired>, limits: Limits) -> Ran {
         }
         if let Err(ended) = way.take(stage).await {
             return ended;
+        }
+        // Before any member stops trusting the former CA.
+        if stage.issuer == job.desired.issuer
+            && let Err(error) = are_shown(&job.target.hosts, stage, &way.seen).await
+        {
+            return way.stop(Error::Observe(error));
         }
     }
     let cleaned = clean(&job, &way.seen).await;

@@ -17,7 +17,7 @@ use crate::{
     report::HostError,
 };
 
-/// Proves that members show other certificates than those that were replaced: etcd reads the files at each handshake.
+/// Proves that members show the certificates in their files, and none that was replaced: etcd reads the files at each handshake.
 ///
 /// # Errors
 /// One shows a former certificate, or none.
@@ -37,7 +37,13 @@ pub(super) async fn are_shown(
     for (key, shown) in try_join_all(shown).await? {
         let is_new = |port: &String| {
             let fingerprint = shown.get(port);
-            fingerprint.is_some_and(|fingerprint| !desired.replaced.contains(fingerprint))
+            let mut files = seen
+                .host(key)
+                .into_iter()
+                .flat_map(|host| host.certificates.values());
+            fingerprint.is_some_and(|shown| {
+                !desired.replaced.contains(shown) && files.any(|file| file.fingerprint == *shown)
+            })
         };
         let ports = cluster::tls_ports(desired, key);
         if let Some(port) = ports.iter().find(|port| !is_new(port)) {
