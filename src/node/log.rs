@@ -37,9 +37,13 @@ struct Stamped<'a> {
 /// Adds a line, on a host where there is anything of ours. A host where it cannot be written has worse
 /// troubles, which the caller hears of.
 pub(crate) fn add(root: &Root, line: &Line<'_>) {
-    if !root.at(ledger::HOME).is_dir() {
-        return;
+    if root.at(ledger::HOME).is_dir() {
+        let _ = try_add(root, line);
     }
+}
+
+/// The same for what must not be done without a record.
+pub(crate) fn try_add(root: &Root, line: &Line<'_>) -> io::Result<()> {
     let stamped = Stamped {
         format: 1,
         time: clock::text(clock::now_ms()),
@@ -48,12 +52,12 @@ pub(crate) fn add(root: &Root, line: &Line<'_>) {
     let mut text = serde_json::to_string(&stamped).expect("texts and numbers are JSON");
     text.push('\n');
     // One write of one line: those of several helpers do not mix (`O_APPEND`, open(2)).
-    let _ = fs::OpenOptions::new()
+    fs::OpenOptions::new()
         .create(true)
         .append(true)
         .mode(0o600)
         .open(root.at(FILE))
-        .and_then(|mut file| file.write_all(text.as_bytes()));
+        .and_then(|mut file| file.write_all(text.as_bytes()))
 }
 
 /// Most lines that are told at once.

@@ -40,7 +40,11 @@ pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
         subject: cluster.as_str(),
         outcome: &format!("issued {}", x509::fingerprint(&chain)),
     };
-    log::add(&root, &line);
+    log::try_add(&root, &line).map_err(|error| {
+        format!(
+            "no certificate is given out, because the log of this host cannot be written: {error}"
+        )
+    })?;
     Ok(chain)
 }
 

@@ -101,7 +101,18 @@ impl OnHosts for Desired {
         let new = wanted.joining(self).into_iter();
         let unseen = new.filter(|key| seen.host(key).is_none());
         let reason = |key| format!("{} has no keys yet: it was not seen", wanted.called(&key));
-        unseen.map(reason).collect()
+        let keeps_rules = |key: &&_| self.may_issue != wanted.may_issue && seen.host(key).is_none();
+        let staying = wanted
+            .nodes
+            .keys()
+            .filter(|key| self.nodes.contains_key(*key));
+        let rules = staying.filter(keeps_rules).map(|key| {
+            format!(
+                "{} keeps the former may_issue: it was not seen",
+                wanted.called(key)
+            )
+        });
+        unseen.map(reason).chain(rules).collect()
     }
 
     fn drift(&self, seen: &Observed) -> Vec<String> {

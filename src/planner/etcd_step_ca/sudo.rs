@@ -59,7 +59,10 @@ pub(super) fn differences(desired: &Desired, host: &HostFacts) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_step_ca::fixture::{config, problems, read};
+    use crate::{
+        etcd_step_ca::fixture::{config, lost, problems, read},
+        on_hosts::OnHosts,
+    };
 
     #[test]
     fn a_rule_holds_one_user_and_one_command() {
@@ -87,5 +90,15 @@ mod tests {
             assert_eq!(problems(&with(cluster, user)).len(), 1, "{cluster} {user}");
         }
         assert_eq!(file(&read(&config())), None);
+    }
+
+    #[test]
+    fn no_right_counts_as_withdrawn_while_a_node_keeps_it() {
+        let (wanted, mut before) = (read(&config()), read(&config()));
+        before
+            .may_issue
+            .insert("k8s".to_owned(), vec!["ada".to_owned()]);
+        assert_eq!(before.not_applied(&wanted, &lost()).len(), 1);
+        assert!(wanted.not_applied(&wanted, &lost()).is_empty());
     }
 }
