@@ -191,7 +191,10 @@ fn is_word(text: &str) -> bool {
 /// A text in quotes, in which nothing is a template: it comes from a host.
 pub(super) fn quoted(text: &str) -> String {
     let mut safe = String::from("\"");
-    let mut letters = text.chars().peekable();
+    let mut letters = text
+        .chars()
+        .filter(|letter| !letter.is_control() || "\n\t".contains(*letter))
+        .peekable();
     while let Some(letter) = letters.next() {
         match letter {
             '"' => safe.push_str("\\\""),
@@ -199,7 +202,7 @@ pub(super) fn quoted(text: &str) -> String {
             '\n' => safe.push_str("\\n"),
             '\t' => safe.push_str("\\t"),
             '$' | '%' if letters.peek() == Some(&'{') => safe.extend([letter, letter]),
-            letter if letter.is_control() => {}
+
             letter => safe.push(letter),
         }
     }
@@ -316,5 +319,10 @@ resource "etcd_cluster" "_3-a" {
         ] {
             assert!(text.contains(part), "{text}");
         }
+    }
+
+    #[test]
+    fn a_control_character_hides_no_template() {
+        assert_eq!(quoted("$\u{1}{file(a)}"), "\"$${file(a)}\"");
     }
 }
