@@ -3,7 +3,7 @@
 use std::{os::unix::fs::MetadataExt, time::Duration};
 
 use crate::{
-    atomic, bounded,
+    atomic, bounded, digest,
     failure::Failed,
     ids::Ids,
     ledger::{Ledger, Standing},
@@ -73,7 +73,13 @@ fn all(root: &Root, ledger: &Ledger) -> Vec<(String, Job)> {
     {
         let text = bounded::text(&root.at(&path)).unwrap_or_default();
         let jobs = text.lines().enumerate().filter_map(|(index, line)| {
-            let name = format!("{path}:{} ({})", index + 1, subject(line)?);
+            // Another job may get this line number later. So few digits give no password away.
+            let name = format!(
+                "{path}:{} ({}, {})",
+                index + 1,
+                subject(line)?,
+                &digest::bytes(line.as_bytes())[..4]
+            );
             Some((name, Job::Line(path.clone(), index)))
         });
         found.extend(jobs);
@@ -176,8 +182,8 @@ mod tests {
         .expect("set");
         let jobs = [
             "/etc/cron.daily/b",
-            "/etc/cron.d/a:3 (/opt/backup-etcd.sh)",
-            "/etc/cron.d/a:5 (etcd)",
+            "/etc/cron.d/a:3 (/opt/backup-etcd.sh, 858c)",
+            "/etc/cron.d/a:5 (etcd, 917b)",
         ];
         assert_eq!(listed(&host), jobs);
         for job in &jobs[..2] {

@@ -3,9 +3,12 @@
 //! The user of such a member may exchange any name in its directories at any moment. So nothing there is worked on by
 //! its path: directories are opened one from the other, through no link.
 
-use std::{fs, io, path::Path, time::Duration};
+use std::{fs, io, os::unix::fs::MetadataExt, path::Path, time::Duration};
+
+use planner::etcd_cluster::names;
 
 use crate::{
+    account,
     ensure::{self, DesiredFile, Tenure},
     failure::Failed,
     ledger::{ItemKind, Ledger, Standing, has_extension, is_secret},
@@ -53,6 +56,7 @@ pub(crate) fn take_over(
     }
     check_data(root, request)?;
     if request.stops {
+        check_stop(root, request)?;
         retire(root, request)?;
         move_data(root, request, operator)?;
         outcome = Outcome::Updated;
@@ -71,26 +75,85 @@ fn copy(
     root.wanted(&file.from)?;
     let (directory, name) = file.from.rsplit_once('/').unwrap_or_default();
     let content = Tree::reach(root, directory)?.read(name.as_ref())?;
-    let kind = if is_secret(&file.to) {
-        ItemKind::Key
+    refuse_others(root, request, &file.from)?;
+    let public;
+    let (kind, content) = if is_secret(&file.to) {
+        (ItemKind::Key, content.expose())
     } else {
-        ItemKind::File
+        public = certificates(&file.from, content.expose())?;
+        (ItemKind::File, public.as_bytes())
     };
     let desired = DesiredFile {
         path: &file.to,
         user: &file.user,
         group: &file.group,
         mode: file.mode,
-        content: content.expose(),
+        content,
         tenure: Tenure::Own(kind),
         is_hashed: false,
     };
     ensure::one_file(root, &request.owner, &request.id, &desired, operator)
 }
 
+/// The certificates in a file, and nothing else: the member's user may have named any file, and all can read the copy.
+fn certificates(path: &str, content: &[u8]) -> Result<String, Failed> {
+    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+    const END: &str = "-----END CERTIFICATE-----";
+    let text = String::from_utf8_lossy(content);
+    let bodies = text
+        .split(BEGIN)
+        .skip(1)
+        .filter_map(|rest| rest.split_once(END));
+    let blocks: String = bodies
+        .flat_map(|(body, _)| [BEGIN, body, END, "\n"])
+        .collect();
+    if blocks.is_empty() {
+        return Err(
+            Failed::new(Kind::Conflict, path, format!("{path} holds no certificate"))
+                .hint("See who has changed the configuration of this member."),
+        );
+    }
+    Ok(blocks)
+}
+
+/// Refuses what belongs to another resource on this host.
+fn refuse_others(root: &Root, request: &TakeOverRequest, path: &str) -> Result<(), Failed> {
+    let ledger = Ledger::load(root)?;
+    for part in std::iter::once(path).chain(parents(path)) {
+        if let Standing::Other(other) = ledger.standing(part, &request.owner) {
+            return Err(Failed::conflict(path, other));
+        }
+    }
+    Ok(())
+}
+
+/// What would fail only after the member was stopped, or would move the data of another etcd.
+fn check_stop(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
+    let TakeOverRequest { unit, from, .. } = request;
+    if from != names::HOME
+        && let Ok(home) = fs::symlink_metadata(root.at(names::HOME))
+    {
+        ensure::refuse_data_of_others(root, names::HOME, &home)?;
+    }
+    let Ok(data) = fs::symlink_metadata(root.at(from).join(MEMBER)) else {
+        return Ok(());
+    };
+    let (owner, user) = (
+        account::user_name(root, data.uid()),
+        unit::facts(std::slice::from_ref(unit))?.remove(0).runs_as,
+    );
+    if ["", "root", &owner].contains(&user.as_str()) {
+        return Ok(());
+    }
+    let message = format!("{unit} runs as {user}, and the data in {from} belongs to {owner}");
+    Err(Failed::new(Kind::Conflict, from, message)
+        .hint("See that this is its data directory, and give it to that user."))
+}
+
 /// Whether the data can be moved. No member stops for data that would stay where it is.
 fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let TakeOverRequest { from, to, .. } = request;
+    refuse_others(root, request, from)?;
     let there = Tree::find(&root.at(to))?.is_some_and(|tree| tree.has(MEMBER.as_ref()));
     let refuse =
         |message: String, hint: &str| Err(Failed::new(Kind::Conflict, from, message).hint(hint));
@@ -311,5 +374,28 @@ mod tests {
             let failed = failed.expect_err("a file of somebody else");
             assert_eq!(failed.0.kind(), Kind::Conflict, "{failed}");
         }
+    }
+
+    #[test]
+    fn nothing_but_certificates_becomes_readable() {
+        let block = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n";
+        assert_eq!(
+            certificates("a", format!("key{block}key{block}key").as_bytes()).ok(),
+            Some(block.repeat(2))
+        );
+        assert!(certificates("/etc/shadow", b"root:hash").is_err());
+    }
+
+    #[test]
+    fn the_data_of_another_cluster_is_not_taken() {
+        let host = TestHost::new();
+        host.write("/srv/etcd/member/wal/0.wal", "log");
+        moved(&host, "/srv/etcd").expect("moved");
+        let thief = TakeOverRequest {
+            owner: "etcd_cluster/thief".to_owned(),
+            to: format!("{HOME}/etcd-thief-1"),
+            ..request(DATA)
+        };
+        assert!(check_data(host.root(), &thief).is_err());
     }
 }

@@ -95,7 +95,11 @@ pub(super) fn make(root: &Root, ledger: &Ledger, desired: &Directory) -> Result<
 }
 
 /// An etcd whose data lies in a directory that becomes root's would not start any more.
-fn refuse_data_of_others(root: &Root, path: &str, found: &Metadata) -> Result<(), Failed> {
+pub(crate) fn refuse_data_of_others(
+    root: &Root,
+    path: &str,
+    found: &Metadata,
+) -> Result<(), Failed> {
     let is_data = found.uid() != record::root_ids().uid && root.at(path).join("member").exists();
     if !is_data {
         return Ok(());

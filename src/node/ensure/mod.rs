@@ -22,7 +22,7 @@ use crate::{
     unit,
 };
 
-pub(crate) use directory::{is_populated, make_parents, open_to_services};
+pub(crate) use directory::{is_populated, make_parents, open_to_services, refuse_data_of_others};
 pub(crate) use file::{DesiredFile, Tenure};
 pub(crate) use link::{enter as enter_link, make as make_link, version as program_version};
 pub(crate) use timer_helper::{CURRENT, version as timer_helper_version};

@@ -63,7 +63,14 @@ const CHECKS: [Check<View>; 30] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
             refuse(before, &view.wanted, problems);
-            relocate::refuse(before, &view.wanted, view.is_rerouted, problems);
+            // Adopted members get their directories when they converge.
+            if before
+                .nodes
+                .keys()
+                .any(|key| view.seen.origin(key).is_none())
+            {
+                relocate::refuse(before, &view.wanted, view.is_rerouted, problems);
+            }
         }
     }),
     row(

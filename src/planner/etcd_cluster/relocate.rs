@@ -136,7 +136,8 @@ pub(super) fn admit(desired: &Desired, observed: &Observed, problems: &mut Probl
         let Some(host) = observed.host(key) else {
             continue;
         };
-        let is_new = host.owner.is_none() && !desired.disks.is_default();
+        let is_new =
+            (host.owner.is_none() || observed.origin(key).is_some()) && !desired.disks.is_default();
         if !is_new && !observed.is_on_other_disks(desired, key) {
             continue;
         }
