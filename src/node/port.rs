@@ -10,7 +10,7 @@ use crate::{
 /// State of a listening socket in /proc/net/tcp (`TCP_LISTEN`, `include/net/tcp_states.h`).
 const LISTEN: &str = "0A";
 
-/// Who has claimed each port, and who listens on those that none of `askers` has claimed. The latter takes a walk through
+/// The owner of each port, and the process on those that none of `askers` has claimed. The latter takes a walk through
 /// all sockets and open files of the host, which a refresh must not pay for each cluster.
 pub(crate) fn facts(wanted: &[u32], ledger: &Ledger, askers: &[String]) -> Vec<PortFact> {
     let sockets = LazyCell::new(|| {

@@ -110,7 +110,7 @@ fn certificates(path: &str, content: &[u8]) -> Result<String, Failed> {
     if blocks.is_empty() {
         return Err(
             Failed::new(Kind::Conflict, path, format!("{path} holds no certificate"))
-                .hint("See who has changed the configuration of this member."),
+                .hint("Check cert-file in the configuration of this member."),
         );
     }
     Ok(blocks)

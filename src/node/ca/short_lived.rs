@@ -1,6 +1,6 @@
 //! Client certificates that end for good (ADR 18).
 //!
-//! step-ca renews every certificate of its provisioner for whoever has the key. So the helper signs these itself, in the
+//! step-ca renews every certificate of its provisioner for any holder of the key. So the helper signs these itself, in the
 //! name of a provisioner that step-ca does not have.
 
 use std::{error::Error, fs, path::Path};

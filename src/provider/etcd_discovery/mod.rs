@@ -185,7 +185,7 @@ impl DataSource for EtcdDiscovery {
         Schema {
             version: 0,
             block: Block {
-                description: "Clusters and CAs on hosts, whoever made them, and the configuration that imports or \
+                description: "Clusters and CAs on hosts, made by any tool, and the configuration that imports or \
                               adopts them. `terraform-provider-etcd discover HOST...` prints the same."
                     .to_owned(),
                 attributes: vec![

@@ -1,4 +1,4 @@
-//! What hosts have, whoever made it.
+//! What hosts have, made by any tool.
 
 use std::{collections::BTreeSet, path::Path};
 

@@ -110,7 +110,7 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
     {
         ran.result = Err(Error::Observe(error));
     }
-    // While a host is away the state keeps the former roots, and names their file to others.
+    // Links follow the new roots when the state does: not while a host is away.
     let is_everywhere = hosts.keys().all(|key| ran.seen.host(key).is_some());
     if ran.result.is_ok() && desired.former_roots.is_some() && is_everywhere {
         ran.result = other_ca::clean(&job, &ran.seen)
