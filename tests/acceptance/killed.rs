@@ -34,20 +34,22 @@ pub(crate) enum Kill {
 /// What of that kind a log of the provider says.
 fn events(log: &Path, kill: Kill) -> BTreeSet<String> {
     let text = fs::read_to_string(log).unwrap_or_default();
+    text.lines().filter_map(|line| event(line, kill)).collect()
+}
+
+/// The step or call that a line of that log tells of.
+pub(crate) fn event(line: &str, kill: Kill) -> Option<String> {
     let (mark, field) = match kill {
         Kill::Steps | Kill::Stages => ("step done", "step="),
         Kill::Calls => ("calling", "call="),
     };
-    let event = |line: &str| {
-        let (_, rest) = line.split_once(mark)?;
-        let value = rest.split_once(field)?.1;
-        let value = match value.strip_prefix('"') {
-            Some(quoted) => quoted.split('"').next(),
-            None => value.split_whitespace().next(),
-        };
-        value.map(str::to_owned)
+    let (_, rest) = line.split_once(mark)?;
+    let value = rest.split_once(field)?.1;
+    let value = match value.strip_prefix('"') {
+        Some(quoted) => quoted.split('"').next(),
+        None => value.split_whitespace().next(),
     };
-    text.lines().filter_map(event).collect()
+    value.map(str::to_owned)
 }
 
 /// Runs an apply and kills the provider as soon as it did what is not in `known`, right after `before`.

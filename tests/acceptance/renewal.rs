@@ -102,16 +102,17 @@ fn under_load(
     })
 }
 
-/// Signs the same names for the same key once more, with an end in the past.
-const EXPIRE: &str = r#"
+/// Signs the same names for the same key once more, for another period.
+const SIGN: &str = r#"
 ca=/etc/step-ca
 umask 077
+period=$4
 printf '%s' "$2" > /run/key
 set -- "$1" $3
 name=$1
 shift
 for san in "$@"; do sans="$sans --san $san"; done
-/opt/bin/step certificate create "$name" /run/leaf --key /run/key $sans --not-before=-48h --not-after=-1h \
+/opt/bin/step certificate create "$name" /run/leaf --key /run/key $sans $period \
   --ca $ca/certs/intermediate_ca.crt --ca-key $ca/secrets/intermediate_ca_key \
   --ca-password-file $ca/secrets/intermediate_password --force > /dev/null 2>&1
 cat /run/leaf $ca/certs/intermediate_ca.crt
@@ -120,9 +121,20 @@ rm -f /run/key /run/leaf
 
 /// Lets all certificates of a member end, as on a machine that was off for years.
 pub(crate) fn expire(site: &Site, number: usize) -> Outcome {
-    let host = &site.hosts()[number - 1];
+    sign_again(&site.member(number), &site.hosts()[0], EXPIRED)
+}
+
+/// A period that is over.
+pub(crate) const EXPIRED: &str = "--not-before=-48h --not-after=-1h";
+
+/// Gives all certificates of a member another period, by the keys on the host `ca`.
+pub(crate) fn sign_again(member: &Member<'_>, ca: &Host, period: &str) -> Outcome {
+    let host = member.host;
     for role in ["peer", "server", "client"] {
-        let stem = format!("/etc/etcd/ssl/etcd-demo-{number}-{role}");
+        let stem = format!(
+            "/etc/etcd/ssl/etcd-{}-{}-{role}",
+            member.cluster, member.key
+        );
         let path = format!("{stem}.crt");
         let inspect = [
             "/opt/bin/step",
@@ -144,8 +156,8 @@ pub(crate) fn expire(site: &Site, number: usize) -> Outcome {
             .as_str()
             .ok_or("a name")?;
         let key = host.root_text(&["cat", &format!("{stem}.key")])?;
-        let script = ["sh", "-ec", EXPIRE, "sh", name, &key, &sans.join(" ")];
-        let chain = site.hosts()[0].root_text(&script)?;
+        let script = ["sh", "-ec", SIGN, "sh", name, &key, &sans.join(" "), period];
+        let chain = ca.root_text(&script)?;
         host.root_text(&[
             "sh",
             "-ec",

@@ -5,7 +5,8 @@
 //! `SIMULATION_SEED=n` lives one life again, `SIMULATION_LIVES=n` that many.
 
 mod cluster;
-mod random;
+
+use tests::random;
 
 use std::{num::NonZero, str::FromStr, thread};
 

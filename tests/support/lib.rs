@@ -9,8 +9,9 @@ pub mod frozen;
 pub mod newcomer;
 pub mod page;
 pub mod plugin;
+pub mod random;
 pub mod site;
-mod writer;
+pub mod writer;
 
 pub use desk::{Desk, Run};
 pub use site::Site;

@@ -25,14 +25,29 @@ const LIMIT: Duration = Duration::from_secs(5);
 
 /// What the client was told.
 #[derive(Debug, Default)]
-struct History {
+pub struct History {
+    /// What all its keys begin with.
+    prefix: String,
     /// Keys whose writes were acknowledged.
-    written: Vec<String>,
+    pub written: Vec<String>,
     /// The highest revision in any answer.
     revision: i64,
     /// Reads that missed what was acknowledged before they began.
-    stale: Vec<String>,
-    longest_pause: Duration,
+    pub stale: Vec<String>,
+    /// The longest time in which no write was acknowledged.
+    pub longest_pause: Duration,
+}
+
+impl History {
+    /// Acknowledged keys that this member does not have.
+    pub fn lost(&self, member: &Member<'_>) -> Result<Vec<&String>, Box<dyn Error>> {
+        let there = member.etcdctl(&["get", &self.prefix, "--prefix", "--keys-only"])?;
+        let there: BTreeSet<&str> = there.lines().collect();
+        let written = self.written.iter();
+        Ok(written
+            .filter(|key| !there.contains(key.as_str()))
+            .collect())
+    }
 }
 
 /// How one request ended.
@@ -51,26 +66,14 @@ pub fn while_writing(
     members: &[Member<'_>],
     work: impl FnOnce() -> Result<(), Box<dyn Error>>,
 ) -> Result<(), Box<dyn Error>> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    // Keys of an earlier writer must not stand in for lost ones.
-    let prefix = format!("written/{}/", std::time::UNIX_EPOCH.elapsed()?.as_nanos());
-    let (result, history) = thread::scope(|scope| {
-        // Also a work that panics drops it.
-        let (running, over) = oneshot::channel::<()>();
-        let writer = scope.spawn(|| runtime.block_on(write(members, &prefix, over)));
-        let result = work();
-        drop(running);
-        (result, writer.join().expect("the writer does not panic"))
-    });
+    let (result, history) = record(members, PACE, work)?;
     result?;
     let History {
         written,
         stale,
         longest_pause,
         ..
-    } = history;
+    } = &history;
     let _ = writeln!(
         std::io::stderr(),
         "{}, cluster {}: {} writes acknowledged, longest pause {} ms",
@@ -79,12 +82,7 @@ pub fn while_writing(
         written.len(),
         longest_pause.as_millis()
     );
-    let there = members[0].etcdctl(&["get", &prefix, "--prefix", "--keys-only"])?;
-    let there: BTreeSet<&str> = there.lines().collect();
-    let lost: Vec<&String> = written
-        .iter()
-        .filter(|key| !there.contains(key.as_str()))
-        .collect();
+    let lost = history.lost(&members[0])?;
     if written.is_empty() || !lost.is_empty() || !stale.is_empty() {
         return Err(format!(
             "{} writes; lost: {lost:?}; stale reads: {stale:?}",
@@ -95,7 +93,33 @@ pub fn while_writing(
     Ok(())
 }
 
-async fn write(members: &[Member<'_>], prefix: &str, mut over: oneshot::Receiver<()>) -> History {
+/// Writes and reads once in each `period` during `work`. Members that have no certificate on their host are skipped.
+pub fn record<T>(
+    members: &[Member<'_>],
+    period: Duration,
+    work: impl FnOnce() -> T,
+) -> Result<(T, History), Box<dyn Error>> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    // Keys of an earlier writer must not stand in for lost ones.
+    let prefix = format!("written/{}/", std::time::UNIX_EPOCH.elapsed()?.as_nanos());
+    Ok(thread::scope(|scope| {
+        // Also a work that panics drops it.
+        let (running, over) = oneshot::channel::<()>();
+        let writer = scope.spawn(|| runtime.block_on(write(members, prefix, period, over)));
+        let result = work();
+        drop(running);
+        (result, writer.join().expect("the writer does not panic"))
+    }))
+}
+
+async fn write(
+    members: &[Member<'_>],
+    prefix: String,
+    period: Duration,
+    mut over: oneshot::Receiver<()>,
+) -> History {
     let places = members.iter().flat_map(|member| {
         std::iter::once(member.port)
             .chain(member.other_port)
@@ -104,16 +128,22 @@ async fn write(members: &[Member<'_>], prefix: &str, mut over: oneshot::Receiver
     let places: Vec<_> = places.collect();
     let mut clients: Vec<Option<Client>> = vec![None; places.len()];
     let (mut history, mut requests) = (History::default(), JoinSet::new());
-    let (mut ticks, mut number, mut last) = (interval(PACE), 0, Instant::now());
+    let (mut ticks, mut number, mut last) = (interval(period), 0, Instant::now());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
             _ = &mut over => break,
             _ = ticks.tick() => {
-                number += 1;
-                let place = number % places.len();
-                if clients[place].is_none() {
-                    clients[place] = connect(places[place]).await;
+                let mut place = 0;
+                for _ in &places {
+                    number += 1;
+                    place = number % places.len();
+                    if clients[place].is_none() {
+                        clients[place] = connect(places[place]).await;
+                    }
+                    if clients[place].is_some() {
+                        break;
+                    }
                 }
                 let Some(client) = &clients[place] else { continue };
                 let writing = put(client.clone(), format!("{prefix}{number}"));
@@ -138,7 +168,7 @@ async fn write(members: &[Member<'_>], prefix: &str, mut over: oneshot::Receiver
         }
     }
     history.longest_pause = history.longest_pause.max(last.elapsed());
-    history
+    History { prefix, ..history }
 }
 
 async fn put(mut client: Client, key: String) -> Option<Answer> {

@@ -23,14 +23,14 @@ use crate::{
 const OUTAGE: Duration = Duration::from_secs(4);
 
 #[derive(Clone, Copy)]
-enum Fault {
+pub(super) enum Fault {
     Off,
     Frozen,
     CutOff,
 }
 
 impl Fault {
-    fn set(self, host: &Host, is_on: bool) -> Outcome {
+    pub(super) fn set(self, host: &Host, is_on: bool) -> Outcome {
         match (self, is_on) {
             (Self::Off, true) => host.kill()?,
             (Self::Off, false) => host.boot()?,

@@ -4,3 +4,4 @@ mod api_servers;
 mod changes;
 mod kms;
 mod other_ca;
+mod random;
