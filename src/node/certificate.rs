@@ -6,13 +6,13 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, PublicKeyData
 use x509_parser::{certificate::X509Certificate, pem::Pem, prelude::FromDer};
 
 use crate::{
-    account, atomic, bounded,
+    account, atomic, bounded, clock,
     ensure::{self, DesiredFile, Tenure},
     failure::Failed,
     ledger::{ItemKind, Ledger},
     lock,
     proto::{
-        CreateCertificateRequestRequest, CreateCertificateRequestResponse,
+        CertificateFact, CreateCertificateRequestRequest, CreateCertificateRequestResponse,
         InstallCertificateRequest, InstallCertificateResponse, Outcome,
     },
     root::Root,
@@ -123,6 +123,16 @@ pub(crate) fn install(
             format!("the chain for {} is refused: {why}", request.path),
         )
     })?;
+    // A CA with a wrong clock would otherwise shut out all members by one apply.
+    let mut leaf = CertificateFact::default();
+    x509::describe(&mut leaf, request.chain_pem.as_bytes(), None);
+    check_period(&leaf, clock::now_ms()).map_err(|why| {
+        Failed::invalid(
+            &request.path,
+            format!("{} was not written: {why}", request.path),
+        )
+        .hint("Set the clocks of this host and of the CA's host, and apply again.")
+    })?;
     // A renewal that runs now has made a newer one, or waits and finds this.
     let _lock = lock::take(
         root,
@@ -151,6 +161,19 @@ pub(crate) fn install(
 /// Name of the lock on a certificate, for a timer and an apply.
 pub(crate) fn lock_name(path: &str) -> String {
     lock::name_of("certificate", path)
+}
+
+/// Why a certificate that was just signed is not valid on this host.
+pub(crate) fn check_period(leaf: &CertificateFact, now_ms: i64) -> Result<(), String> {
+    if (leaf.not_before_ms..leaf.not_after_ms).contains(&now_ms) {
+        return Ok(());
+    }
+    Err(format!(
+        "its new certificate is good from {} to {}, and here it is {}: one of the clocks is wrong",
+        clock::text(leaf.not_before_ms),
+        clock::text(leaf.not_after_ms),
+        clock::text(now_ms)
+    ))
 }
 
 /// Why a chain cannot stand beside a key.
@@ -321,5 +344,22 @@ mod tests {
         };
         assert!(request(host.root(), &desired, "test").is_err());
         assert!(!host.root().at(KEY).exists());
+    }
+
+    #[test]
+    fn a_certificate_from_a_ca_with_a_wrong_clock_is_not_installed() {
+        let host = TestHost::new();
+        request(host.root(), &key_request(&host), "test").expect("made");
+        let key = KeyPair::from_pem(&host.read(KEY)).expect("a key");
+        for year in [2000, 3000] {
+            let mut params = CertificateParams::default();
+            params.not_before = rcgen::date_time_ymd(year, 1, 1);
+            params.not_after = rcgen::date_time_ymd(year + 2, 1, 1);
+            let leaf = params.signed_by(&key, &ca().issuer).expect("a leaf");
+            let failed = install(host.root(), &chain_request(&host, leaf.pem()), "test")
+                .expect_err("not valid");
+            assert!(failed.0.message.ends_with("one of the clocks is wrong"));
+            assert!(!host.root().at(CERTIFICATE).exists());
+        }
     }
 }

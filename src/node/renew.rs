@@ -417,14 +417,7 @@ fn check_successor(
     x509::leads_to(chain_pem.as_bytes(), &root)?;
     let mut after = CertificateFact::default();
     x509::describe(&mut after, chain_pem.as_bytes(), None);
-    if !(after.not_before_ms..after.not_after_ms).contains(&now_ms) {
-        return Err(format!(
-            "its new certificate is good from {} to {}, and here it is {}: one of the clocks is wrong",
-            clock::text(after.not_before_ms),
-            clock::text(after.not_after_ms),
-            clock::text(now_ms)
-        ));
-    }
+    certificate::check_period(&after, now_ms)?;
     let names = |fact: &CertificateFact| {
         let all = fact.dns_names.iter().chain(&fact.ip_addresses);
         all.chain([&fact.common_name])

@@ -119,6 +119,8 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
         format!("{key} has group {group}, wanted {}", desired.group)
     } else if fact.ends_ms() <= host.now_ms {
         format!("{path} has expired, and the cluster refuses it")
+    } else if fact.not_before_ms > host.now_ms {
+        format!("{path} is not valid yet by this host's clock")
     } else if is_late(fact, host.now_ms) {
         format!("renewal of {path} is overdue")
     } else if is_other {

@@ -215,9 +215,9 @@ impl Cluster {
     }
 }
 
-/// An expired certificate stops what it is for; all other drift leaves the cluster as it is.
+/// A certificate outside its period stops what it is for; all other drift leaves the cluster as it is.
 fn severity(drift: &str) -> Health {
-    if drift.contains("certificate has expired") {
+    if drift.contains("certificate has expired") || drift.contains("certificate is not valid yet") {
         Health::Critical
     } else {
         Health::Warning

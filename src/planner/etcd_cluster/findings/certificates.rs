@@ -89,6 +89,11 @@ pub(super) fn certificates(
                 format!("the {role} certificate has expired, and is no longer accepted"),
                 remedy,
             ));
+        } else if certificate.not_before_ms > host.now_ms {
+            found.push(drift(
+                format!("the {role} certificate is not valid yet by this host's clock"),
+                remedy,
+            ));
         } else if is_late(certificate, host.now_ms) {
             found.push(drift(
                 format!("renewal of the {role} certificate is overdue"),
@@ -117,7 +122,7 @@ pub(super) fn are_valid(desired: &Desired, key: &NodeKey, host: &HostFacts) -> b
                 && fact.key_matches
                 && fact.key_mode & KEY_MODE != 0
                 && fact.key_user == desired.user
-                && fact.ends_ms() > host.now_ms
+                && (fact.not_before_ms..fact.ends_ms()).contains(&host.now_ms)
         })
     })
 }

@@ -419,6 +419,14 @@ fn finds_certificates() {
         fact.not_after_ms = fact.not_before_ms + life;
     };
     check(certificate(soon), &expect![[""]]);
+    let early = |fact: &mut crate::facts::CertificateFact| {
+        fact.not_after_ms += NOW_MS + 1 - fact.not_before_ms;
+        fact.not_before_ms = NOW_MS + 1;
+    };
+    check(
+        certificate(early),
+        &expect!["2 (10.0.1.12): the peer certificate is not valid yet by this host's clock"],
+    );
 }
 
 #[test]
