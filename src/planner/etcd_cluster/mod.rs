@@ -90,7 +90,7 @@ pub(crate) use membership::{called as called_member, unknown_members};
 pub use metrics::MetricsAddress;
 pub use observed::Observed;
 pub use origin::{Origin, Pair};
-pub use other_ca::{left_behind, serves_unseen, stages};
+pub use other_ca::{has_left, left_behind, serves_unseen, stages};
 pub use overlap::Overlap;
 pub use passage::Passage;
 pub use pins::{check_pins, corrected};

@@ -198,6 +198,25 @@ pub(super) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
         && paths.iter().any(is_other)
 }
 
+/// Whether a cluster, as the register of a CA has it, needs that CA no more: every member has all its certificates from
+/// another one. A change of the issuer that was cut off and taken back leaves such an entry.
+pub fn has_left(registered: &Desired, observed: &Observed) -> bool {
+    let (name, issuer) = (&registered.name, &registered.issuer);
+    registered.nodes.keys().all(|key| {
+        let Some((host, manifest)) = observed.host(key).zip(observed.manifest(key)) else {
+            return false;
+        };
+        let is_from_another = |role: &Role| {
+            let stem = names::certificate_stem(name, key, role.as_str());
+            let certificate = host.certificates.get(&format!("{stem}.crt"));
+            certificate.is_some_and(|fact| !fact.chain_error.is_empty())
+        };
+        manifest.id == registered.id
+            && manifest.issuer != issuer.name.as_str()
+            && Role::ALL.iter().all(is_from_another)
+    })
+}
+
 /// What an apply does on the way, in sentences.
 pub(super) fn announce(desired: &Desired, observed: &Observed) -> Outlook {
     let stages = stages(desired, observed);
@@ -685,5 +704,20 @@ mod tests {
             stages(&wanted, &seen)[0].checking_path(),
             "/etc/etcd/ssl/main-next-roots.crt"
         );
+    }
+
+    #[test]
+    fn a_ca_is_free_only_when_no_member_has_a_certificate_from_it() {
+        let (registered, mut seen) = (moving(), observed(&desired(3)));
+        for node in ["1", "2", "3"] {
+            assert!(!has_left(&registered, &seen));
+            for fact in host_mut(&mut seen, node).certificates.values_mut() {
+                "not signed by next".clone_into(&mut fact.chain_error);
+            }
+        }
+        assert!(has_left(&registered, &seen));
+        assert!(!has_left(&desired(3), &seen), "it is still their issuer");
+        lose(&mut seen, "3");
+        assert!(!has_left(&registered, &seen));
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use host::proto::Consumer;
 use planner::{
     creation::unfinished,
-    etcd_cluster::{Desired, Observed, names},
+    etcd_cluster::{self, Desired, Observed, names},
 };
 use tf_plugin::{Diagnostics, Value, json};
 
@@ -30,6 +30,16 @@ pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) ->
     };
     let left = abandoned(&target.hosts, &target.desired, &state).await;
     left.is_some()
+}
+
+/// Whether a cluster has gone to another CA without telling this one.
+pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> bool {
+    let Some((state, target)) = registered(context, consumer) else {
+        return false;
+    };
+    let limit = timeouts::limit(&state, "read");
+    let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
+    etcd_cluster::has_left(&target.desired, &Observed::of(facts))
 }
 
 /// Takes a cluster off its hosts that was begun and never had a quorum, by what its CA knows of it. `None` if

@@ -9,7 +9,7 @@ use tf_plugin::{Diagnostic, Diagnostics};
 use super::observe;
 use crate::{
     context::Context,
-    etcd_cluster::{is_abandoned, take_away},
+    etcd_cluster::{has_left, is_abandoned, take_away},
     on_hosts::Target,
 };
 
@@ -21,7 +21,10 @@ pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> D
     let stay = stay.await;
     let mut served = Vec::new();
     for consumer in consumers {
-        if stay.contains(&consumer.id) && !is_abandoned(context, &consumer).await {
+        if stay.contains(&consumer.id)
+            && !is_abandoned(context, &consumer).await
+            && !has_left(context, &consumer).await
+        {
             served.push(consumer.name);
         }
     }
@@ -41,6 +44,9 @@ pub(super) async fn let_go(
 ) -> Result<Diagnostics, Diagnostics> {
     let (mut served, mut diagnostics) = (Vec::new(), Diagnostics::new());
     for consumer in registered(target).await {
+        if has_left(context, &consumer).await {
+            continue;
+        }
         let taken = take_away(context, &target.hosts, &consumer).await;
         if taken.as_ref().is_none_or(Diagnostics::has_errors) {
             served.push(consumer.name);

@@ -1,6 +1,7 @@
 //! A cluster goes to another CA while a client works, and every apply is killed after each of its steps.
 
 use std::{
+    collections::BTreeSet,
     error::Error,
     fs,
     io::{self, Write as _},
@@ -11,7 +12,7 @@ use tests::{Outcome, Site, page::code};
 
 use crate::{
     certificates::GUIDE,
-    killed::{Kill, apply_with_kills},
+    killed::{Kill, apply_and_kill, apply_with_kills},
 };
 
 const ISSUER: &str = "issuer              = etcd_step_ca.main.issuer\n";
@@ -176,5 +177,34 @@ fn one_apply_is_resumed_after_each_step() -> Outcome {
         stem: "/etc/etcd/ssl/etcd-demo-3-client",
     };
     client.work_through_kills()?;
+    site.down()
+}
+
+#[test]
+fn a_ca_can_go_after_the_way_to_it_was_taken_back() -> Outcome {
+    let site = Site::running("back-ca")?;
+    let before = site.with("")?;
+    site.write("main.tf", &prepare(&site)?[2])?;
+    let (log, mut known) = (site.directory().join("provider.log"), BTreeSet::new());
+    let is_registered = ["grep", "demo", "/etc/step-ca/consumers.json"];
+    while site.hosts()[1].root_text(&is_registered).is_err() {
+        assert!(apply_and_kill(
+            &site,
+            &log,
+            Kill::Calls,
+            &mut known,
+            &mut || Ok(())
+        )?);
+    }
+    let next = fs::read_to_string(site.directory().join("next.tf"))?;
+    site.write(
+        "next.tf",
+        &next.replace("\n}", "\ndeletion_protection = false\n}"),
+    )?;
+    site.write("main.tf", &before)?;
+    site.apply()?.expect_ok();
+    site.write("next.tf", "")?;
+    site.apply()?.expect_ok();
+    site.expect_no_change()?;
     site.down()
 }
