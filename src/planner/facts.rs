@@ -57,8 +57,8 @@ pub struct HostFacts {
     pub etcd: Option<EtcdFact>,
     /// The local CA, if it was asked.
     pub ca: Option<CaFact>,
-    /// Members on other hosts that answered it and see a quorum, by id. Never kept.
-    #[serde(skip)]
+    /// Members on other hosts that answered it and see a quorum, by id. A refresh asks only those of an unfinished change.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub heard: BTreeSet<u64>,
     /// Ports by number.
     pub ports: BTreeMap<u16, PortFact>,

@@ -49,6 +49,11 @@ fn changes_are_completed_wherever_they_were_cut_off() {
     all(10, cluster::live_cut_off);
 }
 
+#[test]
+fn new_nodes_can_be_taken_back_wherever_they_were_cut_off() {
+    all(10, cluster::live_taken_back);
+}
+
 mod soak {
     use super::{all, cluster};
 

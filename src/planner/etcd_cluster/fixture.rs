@@ -234,12 +234,9 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
     let existing = phase == Phase::Existing;
     let manifest = {
         let noted = Noted {
-            disks: None,
             started_with: fingerprint(desired, key, node),
             bootstrapped: existing,
-            restored: None,
-            origin: None,
-            former_origin: None,
+            ..Noted::default()
         };
         Manifest::new(desired, key, &noted)
     };

@@ -15,6 +15,8 @@ pub struct Former {
     pub client_url: String,
     /// It was healthy when the plan was made.
     pub is_live: bool,
+    /// An apply that was cut off has added it: no state has its node.
+    pub is_unfinished: bool,
 }
 
 /// Where a member was before a change.

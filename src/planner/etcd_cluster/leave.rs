@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{
     Plan,
+    added::added,
     desired::Desired,
     former::Former,
     membership::is_of_node,
@@ -27,6 +28,7 @@ pub(super) fn former(before: &Desired, wanted: &Desired) -> Vec<Former> {
             peer_url: before.peer_url(node),
             client_url: before.client_url(node),
             is_live: false,
+            is_unfinished: false,
             key,
         }
     })
@@ -43,6 +45,7 @@ pub fn knowing(mut desired: Desired, known: &Observed) -> Desired {
             .is_some_and(|etcd| version::plain(&etcd.version).as_ref() == Some(&desired.version));
         former.is_live = runs_it && known.is_healthy(&former.key);
     }
+    desired.former.extend(added(&desired, known));
     desired
 }
 
@@ -138,10 +141,11 @@ pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>,
     if !joiners(desired, observed).is_empty() {
         listed.retain(|(former, _)| !former.is_live);
     }
-    // Dead members go first: they count against the quorum. A plan does not see the former host of a node that moves, so such
-    // a node keeps its place in the order.
+    // A learner goes first, then dead members: they count against the quorum. A plan does not see the former host of a node
+    // that moves, so such a node keeps its place in the order.
     listed.sort_by_key(|(former, member)| {
-        healthy.contains(&member.id) || desired.nodes.contains_key(&former.key)
+        let is_late = healthy.contains(&member.id) || desired.nodes.contains_key(&former.key);
+        (!member.is_learner, is_late)
     });
     if let Some((former, member)) = listed.first()
         && let Err(reason) = may_leave(desired, observed, &former.key, member.id)
@@ -168,14 +172,16 @@ pub(super) fn leave_later(desired: &Desired, observed: &Observed, plan: &mut Pla
             desired.called(key)
         ));
     } else {
-        let voters = (voters(desired, observed) + joiners.len()).saturating_sub(dead.len());
+        let dead = dead.iter().filter(|(_, member)| !member.is_learner).count();
+        let voters = (voters(desired, observed) + joiners.len()).saturating_sub(dead);
         plan.steps.extend(retirements(&live, voters));
     }
 }
 
 fn retirements(listed: &[(&Former, &MemberFact)], voters: usize) -> Vec<Step> {
-    let steps = listed.iter().zip(1..).map(|((former, member), gone)| {
-        let members = voters.saturating_sub(gone);
+    let mut members = voters;
+    let steps = listed.iter().map(|(former, member)| {
+        members = members.saturating_sub(usize::from(!member.is_learner));
         Step::RetireMember {
             node: former.key.clone(),
             host: former.host.clone(),

@@ -1,5 +1,7 @@
 //! What an apply writes down on each host about its member, in the ledger.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Disks, desired::Desired, origin::Origin, restored::Restored};
@@ -49,6 +51,9 @@ pub struct Manifest {
     /// The same afterwards: lost copies of its certificates are made again from there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_origin: Option<Origin>,
+    /// Nodes that applies have let join, by peer URL.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub added: BTreeMap<String, NodeKey>,
     /// What an import wants to find again; opaque here.
     #[serde(default)]
     pub record: String,
@@ -69,6 +74,8 @@ pub(super) struct Noted {
     pub(super) disks: Option<Disks>,
     /// As [`Manifest::former_origin`].
     pub(super) former_origin: Option<Origin>,
+    /// As [`Manifest::added`].
+    pub(super) added: BTreeMap<String, NodeKey>,
 }
 
 impl Manifest {
@@ -81,6 +88,7 @@ impl Manifest {
             origin: self.origin.clone(),
             disks: self.origin.is_none().then(|| self.disks.clone()),
             former_origin: self.former_origin.clone(),
+            added: self.added.clone(),
         }
     }
 
@@ -110,6 +118,7 @@ impl Manifest {
             origin: noted.origin.clone(),
             disks: noted.disks.as_ref().unwrap_or(&desired.disks).clone(),
             former_origin: noted.former_origin.clone(),
+            added: noted.added.clone(),
             fingerprint: desired.fingerprint(),
             certificate_scope: desired.certificate_scope.clone(),
             record: desired.record.clone(),

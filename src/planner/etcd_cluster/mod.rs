@@ -1,5 +1,6 @@
 //! Clusters: from a configuration and facts to the next steps.
 
+mod added;
 mod admission;
 mod adoption;
 mod begun;
@@ -68,6 +69,7 @@ mod user;
 mod warnings;
 mod written;
 
+pub use added::{added, notes_before};
 pub use admission::Registered;
 pub use adoption::Adoption;
 pub(crate) use certificate::split_sans;

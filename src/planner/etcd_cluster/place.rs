@@ -171,7 +171,8 @@ pub(super) fn clone(
 
 /// A node is on the machine that it was on, unless it moves: then it is on another one.
 fn moved(desired: &Desired, key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<String> {
-    if !desired.former.iter().any(|former| former.key == *key) {
+    let mut former = desired.former.iter();
+    if !former.any(|former| former.key == *key && !former.is_unfinished) {
         return other_machine(key, host, before);
     }
     let is_same = !host.machine_id.is_empty() && before.machine(key) == Some(&host.machine_id);

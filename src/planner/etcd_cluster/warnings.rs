@@ -1,6 +1,7 @@
 //! What a person should know of a cluster although no apply mends it.
 
 use super::{
+    added::as_added,
     desired::Desired,
     loopback,
     membership::{called, unknown_members},
@@ -22,6 +23,19 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
     loopback::warn(desired, observed, problems);
     unrenewable(desired, observed, &what, problems);
     for member in unknown_members(desired, observed) {
+        if let Some(added) = as_added(desired, observed, member) {
+            let summary = format!("{what}: an unfinished apply has added {}", called(member));
+            let detail = format!(
+                "The next apply keeps it if it is among the nodes, and else takes it out of the member list.\nHint: After \
+                 such a removal, clear {} with\n  sudo {} leave {} {}",
+                added.host,
+                names::TIMER_HELPER,
+                names::owner(&desired.name),
+                desired.id
+            );
+            problems.warning(&[], summary, detail);
+            continue;
+        }
         problems.warning(
             &[],
             format!(

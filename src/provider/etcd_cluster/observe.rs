@@ -5,8 +5,8 @@ use std::time::Duration;
 use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ObserveRequest};
 use planner::{
     etcd_cluster::{
-        Desired, Observed, Phase, Reach, Role, Trust, admitted, defragmentation_units, files,
-        kept_stem, names, peer_ports, without_data,
+        Desired, Observed, Phase, Reach, Role, Trust, added, admitted, defragmentation_units,
+        files, kept_stem, names, peer_ports, without_data,
     },
     facts::Fact,
     name::NodeKey,
@@ -23,6 +23,24 @@ use crate::{
 /// made while the others were asked, or lie in other directories than it should.
 /// `tries_ca` is whether each host tries to reach the CA.
 pub(super) async fn all(
+    hosts: &Hosts,
+    desired: &Desired,
+    limit: Duration,
+    tries_ca: bool,
+) -> (Facts, Vec<HostError>) {
+    let (facts, troubles) = of_nodes(hosts, desired, limit, tries_ca).await;
+    let observed = Observed::of(facts);
+    let added = added(desired, &observed);
+    if added.is_empty() {
+        return (observed.hosts, troubles);
+    }
+    // Whether they may leave depends on their health, and they were not asked.
+    let mut desired = desired.clone();
+    desired.former.extend(added);
+    Box::pin(of_nodes(hosts, &desired, limit, tries_ca)).await
+}
+
+async fn of_nodes(
     hosts: &Hosts,
     desired: &Desired,
     limit: Duration,

@@ -121,7 +121,7 @@ impl World {
     }
 
     /// A node under the next free number.
-    fn add_node(&mut self) {
+    pub(super) fn add_node(&mut self) {
         let mut keys = (1..).map(|number: u8| NodeKey::parse(&number.to_string()).expect("a key"));
         let key = keys.find(|key| !self.desired.nodes.contains_key(key));
         let key = key.expect("numbers do not end so soon");

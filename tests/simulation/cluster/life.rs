@@ -67,6 +67,27 @@ pub(crate) async fn live_cut_off(core: &mut Core) -> Result<(), String> {
     end(core).await
 }
 
+/// Two nodes more, until the member list has one or both; then the former nodes again.
+pub(crate) async fn live_taken_back(core: &mut Core) -> Result<(), String> {
+    core.apply(None).await.map_err(|why| format!("{why:?}"))?;
+    let before = with(core, |world| world.desired.nodes.clone());
+    let (listed, world) = (before.len() + 1 + draw(core, 2), core.world.clone());
+    with(core, World::add_node);
+    with(core, World::add_node);
+    let grown = async {
+        while held(&world).list.len() < listed {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = grown => {}
+        ended = core.apply(None) => return Err(format!("it was not cut off: {ended:?}")),
+    }
+    with(core, |world| world.desired.nodes = before);
+    end(core).await
+}
+
 async fn apply_cut_off(core: &mut Core) -> Result<(), String> {
     let mut life = 0;
     loop {

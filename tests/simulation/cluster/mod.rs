@@ -27,6 +27,11 @@ pub(crate) fn live_cut_off(seed: u64) -> Result<(), String> {
     tell(seed, &async |core| life::live_cut_off(core).await)
 }
 
+/// A life in which nodes are added, the apply is killed, and the user goes back to the former ones.
+pub(crate) fn live_taken_back(seed: u64) -> Result<(), String> {
+    tell(seed, &async |core| life::live_taken_back(core).await)
+}
+
 fn tell(seed: u64, live: &impl AsyncFn(&mut Core) -> Result<(), String>) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

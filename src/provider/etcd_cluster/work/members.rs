@@ -303,9 +303,10 @@ impl ClusterWork<'_> {
             let seen = last.member(&via);
             seen.map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id))
         };
-        let former = self.desired.former.iter();
-        let former = former.clone().find(|former| former.key == *key);
-        if let Some(former) = former.filter(|_| leader == member_id) {
+        // A node that has moved twice has two, and only the leader takes the request.
+        let leads = |former: &&cluster::Former| former.key == *key && leader == member_id;
+        let leaders: Vec<_> = self.desired.former.iter().filter(leads).collect();
+        for former in leaders {
             let request = MemberRequest {
                 etcd: Some(observe::distant(
                     self.desired,
@@ -347,6 +348,21 @@ impl ClusterWork<'_> {
             })
             .await?;
         Ok(ensured(response.outcome()))
+    }
+
+    /// Lets hosts write down a member that this step adds. One of them is enough.
+    pub(super) async fn note_before(&self, step: &cluster::Step) -> Result<(), HostError> {
+        let is_new = |key: &NodeKey| self.joining.contains(key);
+        let notes = cluster::notes_before(step, self.desired, &held(&self.last), is_new);
+        let writes = notes.into_iter().map(|(key, manifest)| async move {
+            let mut request = self.request(Vec::new());
+            request.manifest = Some(manifest.to_json());
+            common::ensure(self.hosts, key, request).await?;
+            held(&self.notes).wrote(key, &manifest);
+            Ok(())
+        });
+        let written = join_all(writes).await;
+        written.into_iter().reduce(Result::or).unwrap_or(Ok(()))
     }
 
     pub(super) async fn add_learner(&self, key: &NodeKey) -> Result<Ensure, HostError> {

@@ -13,7 +13,7 @@ mod takeover;
 mod upgrade;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -72,6 +72,8 @@ struct ClusterWork<'a> {
     ca: &'a Hosts,
     desired: &'a Desired,
     locked: &'a Locked<'a>,
+    /// Nodes that the state does not have on their hosts.
+    joining: &'a BTreeSet<NodeKey>,
     run: Run,
     last: Mutex<Observed>,
     notes: Mutex<Notes>,
@@ -183,6 +185,7 @@ async fn bring_to(
         ca: &job.target.ca,
         desired: &desired,
         locked: job.locked,
+        joining: &job.view.joining,
         run: Run {
             machines,
             announced: job.announced.clone(),
@@ -311,6 +314,10 @@ impl Work for ClusterWork<'_> {
             return Err(error);
         }
         self.take(observed);
+        // Before the wave, whose steps write manifests side by side.
+        for step in &wave {
+            self.note_before(step).await?;
+        }
         Ok(Next {
             wave,
             left: plan.steps,
