@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
-use super::{desired::Desired, observed::Observed};
+use super::{desired::Desired, membership::unknown_members, names, observed::Observed};
 use crate::{facts::HostFacts, name::NodeKey, node::Node, problem::Problems};
 
 /// Collects, at each node, why its host is not where its member belongs. `before` is what was last known
@@ -17,6 +17,19 @@ pub(super) fn misplaced(
     for (key, why) in reasons(desired, observed, before) {
         if let Why::Clone(other) = &why {
             clone(desired, observed, (other, key), problems);
+            continue;
+        }
+        if is_leftover(desired, observed, before, key) {
+            let host = &desired.nodes[key].host;
+            let summary = format!("Host {host} still has files of another node");
+            let detail = format!(
+                "They are of no member that the cluster has now. Clear the host with\n  sudo {} leave {} {}\nand apply \
+                 again. Nothing was changed.",
+                names::TIMER_HELPER,
+                names::owner(&desired.name),
+                desired.id
+            );
+            problems.error(&["nodes", key.as_str(), "host"], summary, detail);
             continue;
         }
         problems.error(
@@ -106,6 +119,26 @@ fn reasons<'a>(
 fn is_its_own(observed: &Observed, key: &NodeKey) -> bool {
     let manifest = observed.manifest(key);
     manifest.is_some_and(|manifest| manifest.node == *key)
+}
+
+/// Whether the host has what another node left there: one that was taken back, or removed while the host was away.
+fn is_leftover(desired: &Desired, observed: &Observed, before: &Observed, key: &NodeKey) -> bool {
+    let is_elsewhere = |node| {
+        before
+            .machine(node)
+            .is_some_and(|id| Some(id) != observed.machine(key))
+    };
+    other_node(key, observed).is_some()
+        && before.members().is_some()
+        && before.hosts.keys().all(is_elsewhere)
+        && unknown_members(desired, before).is_empty()
+        && no_member_at(desired, before, key)
+}
+
+fn no_member_at(desired: &Desired, before: &Observed, key: &NodeKey) -> bool {
+    let url = desired.peer_url(&desired.nodes[key]);
+    let mut members = before.members().into_iter().flatten();
+    !members.any(|member| member.peer_urls.contains(&url))
 }
 
 /// Another node wrote itself down there.

@@ -163,3 +163,16 @@ fn a_lost_address_and_a_copied_machine_id_keep_nobody_from_being_mended() {
     let steps = plan(&desired, &seen).sentences();
     assert!(steps.contains(&"start 2".to_owned()), "{steps:?}");
 }
+
+#[test]
+fn a_host_with_files_of_a_node_that_was_taken_back_is_told_how_to_be_cleared() {
+    let is_told = |other: &str| {
+        let (wanted, before) = (desired(4), observed(&desired(3)));
+        let (mut now, mut problems) = (observed(&wanted), Problems::default());
+        *host_mut(&mut now, "4") = host(&desired(5), &key(other));
+        misplaced(&wanted, &now, &before, &mut problems);
+        problems.0[0].detail.contains("leave etcd_cluster/k8s")
+    };
+    assert!(is_told("5"));
+    assert!(!is_told("3"), "that is the host of a member");
+}
