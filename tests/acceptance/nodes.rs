@@ -132,8 +132,15 @@ fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
     plan.expect_says("Cluster demo could lose its data by this run");
     plan.expect_says("of 3 members it can lose 1");
 
-    // So would a shorter list of machines.
+    // The way that the refusal names is open.
+    plan.expect_says("one machine at a time, and apply without -target");
+    let one = "each.key == var.hosts[2] ? \"image 2\" : \"image 1\"";
+    site.write("main.tf", &text.replace("\"image 1\"", one))?;
+    site.apply()?.expect_ok();
     site.write("main.tf", &text)?;
+    site.apply()?.expect_ok();
+
+    // A shorter list of machines is refused too.
     on(&site, &[1])?;
     site.plan()?
         .expect_says("may replace or destroy the machines of the nodes 2, 3");

@@ -233,8 +233,9 @@ fn guard<D: OnHosts>(
     let summary = format!("{what} could lose its data by this run");
     let detail = format!(
         "This run may replace or destroy the machines of the nodes {}. That would be done before the cluster is asked, and of \
-         {count} members it can lose {spare}. Nothing was changed.\nHint: Replace one machine at a time: apply with \
-         -target=MACHINE, then without, and so on. If machines are only added, apply with -target=MACHINES first, unless that \
+         {count} members it can lose {spare}. Nothing was changed.\nHint: Change the image or setting of one machine \
+         at a time, and apply without -target, which skips this check. \
+         If machines are only added, apply with -target=MACHINES first, unless that \
          plan destroys one. To shrink the cluster, unset machine on the nodes that go and apply; remove those nodes and apply; \
          destroy their machines last.",
         uncertain.join(", "),
