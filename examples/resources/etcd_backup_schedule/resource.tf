@@ -2,7 +2,7 @@
 resource "etcd_backup_schedule" "k8s" {
   name       = "k8s"
   cluster    = etcd_cluster.k8s.cluster
-  recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
+  recipients = [var.recipient]
 
   s3 {
     bucket = "acme-etcd"
@@ -25,4 +25,9 @@ resource "etcd_step_ca" "main" {
   name        = "main"
   nodes       = { "1" = { host = "10.0.1.10" } }
   active_node = "1"
+}
+
+variable "recipient" {
+  description = "The public key that `age-keygen -o identity.txt` prints."
+  type        = string
 }

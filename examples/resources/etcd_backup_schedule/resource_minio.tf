@@ -12,7 +12,7 @@ resource "etcd_backup_schedule" "events" {
   name            = "events"
   cluster         = etcd_cluster.events.cluster
   schedule        = "6h"
-  recipients      = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
+  recipients      = [var.recipient]
   secrets_version = 1
 
   s3 {
@@ -43,4 +43,9 @@ resource "etcd_step_ca" "main" {
   name        = "main"
   nodes       = { "1" = { host = "10.0.1.10" } }
   active_node = "1"
+}
+
+variable "recipient" {
+  description = "The public key that `age-keygen -o identity.txt` prints."
+  type        = string
 }

@@ -4,7 +4,7 @@ resource "etcd_snapshot" "all" {
 
   cluster    = each.value
   triggers   = { reason = "before the move to other namespaces" }
-  recipients = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
+  recipients = [var.recipient]
 
   s3 {
     bucket = "acme-etcd"
@@ -27,4 +27,9 @@ resource "etcd_step_ca" "main" {
   name        = "main"
   nodes       = { "1" = { host = "10.0.1.10" } }
   active_node = "1"
+}
+
+variable "recipient" {
+  description = "The public key that `age-keygen -o identity.txt` prints."
+  type        = string
 }

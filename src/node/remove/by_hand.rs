@@ -75,7 +75,7 @@ fn refuse_in_use(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> 
                 owner,
                 format!("{} have certificates from {owner}", names.join(", ")),
             )
-            .hint("Destroy them first; without this CA their certificates cannot be renewed."));
+            .hint(format!("Without this CA they cannot be renewed. If all have another CA by now, delete {directory}/consumers.json first.")));
         }
     }
     Ok(())

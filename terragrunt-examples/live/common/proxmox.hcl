@@ -1,6 +1,6 @@
 # The Proxmox cluster that carries everything.
 locals {
-  endpoint = get_env("PROXMOX_VE_ENDPOINT", "https://pve01.sulibot.com:8006")
+  endpoint = get_env("PROXMOX_VE_ENDPOINT", "https://pve01.example:8006")
   nodes    = ["pve01", "pve02", "pve03"]
 
   # Storage for boot images: it must take the content iso. Shared storage is sent an image once, a node's own once each.
