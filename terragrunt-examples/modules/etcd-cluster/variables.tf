@@ -224,6 +224,10 @@ variable "backup" {
     )) == 0
     error_message = "Backups have recipients or kms_key_id, s3 or directory, and schedule."
   }
+  validation {
+    condition     = length(setsubtract(try(keys(var.backup.s3), []), ["bucket", "prefix", "region", "endpoint"])) == 0
+    error_message = "Here s3 has bucket, prefix, region and endpoint. For access keys or a CA of its own, write an etcd_backup_schedule."
+  }
 }
 
 variable "backup_schedule" {
