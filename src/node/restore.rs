@@ -37,6 +37,10 @@ const LOG: u64 = 64 << 20;
 /// Where a data directory is made before it gets its name, below the directory that it is for.
 const UNFINISHED: &str = "restoring";
 
+/// Files that people take for a snapshot.
+const NO_SNAPSHOT: &str = "Nothing was stopped. If the file is compressed, unpack it. A copy of member/snap/db has no \
+    checksum: append one by `{ cat db; openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise choose another backup.";
+
 /// Takes a snapshot, and keeps it only if it is whole.
 pub(crate) fn stage(
     root: &Root,
@@ -71,14 +75,33 @@ pub(crate) fn stage(
         .and_then(|()| file.sync_all())
         .map_err(|error| failed(&error));
     let checked = checked.and_then(|()| check(root, header, content));
+    let checked = checked.and_then(|()| storage_version(&header.program, ids, &part));
     if checked.is_err() {
         let _ = fs::remove_file(&part);
     }
-    checked?;
+    let storage_version = checked?;
     fs::rename(&part, &place).map_err(|error| failed(&error))?;
     Ok(StageSnapshotResponse {
         outcome: Outcome::Added.into(),
+        storage_version,
     })
+}
+
+/// Has etcdutl read all of a snapshot: a checksum also fits a database that was damaged before it was saved.
+fn storage_version(etcdutl: &str, ids: Ids, snapshot: &Path) -> Result<String, Failed> {
+    if etcdutl.is_empty() {
+        return Ok(String::new());
+    }
+    let words = [
+        "snapshot",
+        "status",
+        "--write-out=json",
+        &snapshot.to_string_lossy(),
+    ];
+    let status = program::run_as(ids, etcdutl, &words, LIMIT)
+        .map_err(|failed| failed.hint("Nothing was stopped. Choose another backup."))?;
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap_or_default();
+    Ok(status["version"].as_str().unwrap_or_default().to_owned())
 }
 
 /// Takes a snapshot from a member, and keeps it here instead of the former ones.
@@ -148,7 +171,7 @@ fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Fail
     let damaged = |why: String| Failed::new(Kind::ChecksumMismatch, &header.path, why);
     let content = content
         .finish()
-        .map_err(|why| damaged(format!("the snapshot is damaged: {why}")))?;
+        .map_err(|why| damaged(format!("the snapshot is damaged: {why}")).hint(NO_SNAPSHOT))?;
     if !header.sha256.is_empty() && header.sha256 != content.sha256 {
         return Err(damaged(
             "the snapshot is another one than its manifest describes".to_owned(),

@@ -379,10 +379,12 @@ impl Sent for proto::StageHeader {
         self.user.make_printable();
         self.group.make_printable();
         self.data_path.make_printable();
+        self.program.make_printable();
     }
 }
 impl Sent for proto::StageSnapshotResponse {
     fn make_printable(&mut self) {
+        self.storage_version.make_printable();
     }
 }
 impl Sent for proto::RestoreDataResponse {

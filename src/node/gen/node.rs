@@ -1812,12 +1812,18 @@ pub struct StageHeader {
     /// Directory on whose file system the data will lie: there must be room for it.
     #[prost(string, tag = "7")]
     pub data_path: ::prost::alloc::string::String,
+    /// etcdutl that reads the snapshot through, as that user. Empty: none does.
+    #[prost(string, tag = "8")]
+    pub program: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StageSnapshotResponse {
     #[prost(enumeration = "Outcome", tag = "1")]
     pub outcome: i32,
+    /// Version of the data, if the program tells it: since 3.6.
+    #[prost(string, tag = "2")]
+    pub storage_version: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -106,7 +106,9 @@ use render::effective;
 pub use render::{Phase, files, files_to_join, fingerprint};
 pub use renewing::{renewing, tls_ports};
 pub use resource::Answers;
-pub use restore::{Restoration, begun_with, revision_bump, scope as scope_of, too_large, unfit};
+pub use restore::{
+    Restoration, begun_with, revision_bump, scope as scope_of, too_large, too_new, unfit,
+};
 pub use restored::{Restore, Restored};
 pub(crate) use role::is_reserved;
 pub use role::{Role, common_name, may_have};

@@ -236,18 +236,8 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
 /// Why a backup cannot become the data of this cluster.
 pub fn unfit(desired: &Desired, backup: &backup::Manifest) -> Option<Refusal> {
     let refuse = |why: String, hint: String| Some(Refusal { why, hint });
-    let taken = version::plain(&backup.etcd_version);
-    let is_newer = taken.filter(|taken| {
-        (taken.major, taken.minor) > (desired.version.major, desired.version.minor)
-    });
-    if let Some(taken) = is_newer {
-        return refuse(
-            format!(
-                "the backup is of etcd {taken}, and etcd {} does not read it",
-                desired.version
-            ),
-            format!("set version = \"{taken}\" or a later one."),
-        );
+    if let Some(refusal) = too_new(desired, &backup.etcd_version) {
+        return Some(refusal);
     }
     let request = "max-request-bytes";
     let has = match desired.options.number(request) {
@@ -264,6 +254,15 @@ pub fn unfit(desired: &Desired, backup: &backup::Manifest) -> Option<Refusal> {
         );
     }
     too_large(desired, backup.size)
+}
+
+/// The same of the version that wrote it alone.
+pub fn too_new(desired: &Desired, written_by: &str) -> Option<Refusal> {
+    let (taken, runs) = (version::plain(written_by)?, &desired.version);
+    ((taken.major, taken.minor) > (runs.major, runs.minor)).then(|| Refusal {
+        why: format!("the backup is of etcd {taken}, and etcd {runs} does not read it"),
+        hint: format!("set version = \"{taken}\" or a later one."),
+    })
 }
 
 /// The same of its size in bytes alone.

@@ -630,6 +630,7 @@ impl Node for Helper {
                 ..File::default()
             };
             Ok(wire::StageSnapshotResponse {
+                storage_version: String::new(),
                 outcome: outcome(host.write(&path, kept)),
             })
         })
@@ -652,6 +653,7 @@ impl Node for Helper {
         let path = path.ok_or_else(|| Status::invalid_argument("no header"))?;
         self.on_member(move |world, key| {
             Ok(wire::StageSnapshotResponse {
+                storage_version: String::new(),
                 outcome: outcome(world.stage(key, &path, &snapshot)),
             })
         })

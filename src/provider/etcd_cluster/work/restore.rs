@@ -93,7 +93,8 @@ impl ClusterWork<'_> {
         let header = StageHeader {
             owner: self.owner(),
             id: self.desired.id.clone(),
-            path: restoration.snapshot,
+            path: restoration.snapshot.clone(),
+            program: restoration.program,
             sha256: backup.sha256(),
             user: self.desired.user.clone(),
             group: names::GROUP.to_owned(),
@@ -110,10 +111,17 @@ impl ClusterWork<'_> {
                 hint.to_owned(),
             ));
         }
-        staged.map(|_| ()).map_err(|source| HostError::Call {
+        let staged = staged.map_err(|source| HostError::Call {
             key: key.clone(),
             source: Box::new(source),
-        })
+        })?;
+        // A plain file has no manifest that could have told the plan.
+        let Some(refusal) = cluster::too_new(self.desired, &staged.storage_version) else {
+            return Ok(());
+        };
+        self.ensure(key, vec![Item::Absent(restoration.snapshot)])
+            .await?;
+        Err(refusal.into())
     }
 
     /// Puts what a member has aside, and the data of the backup in its place. A creation writes down first that it has

@@ -179,6 +179,7 @@ impl ClusterWork<'_> {
                 user: "root".to_owned(),
                 group: "root".to_owned(),
                 data_path: names::HOME.to_owned(),
+                program: String::new(),
             }),
             former: names::kept_before(&desired.name, &desired.version),
         };
