@@ -1,6 +1,9 @@
 //! Drift in sentences.
 
-use super::{desired::Desired, findings, names, observed::Observed, place, role::Role, takeover};
+use super::{
+    desired::Desired, findings, impasse::split, names, observed::Observed, place, role::Role,
+    takeover,
+};
 use crate::renewal::unrenewable;
 
 /// What differs on hosts that were seen: one fact each, beginning with node key and host, sorted,
@@ -11,6 +14,8 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     }
     // On another machine everything is missing; none of it was ever there.
     let mut sentences = place::wrong_machine(desired, observed, &Observed::default());
+    // Nor does the member list of one side say anything about the other.
+    sentences.extend(split(desired, observed));
     if !sentences.is_empty() {
         sentences.sort();
         return sentences;

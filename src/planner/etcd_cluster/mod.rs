@@ -19,6 +19,7 @@ pub(crate) mod fixture;
 mod forgotten;
 mod former;
 mod from_kept;
+mod impasse;
 mod install;
 mod kept;
 mod leader;

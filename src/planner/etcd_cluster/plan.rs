@@ -6,6 +6,7 @@ use super::{
     corruption::verdict,
     desired::Desired,
     findings::{self, Finding, Remedy},
+    impasse::impasse,
     leader::move_leader_first,
     leave::{leave, leave_later, untold},
     maintenance::{Relief, defragment},
@@ -110,6 +111,10 @@ fn plan_for(
         if let Some(restore) = restore::in_place(desired, observed, lacking) {
             return restore;
         }
+        plan.blocked.extend(impasse(desired, observed));
+        if !plan.blocked.is_empty() {
+            return plan;
+        }
         if let Some(verdict) = verdict(desired, observed) {
             let mut plan = self::plan(desired, &verdict.after(observed));
             plan.steps.splice(..0, verdict.steps(observed));
@@ -117,10 +122,7 @@ fn plan_for(
         }
     }
     for (key, found) in &mut all {
-        if bootstrapped && is_idle(desired, observed, key) {
-            found.retain(|finding| finding.remedy == Remedy::Rejoin);
-        }
-        found.sort_by_key(|finding| finding.remedy);
+        sift(desired, observed, bootstrapped, key, found);
     }
     for (key, found) in &all {
         prepared(desired, key, found, &mut plan.steps);
@@ -200,6 +202,23 @@ fn plan_for(
         plan.steps.push(Step::ClaimCreation { node: key.clone() });
     }
     plan
+}
+
+/// Leaves the findings that are worth a step, in the order of their remedies.
+fn sift(
+    desired: &Desired,
+    observed: &Observed,
+    bootstrapped: bool,
+    key: &NodeKey,
+    found: &mut Vec<Finding>,
+) {
+    if bootstrapped && is_idle(desired, observed, key) {
+        found.retain(|finding| finding.remedy == Remedy::Rejoin);
+    }
+    if bootstrapped && relocate::replaces_start(desired, observed, key) {
+        found.retain(|finding| !matches!(finding.remedy, Remedy::Start | Remedy::Await));
+    }
+    found.sort_by_key(|finding| finding.remedy);
 }
 
 /// Writing down that the cluster exists: at once where it does, at the end where it is being made.

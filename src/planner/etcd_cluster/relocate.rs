@@ -18,14 +18,14 @@ use crate::{facts::FileKind, name::NodeKey, problem::Problems, space};
 /// Fewest members of which one can leave while the others keep two copies.
 const FEWEST: usize = 3;
 
-/// Adds the steps for these voters, the leader last.
+/// Adds the steps for these voters: first one that is down, the leader last.
 pub(super) fn plan(
     desired: &Desired,
     observed: &Observed,
     mut nodes: Vec<&NodeKey>,
     plan: &mut Plan,
 ) {
-    nodes.sort_by_key(|key| observed.leads(key));
+    nodes.sort_by_key(|key| (observed.is_healthy(key), observed.leads(key)));
     for key in nodes {
         let member_id = match may_relocate(desired, observed, key, plan) {
             Ok(member_id) => member_id,
@@ -53,6 +53,13 @@ pub(super) fn plan(
         ]);
         plan.steps.extend(join(key));
     }
+}
+
+/// Whether a member that is down moves without being started first: its disk may be full, and the reason for the move.
+pub(super) fn replaces_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    !observed.is_healthy(key)
+        && observed.is_on_other_disks(desired, key)
+        && may_relocate(desired, observed, key, &Plan::default()).is_ok()
 }
 
 /// The id of a member that may leave after the steps of `plan`. Nothing is urgent here, so all others must be healthy.
@@ -178,7 +185,7 @@ mod tests {
     use super::*;
     use crate::etcd_cluster::{
         Disks,
-        fixture::{data_mut, desired, host_mut, key, lose, observed, planned, unlist},
+        fixture::{data_mut, desired, host_mut, key, lose, observed, planned, stop, unlist},
     };
 
     fn moved(members: usize) -> Desired {
@@ -271,5 +278,22 @@ mod tests {
             .map(|problem| problem.place.join("."))
             .collect();
         assert_eq!(places, ["wal_dir", "data_dir"]);
+    }
+
+    #[test]
+    fn the_only_member_that_is_down_moves_first_and_is_not_started_before() {
+        let mut seen = observed(&desired(3));
+        stop(&mut seen, "3");
+        let first = |seen: &Observed| {
+            let plan = planned(&moved(3), seen);
+            assert!(!plan.contains("blocked"), "{plan}");
+            plan.lines()
+                .find(|line| !line.starts_with("prepare"))
+                .expect("a step")
+                .to_owned()
+        };
+        assert!(first(&seen).starts_with("take 3 out"));
+        stop(&mut seen, "2");
+        assert!(first(&seen).starts_with("start"));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{desired::Desired, membership, names, observed::Observed};
+use super::{desired::Desired, impasse::split, membership, names, observed::Observed};
 use crate::{drop_in, facts::Fact, name::NodeKey};
 
 /// `ready`, or how many members are healthy and what is wrong.
@@ -18,6 +18,7 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
             Some(Fact::Unknown(_)) => format!("{} is unreachable", desired.called(key)),
             _ => why_not_healthy(desired, observed, key),
         })
+        .chain(split(desired, observed))
         .chain(alarms(desired, observed))
         .chain(desired.nodes.keys().filter_map(|key| {
             let unit = observed.origin(key)?.unit;

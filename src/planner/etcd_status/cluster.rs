@@ -215,9 +215,14 @@ impl Cluster {
     }
 }
 
-/// A certificate outside its period stops what it is for; all other drift leaves the cluster as it is.
+/// An invalid certificate stops what it is for, and a split loses writes; other drift leaves the cluster as it is.
 fn severity(drift: &str) -> Health {
-    if drift.contains("certificate has expired") || drift.contains("certificate is not valid yet") {
+    let critical = [
+        "certificate has expired",
+        "certificate is not valid yet",
+        "as a separate cluster",
+    ];
+    if critical.iter().any(|words| drift.contains(words)) {
         Health::Critical
     } else {
         Health::Warning

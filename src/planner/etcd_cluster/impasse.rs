@@ -1,0 +1,120 @@
+//! What work by hand leaves behind, where only a person can choose the way out.
+
+use super::{
+    desired::Desired,
+    membership::{called, is_of_node},
+    names,
+    observed::Observed,
+};
+use crate::{facts::EtcdFact, name::NodeKey};
+
+/// Why no step may be taken, with the way out.
+pub(super) fn impasse(desired: &Desired, observed: &Observed) -> Option<String> {
+    split(desired, observed).or_else(|| outvoted(desired, observed))
+}
+
+/// Members that each see a quorum, and not the same one: one of them was restored alone, say. Both sides acknowledge
+/// writes, and by the member list of either the data of the other would be moved aside.
+pub(super) fn split(desired: &Desired, observed: &Observed) -> Option<String> {
+    let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
+    let healthy: Vec<(&NodeKey, &EtcdFact)> = healthy
+        .filter_map(|key| Some((key, observed.member(key)?)))
+        .collect();
+    // Leaders alone differ during an election, and lists alone while a member joins.
+    let excludes = |one: &EtcdFact, other: &EtcdFact| {
+        one.leader_id != other.leader_id
+            && !one.members.is_empty()
+            && one
+                .members
+                .iter()
+                .all(|member| member.id != other.member_id)
+    };
+    let splits = healthy
+        .iter()
+        .filter(|(_, one)| healthy.iter().any(|(_, other)| excludes(one, other)));
+    let (key, smallest) = splits.min_by_key(|(_, etcd)| etcd.members.len())?;
+    let others = healthy
+        .iter()
+        .filter(|(_, other)| excludes(smallest, other));
+    let others: Vec<String> = others.map(|(key, _)| desired.called(key)).collect();
+    let data = observed.located(desired, key).paths(key).data;
+    Some(format!(
+        "{} serves as a separate cluster from {}, and both take writes. Decide whose data counts, move that of the other \
+         side away, and apply: it joins anew. To give up {key}, run there `systemctl stop {} && mv {data} {data}.before`",
+        desired.called(key),
+        others.join(", "),
+        names::unit(&desired.name, key)
+    ))
+}
+
+/// The only member waits for a second voter that never started. etcd refuses such an addition in larger clusters.
+fn outvoted(desired: &Desired, observed: &Observed) -> Option<String> {
+    let key = desired
+        .nodes
+        .keys()
+        .next()
+        .filter(|_| desired.nodes.len() == 1)?;
+    let etcd = observed.member(key).filter(|etcd| !etcd.linearizable)?;
+    let mut unstarted = etcd.members.iter().filter(|member| member.name.is_empty());
+    let voter = unstarted.find(|member| !member.is_learner && !is_of_node(desired, member))?;
+    Some(format!(
+        "{} has no quorum without {}, which was added by hand and never started. Give the cluster a block restore with \
+         from = \"member:{key}\" and a new trigger, and apply: it keeps its data",
+        desired.called(key),
+        called(voter)
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::fixture::{desired, etcd_mut, observed, planned, without_quorum},
+        etcd_status::{Cluster, Health},
+        facts::MemberFact,
+        on_hosts::OnHosts,
+    };
+
+    #[test]
+    fn no_side_of_a_split_is_chosen_or_called_ready() {
+        let cluster = desired(3);
+        for node in ["1", "2", "3"] {
+            let mut seen = observed(&cluster);
+            let etcd = etcd_mut(&mut seen, node);
+            let own = etcd.member_id;
+            etcd.members.retain(|member| member.id == own);
+            (etcd.members[0].id, etcd.member_id, etcd.leader_id) = (7, 7, 7);
+            let said = split(&cluster, &seen).expect("a split");
+            assert!(said.starts_with(node), "{said}");
+            assert_eq!(planned(&cluster, &seen), format!("blocked: {said}\n"));
+            assert_eq!(cluster.drift(&seen), [said]);
+            assert_ne!(cluster.status(&seen), "ready");
+            assert_eq!(Cluster::new(&cluster, &seen, &[]).health, Health::Critical);
+        }
+    }
+
+    #[test]
+    fn an_election_or_a_list_that_lags_is_no_split() {
+        let (mut election, mut lag) = (observed(&desired(3)), observed(&desired(3)));
+        etcd_mut(&mut election, "2").leader_id += 1;
+        etcd_mut(&mut lag, "2").members.pop();
+        assert_eq!(
+            [election, lag].map(|seen| split(&desired(3), &seen)),
+            [None, None]
+        );
+    }
+
+    #[test]
+    fn a_voter_that_never_started_is_not_waited_for() {
+        let mut seen = observed(&desired(1));
+        without_quorum(&mut seen);
+        assert_eq!(impasse(&desired(1), &seen), None);
+        let members = &mut etcd_mut(&mut seen, "1").members;
+        members.push(MemberFact {
+            name: String::new(),
+            peer_urls: Vec::new(),
+            ..members[0].clone()
+        });
+        assert!(planned(&desired(1), &seen).contains("\"member:1\""));
+    }
+}
