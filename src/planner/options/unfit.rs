@@ -35,6 +35,8 @@ impl Options {
         if !suites.is_empty() {
             let starts = suites.contains("_WITH_AES_128_GCM_SHA256");
             let is_old = self.get("tls-max-version").contains("TLS1.2");
+            // The helper offers no suite with CBC, and HTTP/2 forbids them.
+            let is_spoken = |suite: &str| suite.contains("_ECDSA_") && !suite.contains("_CBC_");
             if !starts {
                 let detail = format!(
                     "HTTP/2 needs a suite of TLS 1.2 with AES-128-GCM, and etcd does not start without. Add \
@@ -45,9 +47,9 @@ impl Options {
                     "No member would start with these suites",
                     detail,
                 );
-            } else if is_old && !suites.contains("_ECDSA_") {
+            } else if is_old && !suites.split(',').any(is_spoken) {
                 let detail = format!(
-                    "The members' keys are ECDSA, these suites are for RSA, and tls-max-version rules TLS 1.3 \
+                    "The members' keys are ECDSA, these suites are for RSA or use CBC, and tls-max-version rules TLS 1.3 \
                      out. Add {NEEDED_SUITE}."
                 );
                 refuse(

@@ -122,6 +122,13 @@ fn refuses_suites_for_rsa_alone_where_tls_1_3_is_ruled_out() {
 }
 
 #[test]
+fn refuses_cbc_as_the_only_suite_for_the_keys_of_members() {
+    let suites = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA";
+    let options = [("cipher-suites", suites), ("tls-max-version", "TLS1.2")];
+    assert_eq!(check("3.5.35", &options).len(), 1);
+}
+
+#[test]
 fn refuses_a_token_whose_keys_etcd_cannot_read() {
     let token = ("auth-token", "jwt,sign-method=RS256,priv-key=/etc/jwt.pem");
     let wanted = with("3.5.35", &[token]);
