@@ -37,6 +37,13 @@ pub(super) fn findings(
     if host.owner.is_none() {
         wrong.push(String::new());
     }
+    // systemd does not start the service without it. One that the configuration names anew was not looked at.
+    if let Some(path) = &desired.directory
+        && wrong.is_empty()
+        && !host.files.contains_key(path)
+    {
+        wrong.push(format!("{path} is missing"));
+    }
     for timer in idle {
         if host
             .units

@@ -105,6 +105,8 @@ pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
             host.files.insert(rendered.path, file(&rendered.content));
         }
         host.files.insert(secrets_file(&desired.name), file("{}"));
+        host.files
+            .extend(desired.directory.clone().map(|path| (path, file(""))));
         let running = UnitFact {
             active_state: "active".to_owned(),
             unit_file_state: "enabled".to_owned(),

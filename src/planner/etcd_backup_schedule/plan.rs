@@ -283,4 +283,22 @@ mod tests {
         assert!(installed(&desired(), &key("2")).contains(&timer));
         assert!(!installed(&before, &key("2")).contains(&timer));
     }
+
+    #[test]
+    fn a_directory_that_was_deleted_is_drift() {
+        let wanted = Desired {
+            directory: Some("/srv/backups".to_owned()),
+            ..desired()
+        };
+        let mut hosts = applied(&wanted);
+        hosts
+            .get_mut(&key("2"))
+            .expect("a host")
+            .files
+            .remove("/srv/backups");
+        assert_eq!(
+            drift(&wanted, &observe(hosts)),
+            ["2 (10.0.1.12): /srv/backups is missing"]
+        );
+    }
 }
