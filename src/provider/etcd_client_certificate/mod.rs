@@ -103,8 +103,11 @@ impl Kind for EtcdClientCertificate {
         };
         let (hosts, reloads) = (&job.target.hosts, reloaded(&job.view).is_some());
         let mut ran = take_all::<Self>(Job { desired, ..job }, limits).await;
-        if ran.result.is_ok() && reloads {
-            ran.result = work::reload(hosts, desired).await.map_err(Error::Observe);
+        let lacks_host =
+            matches!(&ran.result, Err(Error::Observe(error)) if error.is_unreachable());
+        if reloads && (ran.result.is_ok() || lacks_host) {
+            let reloaded = work::reload(hosts, desired).await.map_err(Error::Observe);
+            ran.result = reloaded.and(ran.result);
         }
         ran
     }

@@ -196,29 +196,25 @@ pub(crate) async fn run<W: Work<Error = HostError>>(
     done.map(|_| ()).map_err(executor::Error::in_words)
 }
 
-/// Looks at the hosts of a change under way, for steps that need to know of all of them.
-///
-/// # Errors
-/// [`HostError`] of the first host that was not seen, or the lock is lost.
+/// What the hosts say now, and why one was not seen.
 pub(crate) async fn see_all<K: Kind>(
     hosts: &Hosts,
     desired: &K::Desired,
     locked: &Locked<'_>,
-) -> Result<Observed, HostError> {
+) -> Result<(Observed, Option<HostError>), HostError> {
     locked.keep().await?;
     let request = |key: &NodeKey| K::request(desired, key, Stage::Change);
     let (facts, troubles) = hosts.observe_all(&desired.owner(), LOOK, request).await;
-    if let Some(error) = troubles.into_iter().next() {
-        return Err(error);
-    }
+
     let unseen = facts.values().find_map(|fact| match fact {
         Fact::Unknown(why) => Some(why.clone()),
         Fact::Known(_) => None,
     });
-    match unseen {
-        Some(why) => Err(HostError::NotYet(why)),
-        None => Ok(Observed::of(facts)),
-    }
+    let trouble = troubles
+        .into_iter()
+        .next()
+        .or(unseen.map(HostError::NotYet));
+    Ok((Observed::of(facts), trouble))
 }
 
 /// How a sentence begins that is about a resource: `Cluster k8s`.

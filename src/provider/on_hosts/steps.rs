@@ -2,7 +2,10 @@
 
 use std::{
     fmt::{Debug, Display},
-    sync::{Mutex, PoisonError},
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use async_trait::async_trait;
@@ -34,12 +37,17 @@ pub(crate) trait Steps: Kind {
 struct Taking<'a, K: Steps> {
     job: Job<'a, K::Desired>,
     last: Mutex<Observed>,
+    is_first: AtomicBool,
 }
 
 /// Takes steps until none is left.
 pub(crate) async fn take_all<K: Steps>(job: Job<'_, K::Desired>, limits: Limits) -> Ran {
     let last = Mutex::new(job.view.seen.clone());
-    let taking = Taking::<K> { job, last };
+    let taking = Taking::<K> {
+        job,
+        last,
+        is_first: true.into(),
+    };
     let result = run(&taking, limits).await;
     Ran {
         result,
@@ -62,9 +70,16 @@ impl<K: Steps> Work for Taking<'_, K> {
             announced,
             ..
         } = &self.job;
-        let seen = see_all::<K>(&target.hosts, desired, locked).await?;
+        let (seen, trouble) = see_all::<K>(&target.hosts, desired, locked).await?;
         let (mut steps, blocked) = K::plan(desired, &seen);
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
+        // A change reaches the hosts that answer before it waits for the rest: a dead host holds up no other.
+        let goes_on = self.is_first.swap(false, Ordering::Relaxed)
+            && announced.is_some()
+            && !steps.is_empty();
+        if let Some(error) = trouble.filter(|_| !goes_on) {
+            return Err(error);
+        }
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = seen;
         Ok(Next {
             wave: steps.clone(),
