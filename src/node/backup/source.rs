@@ -136,7 +136,10 @@ fn fault(fact: &EtcdFact) -> Option<String> {
         // etcd 3.5 names no member, so each may be the one.
         alarm.kind == "CORRUPT" && [0, fact.member_id].contains(&alarm.member_id)
     };
-    if !fact.reachable {
+    if !fact.denied.is_empty() {
+        let way = "see \"Authentication of etcd is turned on\" in the guide \"On call\"";
+        Some(format!("it takes the role root ({}), {way}", fact.denied))
+    } else if !fact.reachable {
         Some(fact.error.clone())
     } else if fact.is_learner {
         Some("it is a learner".to_owned())
@@ -228,5 +231,17 @@ mod tests {
             ..EtcdFact::default()
         };
         assert!(fault(&fact).is_some());
+    }
+
+    #[test]
+    fn a_member_that_denies_the_role_root_gives_none() {
+        let denied = "permission denied".to_owned();
+        let fact = EtcdFact {
+            reachable: true,
+            linearizable: true,
+            denied,
+            ..EtcdFact::default()
+        };
+        assert!(fault(&fact).is_some_and(|why| why.contains("role root")));
     }
 }

@@ -28,6 +28,12 @@ pub(super) fn enter(
         super::mount::refuse_unmounted(root, &desired.path)?;
     }
     let found = fs::symlink_metadata(&path).ok();
+    if found.as_ref().is_some_and(Metadata::is_symlink) {
+        // Not "move it away": the data of a member may lie behind it.
+        let message = format!("{} is a link, and must be a directory", desired.path);
+        let hint = "Replace it by a bind mount of its target, with an entry in /etc/fstab.";
+        return Err(Failed::new(Kind::Foreign, &desired.path, message).hint(hint));
+    }
     if found.as_ref().is_some_and(|found| !found.is_dir()) {
         return Err(Failed::foreign(&desired.path));
     }

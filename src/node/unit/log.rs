@@ -15,9 +15,21 @@ pub(super) fn telling(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
     // Of the last start that says anything: systemd announces each.
     for start in lines.rsplit(|line| line.starts_with("Starting ")) {
-        for levels in [&["error", "dpanic", "panic", "fatal"][..], &["warn"]] {
-            let said = start.iter().filter_map(|line| said(line, levels));
-            let said = distinct(said.collect(), LAST_ERRORS);
+        let of = |levels: &[&str]| start.iter().filter_map(|line| said(line, levels)).collect();
+        // bbolt panics past the logger, and the stack after it says nothing.
+        let is_crash =
+            |line: &&&str| line.starts_with("panic: ") || line.starts_with("fatal error: ");
+        let crashes = start
+            .iter()
+            .filter(is_crash)
+            .map(|line| (*line).to_owned())
+            .collect();
+        for said in [
+            of(&["error", "dpanic", "panic", "fatal"]),
+            crashes,
+            of(&["warn"]),
+        ] {
+            let said = distinct(said, LAST_ERRORS);
             if !said.is_empty() {
                 return said;
             }
@@ -100,5 +112,11 @@ etcd-k8s-3.service: Main process exited, code=exited, status=1/FAILURE
             telling("Starting etcd...\n{\"level\":\"info\",\"msg\":\"on its way\"}"),
             ""
         );
+    }
+
+    #[test]
+    fn a_panic_past_the_logger_is_shown_without_its_stack() {
+        let log = PANIC.replace(r#""level":"panic""#, r#""level":"info""#);
+        assert_eq!(telling(&log), "panic: failed to read WAL");
     }
 }
