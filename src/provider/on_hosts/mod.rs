@@ -213,7 +213,7 @@ pub(crate) async fn see_all<K: Kind>(
     let trouble = troubles
         .into_iter()
         .next()
-        .or(unseen.map(HostError::NotYet));
+        .or_else(|| unseen.map(HostError::NotYet));
     Ok((Observed::of(facts), trouble))
 }
 
