@@ -6,6 +6,7 @@ mod dependencies;
 mod layers;
 mod links;
 mod modules;
+mod named;
 mod trees;
 
 use std::{

@@ -1,6 +1,7 @@
 //! Stories that take long, or need what takes minutes to build: `cargo lab soak` tells them.
 
 mod api_servers;
+mod cases;
 mod changes;
 mod kms;
 mod other_ca;
