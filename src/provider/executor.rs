@@ -72,6 +72,13 @@ pub(crate) enum Ensure {
     NotNeeded,
 }
 
+impl Ensure {
+    /// What two parts of a step did together.
+    pub(crate) fn or(self, other: Self) -> Self {
+        if self == Self::NotNeeded { other } else { self }
+    }
+}
+
 /// Whether the same step can succeed without intervention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retry {

@@ -32,7 +32,7 @@ pub(crate) fn ensure(
     request: &EnsureRequest,
     operator: &str,
 ) -> Result<EnsureResponse, Failed> {
-    let _lock = lock::host(root, operator)?;
+    let lock = lock::host(root, operator)?;
     let mut ledger = Ledger::load(root)?;
     let before = ledger.clone();
     ledger.owner_mut(&request.owner, &request.id)?;
@@ -52,12 +52,18 @@ pub(crate) fn ensure(
     let mut outcomes = Vec::new();
     let mut units_changed = false;
     for item in &request.items {
-        let outcome = apply(root, &mut ledger, &request.owner, item, units_changed)?;
+        let outcome = apply(root, &mut ledger, &request.owner, item)?;
         units_changed |= outcome != Outcome::NotNeeded && is_unit(&entered, &request.owner, item);
         outcomes.push(outcome.into());
     }
     if ledger != entered {
         ledger.save(root)?;
+    }
+    // Without the lock, so that several resources share one reload.
+    drop(lock);
+    let is_reload = |item: &Item| matches!(item.item, Some(Desired::Reload(_)));
+    if let Some(at) = request.items.iter().position(is_reload) {
+        outcomes[at] = reload(&ledger, &request.owner, units_changed)?.into();
     }
     Ok(EnsureResponse { outcomes })
 }
@@ -134,13 +140,7 @@ fn enter(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<(
     }
 }
 
-fn apply(
-    root: &Root,
-    ledger: &mut Ledger,
-    owner: &str,
-    item: &Item,
-    units_changed: bool,
-) -> Result<Outcome, Failed> {
+fn apply(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<Outcome, Failed> {
     match &item.item {
         Some(Desired::User(user)) => account::create(root, user),
         Some(Desired::Directory(desired)) => directory::make(root, ledger, desired),
@@ -157,11 +157,10 @@ fn apply(
             }
         }
         Some(Desired::TimerHelper(_)) => timer_helper::point(root),
-        Some(Desired::Reload(_)) => reload(ledger, owner, units_changed),
         Some(Desired::Absent(desired)) => absent::remove(root, ledger, owner, &desired.path),
         Some(Desired::Adopt(desired)) => adopt(root, ledger, owner, desired),
         Some(Desired::Owned(desired)) => owned::give(root, desired),
-        None => Ok(Outcome::NotNeeded),
+        Some(Desired::Reload(_)) | None => Ok(Outcome::NotNeeded),
     }
 }
 

@@ -15,8 +15,10 @@ use crate::{
     failure::Failed,
     journal,
     ledger::{ItemKind, Ledger, Owner, SharedKind, check_owner, has_extension},
-    lock, program,
-    proto::{Outcome, RemoveRequest, RemoveResponse, control_unit_request::Verb, failure::Kind},
+    lock,
+    proto::{
+        Outcome, RemoveRequest, RemoveResponse, UnitFact, control_unit_request::Verb, failure::Kind,
+    },
     record,
     root::{Root, parents},
     unit,
@@ -27,6 +29,11 @@ pub(crate) use data::set_aside;
 
 /// `TimeoutStopSec` of members is 90 s.
 const STOP: Duration = Duration::from_mins(2);
+
+/// How long a server that is removed may take to end. A leader whose peers stop too would wait 7 s for a successor
+/// (`TransferLeadership`, `etcdserver/server.go`). It takes no requests meanwhile, and commits
+/// those before to its database within 100 ms (`backend-batch-interval`).
+const GRACE: Duration = Duration::from_secs(1);
 
 /// Where systemd remembers when a timer with `Persistent=` ran last.
 const STAMPS: &str = "/var/lib/systemd/timers";
@@ -77,14 +84,11 @@ pub(crate) fn remove(
 }
 
 /// Stops and disables, and makes systemd forget. Shared units go with their last user.
-///
-/// A member whose data goes too has nothing to end in order: without its peers it would wait for a
-/// new leader until its own time is over.
 fn stop_units(
     root: &Root,
     owner: &Owner,
     mut units: Vec<String>,
-    at_once: bool,
+    is_data_deleted: bool,
 ) -> Result<(), Failed> {
     let paths: Vec<&String> = owner
         .items
@@ -103,31 +107,25 @@ fn stop_units(
 
     // Each call of systemctl loads the units anew, and each reload all of the host's: so one call for all, and one reload.
     let facts = unit::facts(&units)?;
-    let enabled = facts
-        .iter()
-        .filter(|fact| fact.unit_file_state.starts_with("enabled"));
-    systemctl(
-        &["disable", "--quiet", "--no-reload"],
-        enabled.map(|fact| &fact.name),
-    )?;
-    let timers = facts
-        .iter()
-        .filter(|fact| !has_extension(&fact.name, "service") && unit::is_up(fact));
-    // Timers first, or they start their services again.
-    systemctl(&["stop"], timers.map(|fact| &fact.name))?;
-    for fact in unit::facts(&units)?.into_iter().filter(unit::is_up) {
-        let name = &fact.name;
-        // One that runs no more needs no signal.
-        let kill = || program::run("systemctl", &["kill", "--signal=KILL", "--", name]);
-        if at_once {
-            unit::order(name, Verb::Stop, true, STOP)?;
-            let _ = kill();
-        }
-        if unit::order(name, Verb::Stop, false, STOP).is_err() {
-            // A service can ask systemd for more time again and again.
-            let _ = kill();
-            unit::order(name, Verb::Stop, false, STOP)?;
-        }
+    let those = |is_meant: fn(&UnitFact) -> bool| -> Vec<String> {
+        let meant = facts.iter().filter(|fact| is_meant(fact));
+        meant.map(|fact| fact.name.clone()).collect()
+    };
+    unit::disable(&those(|fact| fact.unit_file_state.starts_with("enabled")))?;
+    // Also those that are down: a timer may just start one. So timers go first.
+    let mut known = those(|fact| fact.load_state == "loaded" || unit::is_up(fact));
+    known.sort_by_key(|name| has_extension(name, "service"));
+    let is_server = !owner.ports.is_empty();
+    let patience = if is_server || is_data_deleted {
+        GRACE
+    } else {
+        STOP
+    };
+    // The time counts from when systemd has taken the jobs, however busy it is.
+    unit::for_all(&["stop", "--no-block"], &known, STOP)?;
+    known.retain(|name| has_extension(name, "service"));
+    if unit::for_all(&["stop"], &known, patience).is_err() {
+        kill(&known)?;
     }
     for path in paths {
         remove_file(&root.at(path))?;
@@ -138,17 +136,19 @@ fn stop_units(
     }
     unit::reload()?;
     // Only units that failed have something to forget.
-    let _ = systemctl(&["reset-failed"], units.iter());
+    let _ = unit::for_all(&["reset-failed"], &units, STOP);
     Ok(())
 }
 
-/// Runs one command for several units, or nothing for none.
-fn systemctl<'a>(words: &[&str], units: impl Iterator<Item = &'a String>) -> Result<(), Failed> {
-    let units: Vec<&str> = units.map(String::as_str).collect();
-    if units.is_empty() {
-        return Ok(());
+/// Ends what is still up. A service can ask systemd for more time again and again.
+fn kill(units: &[String]) -> Result<(), Failed> {
+    for fact in unit::facts(units)?.into_iter().filter(unit::is_up) {
+        let name = [fact.name];
+        // One that runs no more needs no signal.
+        let _ = unit::for_all(&["kill", "--signal=KILL"], &name, STOP);
+        unit::order(&name[0], Verb::Stop, false, STOP)?;
     }
-    program::run("systemctl", &[words, &["--"], &units].concat()).map(drop)
+    Ok(())
 }
 
 /// Links to a unit whose file a person removed before it was disabled.

@@ -1,13 +1,14 @@
 //! What systemd says of units.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     os::{fd::AsRawFd, unix::fs::MetadataExt},
     path::Path,
+    sync::Arc,
 };
 
-use super::check_name;
+use super::{Batch, check_name};
 use crate::{
     account, clock, digest, failure::Failed, program, proto::UnitFact, record, root::Root,
 };
@@ -19,12 +20,28 @@ NextElapseUSecRealtime,NextElapseUSecMonotonic,ExecStart,User,Job";
 
 /// Facts of units, in the order asked for.
 pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
+    static SHOW: Batch<Arc<BTreeMap<String, String>>> = Batch::new();
     if names.is_empty() {
         return Ok(Vec::new());
     }
     for name in names {
         check_name(name)?;
     }
+    let blocks = SHOW.run(names, |all| show(all).map(Arc::new))?;
+    let fact = |name: &String| {
+        let mut fact = parse(name, &blocks[name], clock::now_ms(), clock::monotonic_us());
+        (fact.executable, fact.executable_sha256) = executable(fact.main_pid);
+        if !fact.executable.is_empty() {
+            fact.runs_as = runs_as(fact.main_pid);
+        }
+        fact
+    };
+    Ok(names.iter().map(fact).collect())
+}
+
+/// The block of `systemctl show` for each unit.
+fn show(names: &[String]) -> Result<BTreeMap<String, String>, Failed> {
+    let names: BTreeSet<String> = names.iter().cloned().collect();
     let mut arguments = vec!["show", "--no-pager", PROPERTIES, "--"];
     arguments.extend(names.iter().map(String::as_str));
     let text = program::run("systemctl", &arguments)?;
@@ -39,17 +56,9 @@ pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
             ),
         ));
     }
-    Ok(blocks
+    Ok(names
         .into_iter()
-        .zip(names)
-        .map(|(block, name)| {
-            let mut fact = parse(name, block, clock::now_ms(), clock::monotonic_us());
-            (fact.executable, fact.executable_sha256) = executable(fact.main_pid);
-            if !fact.executable.is_empty() {
-                fact.runs_as = runs_as(fact.main_pid);
-            }
-            fact
-        })
+        .zip(blocks.into_iter().map(str::to_owned))
         .collect())
 }
 

@@ -2,6 +2,7 @@
 //!
 //! D-Bus would need a client larger than this helper's own code, for the same answers.
 
+mod batch;
 mod facts;
 pub(crate) mod file;
 mod log;
@@ -19,6 +20,7 @@ use crate::{
     root::Root,
 };
 
+use batch::Batch;
 pub(crate) use facts::facts;
 
 /// Limit for a job that comes without one. Members have 90 s to stop.
@@ -204,7 +206,27 @@ fn tail(unit: &str) -> String {
 
 /// Makes systemd read unit files again.
 pub(crate) fn reload() -> Result<(), Failed> {
-    program::run("systemctl", &["daemon-reload"]).map(|_| ())
+    static RELOAD: Batch<String> = Batch::new();
+    RELOAD
+        .run(&[], |_| program::run("systemctl", &["daemon-reload"]))
+        .map(drop)
+}
+
+/// Keeps units from starting at boot. A [`reload`] must follow.
+pub(crate) fn disable(units: &[String]) -> Result<(), Failed> {
+    static DISABLE: Batch<()> = Batch::new();
+    DISABLE.run(units, |all| {
+        for_all(&["disable", "--quiet", "--no-reload"], all, USUAL)
+    })
+}
+
+/// Runs one command for several units, or nothing for none.
+pub(crate) fn for_all(words: &[&str], units: &[String], limit: Duration) -> Result<(), Failed> {
+    if units.is_empty() {
+        return Ok(());
+    }
+    let units: Vec<&str> = units.iter().map(String::as_str).collect();
+    program::run_with("systemctl", &[words, &["--"], &units].concat(), &[], limit).map(drop)
 }
 
 #[cfg(test)]

@@ -314,7 +314,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         peers: others.map(|(_, node)| node.address.to_string()).collect(),
         units: std::iter::once(names::unit(&desired.name, key))
             .chain(renewals)
-            .chain([defragmentation])
+            .chain(desired.defragmentation_hour.map(|_| defragmentation))
             .collect(),
         certificates,
         etcd: std::iter::once(member(desired, key))

@@ -1,5 +1,6 @@
 //! What is put on a host: user, directories, programs, files, units that start at boot.
 
+use futures::future::join_all;
 use host::proto::{control_unit_request::Verb, failure::Kind};
 use planner::{
     etcd_cluster::{self as cluster, Desired, Note, Phase, names},
@@ -101,28 +102,27 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn enable(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let mut result = Ensure::NotNeeded;
-        for (unit, target) in cluster::units(self.desired, key) {
-            let verbs: &[Verb] = if target == "timers.target" {
-                &[Verb::Enable, Verb::Start]
-            } else {
-                &[Verb::Enable]
-            };
-            for verb in verbs {
-                let done = control(self.hosts, key, &self.owner(), &unit, *verb, true).await?;
-                if done != Ensure::NotNeeded {
-                    result = done;
-                }
-            }
+        let wanted =
+            cluster::units(self.desired, key)
+                .into_iter()
+                .map(|(unit, target)| match target {
+                    "timers.target" => (unit, &[Verb::Enable, Verb::Start][..]),
+                    _ => (unit, &[Verb::Enable][..]),
+                });
+        let idle = cluster::idle_timers(self.desired)
+            .into_iter()
+            .map(|timer| (timer, &[Verb::Disable, Verb::Stop][..]));
+        let all: Vec<_> = wanted.chain(idle).collect();
+        let orders = all.iter().map(|(unit, verbs)| self.order(key, unit, verbs));
+        let mut done = join_all(orders).await.into_iter();
+        done.try_fold(Ensure::NotNeeded, |all, one| Ok(all.or(one?)))
+    }
+
+    async fn order(&self, key: &NodeKey, unit: &str, verbs: &[Verb]) -> Result<Ensure, HostError> {
+        let mut done = Ensure::NotNeeded;
+        for verb in verbs {
+            done = done.or(control(self.hosts, key, &self.owner(), unit, *verb, true).await?);
         }
-        for timer in cluster::idle_timers(self.desired) {
-            for verb in [Verb::Disable, Verb::Stop] {
-                let done = control(self.hosts, key, &self.owner(), &timer, verb, true).await?;
-                if done != Ensure::NotNeeded {
-                    result = done;
-                }
-            }
-        }
-        Ok(result)
+        Ok(done)
     }
 }
