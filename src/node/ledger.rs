@@ -136,6 +136,11 @@ impl Ledger {
     pub(crate) fn load(root: &Root) -> Result<Self, Failed> {
         let copy = || record::read(&root.at(COPY), FORMAT);
         match record::read::<Self>(&root.at(FILE), FORMAT) {
+            Ok(Some(ledger))
+                if std::fs::read(root.at(FILE)).ok() == std::fs::read(root.at(COPY)).ok() =>
+            {
+                Ok(ledger)
+            }
             Ok(Some(ledger)) => {
                 let newer = copy().ok().flatten();
                 let newer = newer.filter(|copy: &Self| copy.serial > ledger.serial);

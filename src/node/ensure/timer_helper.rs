@@ -30,7 +30,7 @@ pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
             ))
         })
         .is_some_and(|(there, own)| there > own);
-    if is_newer {
+    if is_newer || is_running(root) {
         return Ok(Outcome::NotNeeded);
     }
     let own = Path::new(OWN);
@@ -66,11 +66,20 @@ fn keep(root: &Root, own: &Path, path: &str) -> Result<(), Failed> {
         .map_err(|error| Failed::io("writing", &path, &error))
 }
 
+/// Whether the helper of the timers is the very file that this process runs.
+fn is_running(root: &Root) -> bool {
+    let of = |path: &Path| digest::Identity::of(path).ok();
+    of(Path::new(OWN)).is_some_and(|own| of(&root.at(CURRENT).join(NAME)) == Some(own))
+}
+
 /// Version of the helper that timers use, if there is one.
 pub(crate) fn version(root: &Root) -> Option<String> {
     let path = root.at(CURRENT).join(NAME);
     if !path.exists() {
         return None;
+    }
+    if is_running(root) {
+        return Some(record::VERSION.to_owned());
     }
     let text = program::run(path.to_str()?, &["--version"]).ok()?;
     text.split_whitespace().nth(1).map(str::to_owned)

@@ -29,7 +29,8 @@ pub(crate) async fn observe(
     root: &Root,
     request: ObserveRequest,
 ) -> Result<ObserveResponse, Failed> {
-    Ledger::load(root)?.remember_programs();
+    let ledger = Ledger::load(root)?;
+    ledger.remember_programs();
     let members =
         futures::future::join_all(request.etcd.iter().map(|query| etcd::fact(root, query)));
     let cas = futures::future::join_all(request.cas.iter().map(|query| ca::fact(root, query)));
@@ -53,7 +54,7 @@ pub(crate) async fn observe(
     });
     let local = task::spawn_blocking({
         let (root, request) = (root.clone(), request.clone());
-        move || look(&root, &request)
+        move || look(&root, &request, &ledger)
     });
     let dials = dial::cut_off(&request.dials);
     let (etcd, cas, issuers, host, units, local, cut_off) =
@@ -90,11 +91,10 @@ fn panicked(error: &JoinError) -> Failed {
 }
 
 /// What needs nothing but files.
-fn look(root: &Root, request: &ObserveRequest) -> Result<ObserveResponse, Failed> {
-    let ledger = Ledger::load(root)?;
+fn look(root: &Root, request: &ObserveRequest, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
     let is_wanted = |name: &String| request.whole_ledger || request.owners.contains(name);
     let others = if request.strangers {
-        stranger::all(root, &ledger)
+        stranger::all(root, ledger)
     } else {
         ObserveResponse::default()
     };
@@ -102,7 +102,7 @@ fn look(root: &Root, request: &ObserveRequest) -> Result<ObserveResponse, Failed
         files: request
             .files
             .iter()
-            .map(|query| file::fact(root, query, &ledger, &request.owners))
+            .map(|query| file::fact(root, query, ledger, &request.owners))
             .collect::<Result<_, _>>()?,
         certificates: request
             .certificates
@@ -113,17 +113,17 @@ fn look(root: &Root, request: &ObserveRequest) -> Result<ObserveResponse, Failed
                 fact
             })
             .collect(),
-        ports: port::facts(&request.ports, &ledger, &request.owners),
+        ports: port::facts(&request.ports, ledger, &request.owners),
         users: request
             .users
             .iter()
-            .map(|name| user(root, &ledger, name))
+            .map(|name| user(root, ledger, name))
             .collect(),
         owners: ledger
             .owners
             .keys()
             .filter(|name| is_wanted(name))
-            .map(|name| owner(&ledger, name))
+            .map(|name| owner(ledger, name))
             .collect(),
         journal: journal::all(root)?
             .into_iter()
