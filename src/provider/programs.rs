@@ -1,11 +1,11 @@
 //! Programs on hosts: the archive from the controller, laid down by the helper.
 
 use host::proto::{InstallHeader, InstallProgram, Link};
-use planner::{archives::Archives, name::NodeKey};
+use planner::{archives::Archives, name::NodeKey, version};
 
 use crate::{
     common::ensured,
-    download::{Architecture, Program, Release},
+    download::{Architecture, Archive, Program, Release},
     executor::Ensure,
     hosts::Hosts,
     report::HostError,
@@ -48,12 +48,35 @@ impl Installation<'_> {
     }
 }
 
-/// Sends the archive, unless the host has what is in it already.
+/// Installs a program, and beside it the `step` CLI that every host gets.
 pub(crate) async fn install(
     hosts: &Hosts,
     key: &NodeKey,
     installation: &Installation<'_>,
 ) -> Result<Installed, HostError> {
+    // A host gets nothing while the program itself cannot be had.
+    fetch(hosts, installation).await?;
+    let step = Installation {
+        program: Program::Step,
+        version: &version::STEP,
+        ..*installation
+    };
+    let (main, step) = tokio::join!(
+        Box::pin(send(hosts, key, installation)),
+        Box::pin(send(hosts, key, &step))
+    );
+    let (main, step) = (main?, step?);
+    Ok(Installed {
+        ensure: main.ensure.or(step.ensure),
+        ..main
+    })
+}
+
+/// The release for the host, and its archive on this machine.
+async fn fetch(
+    hosts: &Hosts,
+    installation: &Installation<'_>,
+) -> Result<(Release, Archive), HostError> {
     let architecture =
         Architecture::from_machine(installation.machine).ok_or_else(|| HostError::Refused {
             why: format!("there are no programs for {}", installation.machine),
@@ -69,6 +92,16 @@ pub(crate) async fn install(
         .downloads
         .archive(&release, installation.archives.wanted(&release).as_ref())
         .await?;
+    Ok((release, archive))
+}
+
+/// Sends the archive, unless the host has what is in it already.
+async fn send(
+    hosts: &Hosts,
+    key: &NodeKey,
+    installation: &Installation<'_>,
+) -> Result<Installed, HostError> {
+    let (release, archive) = fetch(hosts, installation).await?;
     let programs = release
         .programs()
         .into_iter()
@@ -83,6 +116,7 @@ pub(crate) async fn install(
         directory: installation.program.directory(installation.version),
         archive_sha256: archive.sha256.clone(),
         programs: programs.collect(),
+        only_if_present: false,
     };
     let file = tokio::fs::File::open(&archive.path)
         .await
@@ -91,15 +125,23 @@ pub(crate) async fn install(
             source,
         })?;
     let node = hosts.node(key).await?;
-    let response = node
-        .install(header, file)
+    let failed = |source| HostError::Call {
+        key: key.clone(),
+        source: Box::new(source),
+    };
+    let asking = InstallHeader {
+        only_if_present: true,
+        ..header.clone()
+    };
+    let mut response = node
+        .install(asking, tokio::io::empty())
         .await
-        .map_err(|source| HostError::Call {
-            key: key.clone(),
-            source: Box::new(source),
-        })?;
+        .map_err(failed)?;
+    if response.programs.is_empty() {
+        response = node.install(header, file).await.map_err(failed)?;
+    }
     Ok(Installed {
         ensure: ensured(response.outcome()),
-        archive: (architecture.to_string(), archive.sha256),
+        archive: (release.architecture.to_string(), archive.sha256),
     })
 }

@@ -1086,6 +1086,9 @@ pub struct InstallHeader {
     /// Members of the archive to lay down, by path in the archive, with their names in `directory`.
     #[prost(message, repeated, tag = "5")]
     pub programs: ::prost::alloc::vec::Vec<InstallProgram>,
+    /// No archive follows. If the host needs it, nothing is done and the answer names no programs.
+    #[prost(bool, tag = "6")]
+    pub only_if_present: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -51,6 +51,12 @@ pub(crate) fn install(
             programs,
         });
     }
+    if header.only_if_present {
+        return Ok(InstallResponse {
+            outcome: Outcome::NotNeeded.into(),
+            programs: Vec::new(),
+        });
+    }
     let scratch = Scratch::new(&directory)?;
     archive::unpack(header, pieces, &scratch.0)?;
     let programs = header
@@ -284,7 +290,14 @@ impl Scratch {
     /// Lies in the nearest directory that exists, so that nothing is left when it goes.
     fn new(directory: &Path) -> Result<Self, Failed> {
         use std::os::unix::fs::PermissionsExt;
-        let name = directory.file_name().unwrap_or_default().to_string_lossy();
+        // step and step-ca have the same version, and may arrive at the same time.
+        let parts: Vec<_> = directory
+            .iter()
+            .rev()
+            .take(2)
+            .map(|part| part.to_string_lossy())
+            .collect();
+        let name = parts.join("-");
         for ancestor in directory
             .ancestors()
             .skip(1)

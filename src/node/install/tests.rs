@@ -47,6 +47,7 @@ fn header(archive: &[u8], owner: &str) -> InstallHeader {
         }],
     };
     InstallHeader {
+        only_if_present: false,
         owner: owner.to_owned(),
         id: "1".to_owned(),
         directory: "/opt/etcd/3.5.35".to_owned(),
@@ -283,4 +284,13 @@ fn people_get_the_newest_client_of_all_clusters() {
     assert_eq!(install("3.5.9"), "/opt/etcd/3.5.35/etcdctl");
     fs::remove_dir_all(host.root().at("/opt/etcd/3.5.35")).expect("removed by hand");
     assert_eq!(install("3.5.9"), "/opt/etcd/3.5.9/etcdctl");
+}
+
+#[test]
+fn two_programs_of_one_version_are_unpacked_apart() {
+    let opt = tempfile::tempdir().expect("a directory");
+    let [step, ca] = ["step", "step-ca"]
+        .map(|name| Scratch::new(&opt.path().join(name).join("0.30.2")).expect("a place"));
+    drop(step);
+    assert!(ca.0.is_dir());
 }

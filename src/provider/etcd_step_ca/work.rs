@@ -141,25 +141,16 @@ impl CaWork<'_> {
                 .map(|host| host.architecture.clone())
                 .unwrap_or_default()
         };
-        let mut result = Ensure::NotNeeded;
-        for (program, version) in [
-            (Program::StepCa, &version::STEP_CA),
-            (Program::Step, &version::STEP),
-        ] {
-            let config = programs::Installation {
-                owner: &self.owner(),
-                id: &self.desired.id,
-                program,
-                version,
-                machine: &machine,
-                archives: &self.desired.archives,
-            };
-            let installed = programs::install(self.hosts, key, &config).await?;
-            if installed.ensure != Ensure::NotNeeded {
-                result = installed.ensure;
-            }
-        }
-        Ok(result)
+        let installation = programs::Installation {
+            owner: &self.owner(),
+            id: &self.desired.id,
+            program: Program::StepCa,
+            version: &version::STEP_CA,
+            machine: &machine,
+            archives: &self.desired.archives,
+        };
+        let installed = programs::install(self.hosts, key, &installation).await?;
+        Ok(installed.ensure)
     }
 
     /// Carries the keys of the CA from one helper to another, sealed for that one.

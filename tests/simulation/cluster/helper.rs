@@ -222,6 +222,11 @@ impl Node for Helper {
             }
         }
         let header = header.ok_or_else(|| Status::invalid_argument("no header"))?;
+        if header.only_if_present {
+            return self
+                .on_member(|_, _| Ok(wire::InstallResponse::default()))
+                .await;
+        }
         self.on_member(move |world, key| {
             let host = world.host(key);
             owner(host, &header.id)?;

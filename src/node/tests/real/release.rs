@@ -105,6 +105,7 @@ impl Archive {
             })
             .collect();
         InstallHeader {
+            only_if_present: false,
             owner: owner.to_owned(),
             id: id.to_owned(),
             directory,

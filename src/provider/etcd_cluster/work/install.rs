@@ -5,7 +5,6 @@ use host::proto::{control_unit_request::Verb, failure::Kind};
 use planner::{
     etcd_cluster::{self as cluster, Desired, Note, Phase, names},
     name::NodeKey,
-    version,
 };
 
 use super::{ClusterWork, held};
@@ -29,29 +28,17 @@ impl ClusterWork<'_> {
             .host(key)
             .map(|host| host.architecture.clone());
         let machine = machine.unwrap_or_default();
-        let mut result = Ensure::NotNeeded;
-        for (program, version) in [
-            (Program::Etcd, &self.desired.version),
-            (Program::Step, &version::STEP),
-        ] {
-            let config = programs::Installation {
-                owner: &self.owner(),
-                id: &self.desired.id,
-                program,
-                version,
-                machine: &machine,
-                archives: &self.desired.archives,
-            };
-            let installed = programs::install(self.hosts, key, &config).await?;
-            if program == Program::Etcd {
-                let (architecture, sha256) = installed.archive;
-                held(&self.archives).insert(architecture, sha256);
-            }
-            if installed.ensure != Ensure::NotNeeded {
-                result = installed.ensure;
-            }
-        }
-        Ok(result)
+        let installation = programs::Installation {
+            owner: &self.owner(),
+            id: &self.desired.id,
+            program: Program::Etcd,
+            version: &self.desired.version,
+            machine: &machine,
+            archives: &self.desired.archives,
+        };
+        let installed = programs::install(self.hosts, key, &installation).await?;
+        held(&self.archives).extend([installed.archive]);
+        Ok(installed.ensure)
     }
 
     /// The cluster as the host of a node should have it now.
