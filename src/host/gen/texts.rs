@@ -252,7 +252,6 @@ impl Sent for proto::InstalledProgram {
 }
 impl Sent for proto::ControlUnitResponse {
     fn make_printable(&mut self) {
-        self.unit.make_printable();
     }
 }
 impl Sent for proto::RemoveResponse {

@@ -1019,6 +1019,7 @@ pub struct Link {
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TimerHelper {}
+/// systemd reads unit files again if one has changed, after all other items.
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Reload {}
@@ -1154,7 +1155,6 @@ pub mod control_unit_request {
         Restart = 2,
         Enable = 3,
         Disable = 4,
-        EnableAndStart = 5,
         Reload = 6,
     }
     impl Verb {
@@ -1169,7 +1169,6 @@ pub mod control_unit_request {
                 Self::Restart => "RESTART",
                 Self::Enable => "ENABLE",
                 Self::Disable => "DISABLE",
-                Self::EnableAndStart => "ENABLE_AND_START",
                 Self::Reload => "RELOAD",
             }
         }
@@ -1181,7 +1180,6 @@ pub mod control_unit_request {
                 "RESTART" => Some(Self::Restart),
                 "ENABLE" => Some(Self::Enable),
                 "DISABLE" => Some(Self::Disable),
-                "ENABLE_AND_START" => Some(Self::EnableAndStart),
                 "RELOAD" => Some(Self::Reload),
                 _ => None,
             }
@@ -1189,12 +1187,10 @@ pub mod control_unit_request {
     }
 }
 #[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ControlUnitResponse {
     #[prost(enumeration = "Outcome", tag = "1")]
     pub outcome: i32,
-    #[prost(message, optional, tag = "2")]
-    pub unit: ::core::option::Option<UnitFact>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

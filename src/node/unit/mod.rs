@@ -40,7 +40,6 @@ pub(crate) fn control(
     let outcome = order(&request.unit, request.verb(), request.no_block, limit)?;
     Ok(ControlUnitResponse {
         outcome: outcome.into(),
-        unit: Some(one(&request.unit)?),
     })
 }
 
@@ -122,14 +121,13 @@ fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
         Verb::Stop => is_up(before),
         Verb::Enable => !is_enabled,
         Verb::Disable => is_enabled || before.unit_file_state == "enabled-runtime",
-        Verb::EnableAndStart => !(is_enabled && (is_active || (no_block && starts))),
         Verb::Restart | Verb::Reload => true,
     }
 }
 
 /// Whether earlier starts must not count. Only a unit that systemd has in memory has any.
 fn forgets_failures(verb: Verb, before: &UnitFact) -> bool {
-    let starts = matches!(verb, Verb::Start | Verb::Restart | Verb::EnableAndStart);
+    let starts = matches!(verb, Verb::Start | Verb::Restart);
     starts && (before.active_state != "inactive" || before.restarts > 0)
 }
 
@@ -156,7 +154,6 @@ pub(crate) fn order(
         Verb::Restart => &["restart"],
         Verb::Enable => &["enable", "--quiet"],
         Verb::Disable => &["disable", "--quiet"],
-        Verb::EnableAndStart => &["enable", "--now", "--quiet"],
         Verb::Reload => &["reload"],
     };
     let mut arguments = vec!["--no-ask-password"];
@@ -254,8 +251,6 @@ mod tests {
             (Verb::Enable, false, "active", "disabled", true),
             (Verb::Disable, false, "inactive", "", false),
             (Verb::Disable, false, "inactive", "enabled-runtime", true),
-            (Verb::EnableAndStart, false, "active", "disabled", true),
-            (Verb::EnableAndStart, false, "active", "enabled", false),
             (Verb::Restart, false, "active", "enabled", true),
         ] {
             let fact = fact(active_state, unit_file_state);

@@ -185,7 +185,7 @@ impl World {
                 unit.is_up = true;
                 unit.restarts = 0;
             }
-            Verb::Start | Verb::EnableAndStart | Verb::Reload => {
+            Verb::Start | Verb::Reload => {
                 unit.restarts = 0;
                 unit.is_up = true;
             }

@@ -285,7 +285,6 @@ impl Node for Helper {
         }
         Ok(Response::new(wire::ControlUnitResponse {
             outcome: outcome(is_changed),
-            unit: None,
         }))
     }
 
