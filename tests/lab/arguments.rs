@@ -53,7 +53,10 @@ pub(crate) enum Action {
         stages: Vec<String>,
     },
     /// Runs the long stories that `test` leaves out.
-    Soak,
+    Soak {
+        /// Only `seeds` (the simulation) or `stories` (real hosts and programs).
+        stages: Vec<String>,
+    },
     /// Runs OpenTofu with the built provider installed, in the current directory.
     Tofu {
         /// Its arguments.

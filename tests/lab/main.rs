@@ -88,8 +88,8 @@ fn run(action: Action) -> Outcome {
             say!("{}", made.display());
             Ok(ExitCode::SUCCESS)
         }
-        Action::Test { stages } => test(&home, &Stage::named(&stages)?),
-        Action::Soak => test(&home, &[Stage::Soak]),
+        Action::Test { stages } => test(&home, &Stage::named(&Stage::ALL, &stages)?),
+        Action::Soak { stages } => test(&home, &Stage::named(&Stage::LONG, &stages)?),
         Action::Tofu { arguments } => cli(&home, Cli::Tofu, &arguments),
         Action::Terraform { arguments } => cli(&home, Cli::Terraform, &arguments),
         Action::Terragrunt { arguments } => cli(&home, Cli::Terragrunt, &arguments),

@@ -35,6 +35,8 @@ const THREADS_VARIABLE: &str = "RUST_TEST_THREADS";
 
 /// The test target that has a stage of its own.
 const ACCEPTANCE: &str = "acceptance";
+/// The test target whose long run needs an optimised build.
+const SIMULATION: &str = "simulation";
 
 /// Programs that tests need beside etcd and the CA.
 const PROGRAMS: [&str; 4] = ["image-factory", "registry", "terragrunt", "tofu"];
@@ -103,8 +105,10 @@ pub enum Stage {
     Real,
     /// The provider on real hosts.
     Acceptance,
+    /// Ten thousand lives of clusters in the simulation: no part of `cargo lab test`.
+    Seeds,
     /// Stories that take long or need much: no part of `cargo lab test`.
-    Soak,
+    Stories,
 }
 
 impl Stage {
@@ -118,6 +122,9 @@ impl Stage {
         Self::Acceptance,
     ];
 
+    /// The stages of `cargo lab soak`.
+    pub const LONG: [Self; 2] = [Self::Seeds, Self::Stories];
+
     /// Its name on the command line.
     pub fn name(self) -> &'static str {
         match self {
@@ -127,22 +134,29 @@ impl Stage {
             Self::Tests => "tests",
             Self::Real => "real",
             Self::Acceptance => "acceptance",
-            Self::Soak => "soak",
+            Self::Seeds => "seeds",
+            Self::Stories => "stories",
         }
     }
 
-    /// The stages of these names; all for none.
-    pub fn named(names: &[String]) -> Result<Vec<Self>, Error> {
+    /// Those of `all` that have these names; all of them for none.
+    pub fn named(all: &[Self], names: &[String]) -> Result<Vec<Self>, Error> {
         let mut chosen = BTreeSet::new();
         for name in names {
-            let stage = Self::ALL.into_iter().find(|stage| stage.name() == name);
-            chosen.insert(stage.ok_or_else(|| Error::Unknown {
-                name: name.clone(),
-                known: Self::ALL.map(Self::name).join(", "),
+            let stage = all.iter().copied().find(|stage| stage.name() == name);
+            chosen.insert(stage.ok_or_else(|| {
+                Error::Unknown {
+                    name: name.clone(),
+                    known: all
+                        .iter()
+                        .map(|stage| stage.name())
+                        .collect::<Vec<_>>()
+                        .join(", "),
+                }
             })?);
         }
         Ok(if chosen.is_empty() {
-            Self::ALL.into()
+            all.into()
         } else {
             chosen.into_iter().collect()
         })
@@ -182,7 +196,14 @@ impl Stage {
             Self::Acceptance => {
                 workshop.on_machine(findings, Choice::Short, Needs::Hosts, &ACCEPTANCE_PROGRAMS)
             }
-            Self::Soak => {
+            Self::Seeds => {
+                prerequisite::for_builds(workshop.home)?;
+                for program in workspace::optimised_tests(SIMULATION)? {
+                    suite::run(&program, Choice::Long, findings, |command| command)?;
+                }
+                Ok(())
+            }
+            Self::Stories => {
                 let (root, long) = (workshop.root()?, Choice::Long);
                 let programs = [&PROGRAMS[..], &ACCEPTANCE_PROGRAMS, &SOAK_PROGRAMS].concat();
                 // Each whatever came of the others.
@@ -250,7 +271,8 @@ impl Workshop<'_> {
         };
         let mut result = Ok(());
         for program in self.programs()? {
-            if needs_of(program) == needs {
+            let has_own_stage = choice == Choice::Long && program.target == SIMULATION;
+            if needs_of(program) == needs && !has_own_stage {
                 let outcome = suite::run(program, choice, findings, &prepare);
                 result = result.and(outcome);
             }
@@ -338,7 +360,7 @@ pub fn run(home: &Home, stages: &[Stage]) -> Vec<Report> {
         }
     };
     let is_on_machine =
-        |stage: &Stage| matches!(stage, Stage::Real | Stage::Acceptance | Stage::Soak);
+        |stage: &Stage| matches!(stage, Stage::Real | Stage::Acceptance | Stage::Stories);
     thread::scope(|scope| {
         if stages.iter().any(is_on_machine) {
             // A stage that needs something waits for it, and makes and reports anew what failed here.
@@ -371,7 +393,7 @@ mod tests {
 
     #[test]
     fn refuses_a_stage_that_there_is_not() {
-        let error = Stage::named(&["lints".to_owned()]).expect_err("no such stage");
+        let error = Stage::named(&Stage::ALL, &["lints".to_owned()]).expect_err("no such stage");
         assert!(error.to_string().contains("format, build"), "{error}");
     }
 }

@@ -107,6 +107,28 @@ pub(crate) fn binary(binary: &'static str, helper: Option<&Path>) -> Result<Path
 /// The same program as users get it: optimised, and without this machine's paths, which panics and errors of the crypto
 /// library name. It shares nothing with other builds.
 pub(crate) fn released(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
+    let cargo = without_paths(build_one("release", binary, helper)?);
+    program(binary, artifacts(binary, cargo)?)
+}
+
+/// The program of a test target that only computes, optimised as a release is.
+pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
+    // With the same helper as a release, or the provider would be compiled once more.
+    let helper = released(HELPER, None)?;
+    let cargo = build(
+        "release",
+        &["test", "--no-run", "--test", target],
+        Some(&helper),
+    )?;
+    Ok(test_programs(artifacts(target, without_paths(cargo))?))
+}
+
+fn test_programs(made: Vec<Artifact>) -> Vec<TestProgram> {
+    let tests = made.into_iter().filter(|artifact| artifact.profile.test);
+    tests.filter_map(Artifact::tests).collect()
+}
+
+fn without_paths(mut cargo: Command) -> Command {
     let paths = [(cargo_home(), "/cargo"), (repository::root(), "/build")];
     let renamed = |flag| {
         paths
@@ -114,14 +136,14 @@ pub(crate) fn released(binary: &'static str, helper: Option<&Path>) -> Result<Pa
             .map(|(path, name)| format!("{flag}={}={name}", path.display()))
             .join(" ")
     };
-    let mut cargo = build_one("release", binary, helper)?;
+
     cargo
         .env(
             "RUSTFLAGS",
             format!("{FLAGS} {}", renamed("--remap-path-prefix")),
         )
         .env("CFLAGS", renamed("-ffile-prefix-map"));
-    program(binary, artifacts(binary, cargo)?)
+    cargo
 }
 
 /// Compiles everything in the root; gives the programs with tests.
@@ -140,11 +162,7 @@ pub(crate) fn everything(root: &Pristine) -> Result<Vec<TestProgram>, Error> {
     let by_name = by_name.iter().flat_map(|name| ["--test", name]);
     let arguments: Vec<&str> = ["test", "--no-run"].into_iter().chain(by_name).collect();
     made.extend(compile(&arguments, helper)?);
-    Ok(made
-        .into_iter()
-        .filter(|artifact| artifact.profile.test)
-        .filter_map(Artifact::tests)
-        .collect())
+    Ok(test_programs(made))
 }
 
 /// Names of the test targets that a plain `cargo test` leaves out, because they need real programs or hosts.
