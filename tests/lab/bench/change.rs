@@ -92,13 +92,15 @@ pub(super) fn measure(
         let seconds = place.apply(what, &[&with(name, value)])?;
         figures.seconds(what, goal, seconds, floor);
     }
-    let what = "Plan without change of 20 clusters";
-    figures.seconds(
-        what,
-        "2 s",
-        place.plan(what, &[&with("more_clusters", json!(19))])?,
-        None,
+    let (what, twenty) = (
+        "Plan without change of 20 clusters",
+        with("more_clusters", json!(19)),
     );
+    let unread = (
+        "the same with -refresh=false, beside 60 members",
+        place.plan(what, &[&twenty, "-refresh=false"])?,
+    );
+    figures.seconds(what, "2 s", place.plan(what, &[&twenty])?, Some(unread));
     let what = "Status of 20 clusters on 3 hosts";
     let seconds = place.on_call(what, &lab.hosts()[0], &["status"])?;
     figures.seconds(what, "1 s", seconds, None);
