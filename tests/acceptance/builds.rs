@@ -6,7 +6,7 @@ use lab::{Host, HostSpec, Release};
 use tests::{Outcome, Site};
 
 /// Processes of the members and the CA, and the helper that timers run.
-fn running(hosts: &[Host]) -> Result<Vec<String>, Box<dyn std::error::Error>> {
+pub(crate) fn running(hosts: &[Host]) -> Result<Vec<String>, Box<dyn std::error::Error>> {
     let script = "for unit in etcd-demo-1 etcd-demo-2 etcd-demo-3 step-ca; do \
                   systemctl show -P MainPID -P NRestarts $unit; done; readlink /opt/etcd-node/current";
     let seen = hosts

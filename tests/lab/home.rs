@@ -89,6 +89,11 @@ impl Home {
         self.root.join("providers")
     }
 
+    /// Sources and builds of earlier releases, one directory per version.
+    pub(crate) fn releases(&self) -> PathBuf {
+        self.root.join("releases")
+    }
+
     /// Providers of others as a filesystem mirror, built from their sources.
     pub fn upstream_providers(&self) -> PathBuf {
         self.root.join("upstream-providers")

@@ -39,7 +39,7 @@ pub enum Error {
     /// The provider or its helper does not compile.
     #[error(transparent)]
     Compile(#[from] workspace::Error),
-    /// `zip`, `gpg` or `date`.
+    /// `zip`, `gpg`, `git` or another tool.
     #[error(transparent)]
     Run(#[from] command::Error),
     /// A file of the release or of the repository.
@@ -69,6 +69,41 @@ pub fn make(home: &Home, version: Option<&str>, key: Option<&str>) -> Result<Pat
     let directory = repository::root().join("target/dist");
     pack(&provider, &directory, key)?;
     Ok(directory)
+}
+
+/// Version and provider of each release before the version of these sources, built from its commit `Release VERSION`.
+/// Each takes ten minutes or more at first.
+pub fn earlier(home: &Home) -> Result<Vec<(String, PathBuf)>, Error> {
+    prerequisite::for_builds(home)?;
+    let _lock = home.lock("releases")?;
+    let git = |arguments: &[&str]| {
+        command::output(
+            command(&["git"])
+                .args(arguments)
+                .current_dir(repository::root()),
+        )
+    };
+    let log = git(&["log", "--format=%H %s"])?;
+    let commits = log.lines().filter_map(|line| {
+        let (commit, subject) = line.split_once(' ')?;
+        Some((commit, subject.strip_prefix("Release ")?))
+    });
+    let build = |(commit, version): (&str, &str)| {
+        let directory = home.releases().join(version);
+        home::make_directory(&directory)?;
+        let sources = directory.join("sources.tar").display().to_string();
+        git(&["archive", "--output", &sources, commit])?;
+        command::output(command(&["tar", "-xf", &sources]).current_dir(&directory))?;
+        let helper = workspace::earlier(&directory, workspace::HELPER, None)?;
+        Ok((
+            version.to_owned(),
+            workspace::earlier(&directory, PROVIDER, Some(&helper))?,
+        ))
+    };
+    commits
+        .filter(|(_, version)| *version != env!("CARGO_PKG_VERSION"))
+        .map(build)
+        .collect()
 }
 
 /// Packs a built provider with its manifest, checksums and, with a key, their signature into `directory`, which loses

@@ -123,6 +123,17 @@ pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
     Ok(test_programs(artifacts(target, without_paths(cargo))?))
 }
 
+/// A program of the workspace as it was in an earlier release, whose sources are in `directory`.
+pub(crate) fn earlier(
+    directory: &Path,
+    binary: &'static str,
+    helper: Option<&Path>,
+) -> Result<PathBuf, Error> {
+    let mut cargo = build("release", &["build", "--bin", binary], helper)?;
+    cargo.current_dir(directory);
+    program(binary, artifacts(binary, cargo)?)
+}
+
 fn test_programs(made: Vec<Artifact>) -> Vec<TestProgram> {
     let tests = made.into_iter().filter(|artifact| artifact.profile.test);
     tests.filter_map(Artifact::tests).collect()

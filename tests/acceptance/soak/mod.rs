@@ -6,3 +6,4 @@ mod changes;
 mod kms;
 mod other_ca;
 mod random;
+mod releases;
