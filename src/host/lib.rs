@@ -23,7 +23,6 @@ mod pool;
 mod profile;
 mod refusal;
 mod resolve;
-mod secret;
 mod session;
 mod text;
 

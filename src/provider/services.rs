@@ -150,14 +150,13 @@ pub(crate) fn read(config: &Value, diagnostics: &mut Diagnostics) -> Services {
 /// certificate there, and speaks plain HTTP where its URL says so.
 fn with_factory(mut settings: registry::Settings, factory: &Settings) -> registry::Settings {
     let host = factory.url.host();
-    let secret = |secret: &host::Secret| registry::Secret::new(secret.expose());
     if let Some(credentials) = &factory.credentials {
         let credentials = match credentials {
             Credentials::Basic { user, password } => registry::Credentials::Basic {
                 user: user.clone(),
-                password: secret(password),
+                password: password.clone(),
             },
-            Credentials::Token(token) => registry::Credentials::Bearer(secret(token)),
+            Credentials::Token(token) => registry::Credentials::Bearer(token.clone()),
         };
         settings.keychain = settings.keychain.with(host, credentials);
     }
@@ -216,10 +215,10 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
     let user = given(block, "username", "PROXMOX_VE_USERNAME");
     let password = given(block, "password", "PROXMOX_VE_PASSWORD");
     let credentials = match (token, user, password) {
-        (Some(token), _, _) => proxmox::Credentials::Token(token.into()),
+        (Some(token), _, _) => proxmox::Credentials::Token(host::Secret::new(token)),
         (None, Some(user), Some(password)) => proxmox::Credentials::UserPassword {
             user,
-            password: password.into(),
+            password: host::Secret::new(password),
         },
         // An environment without a login is no mistake before a resource needs Proxmox.
         _ if block.is_null() => return None,

@@ -26,7 +26,6 @@ mod name;
 mod pace;
 mod permission;
 mod refusal;
-mod secret;
 mod settings;
 mod source;
 mod storage;

@@ -21,7 +21,6 @@ mod manifest;
 mod progress;
 mod push;
 mod reference;
-mod secret;
 mod source;
 mod tag;
 mod tls;

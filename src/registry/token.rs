@@ -15,10 +15,9 @@ use reqwest::{
 use serde::Deserialize;
 
 use crate::{
-    answer,
+    Secret, answer,
     credentials::Credentials,
     error::{Error, RequestContext},
-    secret::Secret,
 };
 
 /// Life of a token whose answer names none (specification, `expires_in`).

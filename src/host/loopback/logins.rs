@@ -164,7 +164,7 @@ async fn a_refused_login_tells_what_was_tried_and_shows_no_secret() {
     keygen("ed25519", &stranger, "");
     let target = target_with(&sshd, |profile| {
         profile.identities = vec![
-            Identity::Password(Secret::new("hunter2".into())),
+            Identity::Password(Secret::new("hunter2")),
             file(sshd.path().join("absent")),
             file(stranger.clone()),
             Identity::Agent {

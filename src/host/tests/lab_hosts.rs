@@ -222,7 +222,7 @@ async fn recognises_what_sudo_says() {
             with(Release::Bullseye, ops()),
         ],
     );
-    let wrong = |profile: &mut Profile| profile.sudo_password = Some(Secret::new("wrong".into()));
+    let wrong = |profile: &mut Profile| profile.sudo_password = Some(Secret::new("wrong"));
     for host in &lab.hosts()[..2] {
         let without = target(host, |profile| profile.sudo_password = None);
         assert_eq!(

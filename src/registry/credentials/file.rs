@@ -7,7 +7,7 @@ use serde::Deserialize;
 use zeroize::Zeroizing;
 
 use super::Credentials;
-use crate::{reference::Repository, secret::Secret};
+use crate::{Secret, reference::Repository};
 
 /// Docker Hub's key, from the times of the first protocol.
 const DOCKER_HUB: &str = "https://index.docker.io/v1/";

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use tokio::{io::AsyncWriteExt, process::Command, time::timeout};
 
 use super::Credentials;
-use crate::secret::Secret;
+use crate::Secret;
 
 /// A keychain may ask its owner to unlock it; longer than that no user is there.
 const LIMIT: Duration = Duration::from_mins(1);

@@ -115,7 +115,7 @@ fn places(variable: impl Fn(&str) -> Option<PathBuf>) -> Vec<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::secret::Secret;
+    use crate::Secret;
 
     fn found(variables: &[(&str, &str)]) -> Vec<String> {
         let places = places(|name| {

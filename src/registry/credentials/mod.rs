@@ -8,7 +8,7 @@ pub use file::NoFile;
 pub use helper::HelperFailed;
 pub use keychain::Keychain;
 
-use crate::secret::Secret;
+use crate::Secret;
 
 /// A client's login.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! A text that must not be seen: passwords, passphrases, private keys by value.
+//! A text that must not be seen: passwords, passphrases, tokens, private keys by value.
 //!
 //! It can be compared and hashed in memory, because connections are shared by login details; it
 //! is wiped when dropped and has no `Display`.
@@ -8,6 +8,7 @@ use std::{
     hash::{Hash, Hasher},
 };
 
+use serde::{Deserialize, Deserializer};
 use zeroize::Zeroizing;
 
 /// A secret text. `Debug` does not show it.
@@ -16,8 +17,8 @@ pub struct Secret(Zeroizing<String>);
 
 impl Secret {
     /// Takes the text over; the copy here is wiped when dropped.
-    pub fn new(text: String) -> Self {
-        Self(Zeroizing::new(text))
+    pub fn new(text: impl Into<String>) -> Self {
+        Self(Zeroizing::new(text.into()))
     }
 
     /// The text, for the one place that needs it.
@@ -32,15 +33,15 @@ impl Hash for Secret {
     }
 }
 
-impl From<String> for Secret {
-    fn from(text: String) -> Self {
-        Self::new(text)
-    }
-}
-
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(…)")
+    }
+}
+
+impl<'de> Deserialize<'de> for Secret {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer).map(Self::new)
     }
 }
 
@@ -50,6 +51,6 @@ mod tests {
 
     #[test]
     fn a_secret_is_not_printed() {
-        assert!(!format!("{:?}", Secret::new("hunter2".into())).contains("hunter2"));
+        assert!(!format!("{:?}", Secret::new("hunter2")).contains("hunter2"));
     }
 }
