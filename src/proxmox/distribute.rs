@@ -7,9 +7,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::{
-    Client, Compression, ContentKind, Download, Error, Kind, Source, Upload, Volume, Watch,
-};
+use crate::{Client, ContentKind, Download, Error, Kind, Source, Upload, Volume, Watch};
 
 /// A storage as a node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,10 +29,6 @@ pub enum Transfer {
         url: String,
         /// SHA-256 (hex) of what the URL gives.
         sha256: Option<String>,
-        /// How to unpack it.
-        compression: Option<Compression>,
-        /// Whether the URL's server must have a certificate that the node trusts.
-        is_certificate_verified: bool,
         /// Size of the file in the end, where it is known.
         size_bytes: Option<u64>,
     },
@@ -225,8 +219,6 @@ async fn send(
         Transfer::Download {
             url,
             sha256,
-            compression,
-            is_certificate_verified,
             size_bytes,
         } => {
             let download = Download {
@@ -236,8 +228,6 @@ async fn send(
                 file_name: file_name.clone(),
                 url: url.clone(),
                 sha256: sha256.clone(),
-                compression: *compression,
-                is_certificate_verified: *is_certificate_verified,
                 size_bytes: *size_bytes,
                 deadline,
             };

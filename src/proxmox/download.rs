@@ -13,30 +13,6 @@ use crate::{
     refusal::{self, About},
 };
 
-/// How a node unpacks what it fetched. There is none for xz.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Compression {
-    /// `.gz`
-    Gzip,
-    /// `.lzo`
-    Lzo,
-    /// `.zst`
-    Zstd,
-    /// `.bz2`
-    Bzip2,
-}
-
-impl Compression {
-    fn word(self) -> &'static str {
-        match self {
-            Self::Gzip => "gz",
-            Self::Lzo => "lzo",
-            Self::Zstd => "zst",
-            Self::Bzip2 => "bz2",
-        }
-    }
-}
-
 /// What a node is to fetch, and where it puts it.
 #[derive(Clone, Debug)]
 pub struct Download {
@@ -53,10 +29,6 @@ pub struct Download {
     /// SHA-256 (hex) of what the URL gives. With it, a file that is there already is checked and
     /// kept; without it, it is an error.
     pub sha256: Option<String>,
-    /// How to unpack it. Only for [`ContentKind::Iso`].
-    pub compression: Option<Compression>,
-    /// Whether the server of the URL must have a certificate that the node trusts.
-    pub is_certificate_verified: bool,
     /// Size of the file in the end, where it is known: for the progress and the read-back.
     pub size_bytes: Option<u64>,
     /// When to give up.
@@ -126,23 +98,15 @@ impl Client {
             content: Some(*content),
         };
         let name = name::normalise_file_name(file_name);
-        let verified = if download.is_certificate_verified {
-            "1"
-        } else {
-            "0"
-        };
         let mut fields = vec![
             ("content", content.word()),
             ("filename", name.as_str()),
             ("url", download.url.as_str()),
-            ("verify-certificates", verified),
+            ("verify-certificates", "1"),
         ];
         if let Some(sha256) = &download.sha256 {
             fields.push(("checksum", sha256));
             fields.push(("checksum-algorithm", "sha256"));
-        }
-        if let Some(compression) = download.compression {
-            fields.push(("compression", compression.word()));
         }
         let segments = ["nodes", node, "storage", storage, "download-url"];
         let call = Call::new(Method::POST, doing, &segments)

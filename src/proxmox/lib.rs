@@ -37,7 +37,7 @@ mod upload;
 pub use client::Client;
 pub use content::Volume;
 pub use distribute::{Distribution, Outcome, Placed, Target, Transfer, distribute};
-pub use download::{Compression, Download};
+pub use download::Download;
 pub use error::{Error, Kind, Setting};
 pub use fingerprint::{Fingerprint, ParseFingerprintError};
 pub use left::Left;

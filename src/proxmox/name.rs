@@ -10,8 +10,6 @@ pub enum ContentKind {
     Iso,
     /// Disk images to import: `.qcow2`, `.raw`, `.vmdk`, `.ova`.
     Import,
-    /// Container templates: `.tar.gz`, `.tar.xz`, `.tar.zst`, `.tar.bz2`.
-    Template,
 }
 
 impl ContentKind {
@@ -20,7 +18,6 @@ impl ContentKind {
         match self {
             Self::Iso => "iso",
             Self::Import => "import",
-            Self::Template => "vztmpl",
         }
     }
 
@@ -29,7 +26,6 @@ impl ContentKind {
         match self {
             Self::Iso => &[".iso", ".img"],
             Self::Import => &[".qcow2", ".raw", ".vmdk", ".ova"],
-            Self::Template => &[".tar.gz", ".tar.xz", ".tar.zst", ".tar.bz2"],
         }
     }
 
@@ -53,7 +49,7 @@ impl FromStr for ContentKind {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        [Self::Iso, Self::Import, Self::Template]
+        [Self::Iso, Self::Import]
             .into_iter()
             .find(|kind| kind.word() == text)
             .ok_or(())
@@ -106,7 +102,7 @@ pub fn check_file_name(kind: ContentKind, name: &str) -> Result<(), NameError> {
     // Only disk images are told by their case.
     let compared = match kind {
         ContentKind::Import => name.clone(),
-        ContentKind::Iso | ContentKind::Template => name.to_ascii_lowercase(),
+        ContentKind::Iso => name.to_ascii_lowercase(),
     };
     let fits = kind
         .extensions()

@@ -2,12 +2,11 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Write as _},
+    io::Write as _,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use flate2::read::MultiGzDecoder;
 use serde_json::json;
 
 use crate::{
@@ -21,13 +20,12 @@ use crate::{
     task::Task,
 };
 
-const KNOWN: [&str; 7] = [
+const KNOWN: [&str; 6] = [
     "url",
     "content",
     "filename",
     "checksum",
     "checksum-algorithm",
-    "compression",
     "verify-certificates",
 ];
 
@@ -42,7 +40,6 @@ pub(crate) fn start(
     parameters::only(&fields, &KNOWN)?;
     name::check(&fields)?;
     check_url(&fields)?;
-    parameters::one_of(&fields, "compression", &["gz", "lzo", "zst", "bz2"])?;
     let path = format!("/storage/{storage}");
     cluster.require_any(subject, &path, &["Datastore.AllocateTemplate"])?;
     cluster.require_network(subject, node)?;
@@ -95,14 +92,6 @@ async fn fetch(
 ) -> Result<(), String> {
     let target = &place.path;
     let url = &fields["url"];
-    if let Some(compression) = fields.get("compression") {
-        if place.content != "iso" {
-            return Err(format!("decompression not supported for {}", place.content));
-        }
-        if compression != "gz" {
-            return Err("no decompression method found".to_owned());
-        }
-    }
     let wanted = fields.get("checksum").zip(fields.get("checksum-algorithm"));
     task.say(format!("downloading {url} to {}", target.display()));
     if target.is_file() {
@@ -148,18 +137,8 @@ async fn fetch(
         }
         task.say("calculating checksum...OK, checksum verified");
     }
-    if fields.contains_key("compression") {
-        let unpacked = Temporary(PathBuf::from(format!(
-            "{}.tmp_dcom.{}",
-            target.display(),
-            task.upid.pid
-        )));
-        unpack(&temporary.0, &unpacked.0).map_err(|error| error.to_string())?;
-        fs::rename(&unpacked.0, target).map_err(|error| error.to_string())?;
-    } else {
-        fs::rename(&temporary.0, target)
-            .map_err(|error| format!("unable to rename temporary file: {error}"))?;
-    }
+    fs::rename(&temporary.0, target)
+        .map_err(|error| format!("unable to rename temporary file: {error}"))?;
     cluster.hide(target);
     task.say(format!(
         "download of '{url}' to '{}' finished",
@@ -176,12 +155,6 @@ impl Drop for Temporary {
         // It has its name by now, or never came to be.
         let _ = fs::remove_file(&self.0);
     }
-}
-
-fn unpack(from: &Path, to: &Path) -> io::Result<()> {
-    let mut unpacked = MultiGzDecoder::new(File::open(from)?);
-    io::copy(&mut unpacked, &mut File::create(to)?)?;
-    Ok(())
 }
 
 /// What `wget --progress=dot:giga` does and writes.

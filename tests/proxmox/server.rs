@@ -60,7 +60,7 @@ impl Server {
             .thread_name("proxmox-server")
             .enable_all()
             .build()?;
-        let fetch = fetcher(spec.download_ca.as_deref())?;
+        let fetch = fetcher()?;
         let insecure = reqwest::Client::builder()
             .no_proxy()
             .tls_danger_accept_invalid_certs(true)
@@ -403,14 +403,9 @@ impl std::fmt::Debug for Server {
 }
 
 /// How nodes fetch: with the system's roots and the given one, never through a proxy.
-fn fetcher(ca_pem: Option<&str>) -> Result<reqwest::Client, Box<dyn Error + Send + Sync>> {
-    use rustls::pki_types::{CertificateDer, pem::PemObject};
-
+fn fetcher() -> Result<reqwest::Client, Box<dyn Error + Send + Sync>> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    if let Some(pem) = ca_pem {
-        roots.add(CertificateDer::from_pem_slice(pem.as_bytes())?)?;
-    }
     let tls = rustls::ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)

@@ -31,8 +31,6 @@ pub struct Spec {
     pub directory: Option<PathBuf>,
     /// Port of the first node on 127.0.0.1, the others follow; any free ports for 0.
     pub port: u16,
-    /// PEM of a CA that the nodes trust when they fetch something, besides the system's.
-    pub download_ca: Option<String>,
 }
 
 /// A storage.
@@ -194,7 +192,6 @@ impl Default for Spec {
             is_removing_failed_copies: true,
             directory: None,
             port: 0,
-            download_ca: None,
         }
     }
 }

@@ -169,8 +169,6 @@ async fn nodes_fetch_by_themselves_and_replace_when_asked() -> Outcome {
     let transfer = Transfer::Download {
         url: files.url("x.iso"),
         sha256: Some(sha256(b"content")),
-        compression: None,
-        is_certificate_verified: true,
         size_bytes: Some(7),
     };
     let mut wanted = distribution(&LOCAL, transfer);

@@ -1,11 +1,8 @@
 //! Files that a node fetches by itself.
 
-use std::{
-    io::Write as _,
-    sync::{Arc, Mutex},
-};
+use std::sync::{Arc, Mutex};
 
-use proxmox::{Client, Compression, ContentKind, Download, Error, Kind, Volume, Watch};
+use proxmox::{Client, ContentKind, Download, Error, Kind, Volume, Watch};
 use proxmox_server::{Files, TaskEnd};
 
 use crate::support::{Outcome, client, later, noise, read, server, sha256, told};
@@ -18,8 +15,6 @@ fn download(url: String) -> Download {
         file_name: "x.iso".to_owned(),
         url,
         sha256: None,
-        compression: None,
-        is_certificate_verified: true,
         size_bytes: None,
         deadline: later(),
     }
@@ -144,27 +139,4 @@ async fn a_download_that_breaks_leaves_nothing() -> Outcome {
     );
     assert!(server.files().is_empty());
     Ok(())
-}
-
-#[tokio::test]
-async fn a_packed_image_is_unpacked_on_the_node() -> Outcome {
-    let server = server();
-    let packed = pack(b"content")?;
-    let files = Files::new(&packed).await?;
-    let mut wanted = download(files.url("x.img.gz"));
-    wanted.file_name = "x.img".to_owned();
-    wanted.sha256 = Some(sha256(&packed));
-    wanted.compression = Some(Compression::Gzip);
-    fetch(&client(&server), &wanted).await?;
-    assert_eq!(
-        read(&server.path("pve02", "local", "iso", "x.img")),
-        b"content"
-    );
-    Ok(())
-}
-
-fn pack(bytes: &[u8]) -> std::io::Result<Vec<u8>> {
-    let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    packer.write_all(bytes)?;
-    packer.finish()
 }

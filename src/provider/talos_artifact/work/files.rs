@@ -130,8 +130,6 @@ impl ArtifactWork<'_> {
         let transfer = Transfer::Download {
             url: url.clone(),
             sha256: Some(wanted.sha256.clone()),
-            compression: None,
-            is_certificate_verified: true,
             size_bytes: Some(wanted.size_bytes),
         };
         if let Err(fault) = self.place(place, transfer, replaces).await {
