@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use reqwest::{Method, Url, header, redirect};
+use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -106,6 +107,12 @@ impl Client {
                 result => return result,
             }
         }
+    }
+
+    /// The same, with the data of its answer.
+    pub(crate) async fn get<T: DeserializeOwned>(&self, call: &Call<'_>) -> Result<T, Error> {
+        let data = self.read(call).await?.read();
+        data.map_err(|kind| self.error(&call.doing, call.node, kind))
     }
 
     /// A call that changes something: repeated only if no connection came about.

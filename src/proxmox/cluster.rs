@@ -26,11 +26,7 @@ impl Client {
             "tell which cluster it is",
             &["nodes", "localhost", "certificates", "info"],
         );
-        let certificates: Vec<Certificate> = self
-            .read(&call)
-            .await?
-            .read()
-            .map_err(|kind| self.error(call.doing, None, kind))?;
+        let certificates: Vec<Certificate> = self.get(&call).await?;
         let is_ca = |certificate: &Certificate| certificate.filename.as_deref() == Some(CLUSTER_CA);
         let ca = certificates.into_iter().find(is_ca);
         Ok(ca.and_then(|certificate| certificate.fingerprint))

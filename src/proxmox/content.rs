@@ -45,10 +45,7 @@ impl Client {
         if let Some(content) = content {
             call = call.query(&[("content", content.word())]);
         }
-        let answer = self.read(&call).await?;
-        answer
-            .read()
-            .map_err(|kind| self.error(call.doing, Some(node), kind))
+        self.get(&call).await
     }
 
     /// The file, or `None` if the storage answers and does not list it.

@@ -66,11 +66,7 @@ impl Client {
         )
         .query(&[("path", path)]);
         // The value says whether a privilege is inherited further down, not whether it is there.
-        let mut found: BTreeMap<String, BTreeMap<String, Value>> =
-            self.read(&call)
-                .await?
-                .read()
-                .map_err(|kind| self.error(call.doing, None, kind))?;
+        let mut found: BTreeMap<String, BTreeMap<String, Value>> = self.get(&call).await?;
         Ok(found.remove(path).unwrap_or_default().into_keys().collect())
     }
 

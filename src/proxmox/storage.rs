@@ -97,10 +97,7 @@ impl Client {
             storage,
             content: None,
         });
-        let answer = self.read(&call).await?;
-        answer
-            .read()
-            .map_err(|kind| self.error(call.doing, Some(node), kind))
+        self.get(&call).await
     }
 
     /// Names of the cluster's nodes.
@@ -113,11 +110,7 @@ impl Client {
             node: String,
         }
         let call = Call::get("list the nodes", &["nodes"]);
-        let nodes: Vec<Node> = self
-            .read(&call)
-            .await?
-            .read()
-            .map_err(|kind| self.error(call.doing, None, kind))?;
+        let nodes: Vec<Node> = self.get(&call).await?;
         Ok(nodes.into_iter().map(|node| node.node).collect())
     }
 }

@@ -115,10 +115,7 @@ impl Client {
             &["nodes", upid.node(), "tasks", upid.as_str(), "status"],
         )
         .of_node(upid.node());
-        self.read(&call)
-            .await?
-            .read()
-            .map_err(|kind| self.error(call.doing, Some(upid.node()), kind))
+        self.get(&call).await
     }
 
     async fn ended(&self, upid: &Upid, exit: Option<String>) -> Result<Finished, Error> {
@@ -184,11 +181,7 @@ impl Client {
     /// Tasks of this kind that the login may see and that still run, on any node.
     pub(crate) async fn running_tasks(&self, kind: &str) -> Result<Vec<Upid>, Error> {
         let call = Call::get("list the tasks", &["cluster", "tasks"]);
-        let tasks: Vec<Listed> = self
-            .read(&call)
-            .await?
-            .read()
-            .map_err(|kind| self.error(call.doing, None, kind))?;
+        let tasks: Vec<Listed> = self.get(&call).await?;
         Ok(tasks
             .into_iter()
             .filter(|task| task.kind == kind && task.endtime.is_none())
