@@ -10,9 +10,7 @@ use host::{
     },
 };
 use planner::{
-    backup::{
-        BackupName, Destination, Encryption, Listed, MANIFEST_FORMAT, Manifest, Sealed, folder,
-    },
+    backup::{BackupName, Destination, Encryption, Listed, Manifest, folder},
     etcd_backup_schedule::{Cluster, once},
     etcd_cluster::server_name,
     name::NodeKey,
@@ -283,21 +281,12 @@ async fn receive(
 
 fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
     Manifest {
-        format: MANIFEST_FORMAT,
-        written_by: env!("CARGO_PKG_VERSION").to_owned(),
-        cluster: cluster.name.to_string(),
-        cluster_id: cluster.id.clone(),
         client_name: cluster.client_name.clone(),
-        member: source.node,
-        taken_ms: now_ms(),
         etcd_version: source.version,
         revision_at_least: source.revision,
-        keys: None,
         // Parts are as large as this demands.
         size: source.size.min(MOST),
-        sha256: String::new(),
-        object_size: 0,
-        sealed: Sealed::Recipients(Vec::new()),
         limits: source.limits.into_iter().collect(),
+        ..Manifest::draft(cluster.name.as_str(), &cluster.id, &source.node, now_ms())
     }
 }

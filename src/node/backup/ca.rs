@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use aws_lc_rs::digest::{SHA256, digest};
-use planner::backup::{Job, MANIFEST_FORMAT, Manifest, Sealed, Secrets, folder};
+use planner::backup::{Job, Manifest, Secrets, folder};
 use store::Places;
 use tokio::sync::mpsc;
 
@@ -12,7 +12,7 @@ use super::{
     job, report,
     run::{BASE, Done, directory, of_store, open},
 };
-use crate::{ca, clock, failure::Failed, ledger::Ledger, proto::failure::Kind, record, root::Root};
+use crate::{ca, clock, failure::Failed, ledger::Ledger, proto::failure::Kind, root::Root};
 
 /// Saves the CA in `ca_directory` as a tar archive, in the same form as a snapshot: its checksum comes at its end, which
 /// tar does not read.
@@ -88,7 +88,15 @@ pub(super) async fn attempt(
     }
     drop((sender, packed));
     let credentials = secrets.writing.as_ref();
-    let draft = draft(job, taken_ms, size);
+    let draft = Manifest {
+        size,
+        ..Manifest::draft(
+            job.cluster.as_str(),
+            &job.cluster_id,
+            job.node.as_str(),
+            taken_ms,
+        )
+    };
     let written = store::back_up(
         places,
         job.name.as_str(),
@@ -127,25 +135,5 @@ async fn is_there(places: &Places<'_>, folder: &str, object: &str) -> Result<boo
             Ok(!found.is_empty())
         }
         _ => Ok(std::path::Path::new(object).exists()),
-    }
-}
-
-fn draft(job: &Job, taken_ms: i64, size: u64) -> Manifest {
-    Manifest {
-        format: MANIFEST_FORMAT,
-        written_by: record::VERSION.to_owned(),
-        cluster: job.cluster.to_string(),
-        cluster_id: job.cluster_id.clone(),
-        client_name: String::new(),
-        member: job.node.to_string(),
-        taken_ms,
-        etcd_version: String::new(),
-        revision_at_least: 0,
-        keys: None,
-        size,
-        sha256: String::new(),
-        object_size: 0,
-        sealed: Sealed::Recipients(Vec::new()),
-        limits: std::collections::BTreeMap::new(),
     }
 }

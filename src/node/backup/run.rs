@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use planner::{
-    backup::{BackupName, Credentials, Job, MANIFEST_FORMAT, Manifest, Sealed, Secrets, folder},
+    backup::{BackupName, Credentials, Job, Manifest, Secrets, folder},
     name::Name,
 };
 use store::{Bucket, Directory, Places, Written};
@@ -23,7 +23,6 @@ use crate::{
     failure::Failed,
     lock,
     proto::{BackUpRequest, BackUpResponse, failure::Kind},
-    record,
     root::Root,
     space,
 };
@@ -361,9 +360,21 @@ async fn take(
         directory: directory.as_ref(),
     };
     let (sender, snapshot) = mpsc::channel(PIECES);
+    let keys = source::count_keys(root, &source.query, source.fact.revision).await;
+    let about = source.about(root, &job.configuration_file);
     let draft = Manifest {
-        keys: source::count_keys(root, &source.query, source.fact.revision).await,
-        ..draft(root, job, source, clock::now_ms())
+        client_name: job.client_name.clone(),
+        etcd_version: about.version,
+        revision_at_least: about.revision,
+        keys,
+        size: about.size,
+        limits: about.limits.into_iter().collect(),
+        ..Manifest::draft(
+            job.cluster.as_str(),
+            &job.cluster_id,
+            &about.node,
+            clock::now_ms(),
+        )
     };
     let (read, written) = tokio::join!(
         snapshot::read(root, source, sender, |piece| piece),
@@ -384,27 +395,5 @@ async fn take(
             Err(beside(of_store(error), Some(&place)))
         }
         None => Ok(written),
-    }
-}
-
-/// What is known of a backup before it is taken.
-fn draft(root: &Root, job: &Job, source: &Source, taken_ms: i64) -> Manifest {
-    let about = source.about(root, &job.configuration_file);
-    Manifest {
-        format: MANIFEST_FORMAT,
-        written_by: record::VERSION.to_owned(),
-        cluster: job.cluster.to_string(),
-        cluster_id: job.cluster_id.clone(),
-        client_name: job.client_name.clone(),
-        member: about.node,
-        taken_ms,
-        etcd_version: about.version,
-        revision_at_least: about.revision,
-        keys: None,
-        size: about.size,
-        sha256: String::new(),
-        object_size: 0,
-        sealed: Sealed::Recipients(Vec::new()),
-        limits: about.limits.into_iter().collect(),
     }
 }

@@ -44,6 +44,30 @@ pub struct Manifest {
     pub limits: BTreeMap<String, u64>,
 }
 
+impl Manifest {
+    /// What is known of every backup before it is taken. The store adds sizes, checksum and encryption when it has
+    /// written it.
+    pub fn draft(cluster: &str, cluster_id: &str, member: &str, taken_ms: i64) -> Self {
+        Self {
+            format: FORMAT,
+            written_by: env!("CARGO_PKG_VERSION").to_owned(),
+            cluster: cluster.to_owned(),
+            cluster_id: cluster_id.to_owned(),
+            client_name: String::new(),
+            member: member.to_owned(),
+            taken_ms,
+            etcd_version: String::new(),
+            revision_at_least: 0,
+            keys: None,
+            size: 0,
+            sha256: String::new(),
+            object_size: 0,
+            sealed: Sealed::Recipients(Vec::new()),
+            limits: BTreeMap::new(),
+        }
+    }
+}
+
 /// Encryption of a snapshot. It is an `age` file in both cases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

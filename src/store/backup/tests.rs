@@ -1,9 +1,7 @@
-use std::collections::BTreeMap;
-
 use aws_lc_rs::digest::{SHA256, digest};
 use cloud::{Cloud, Fault};
 use futures::future::join_all;
-use planner::backup::{MANIFEST_FORMAT, S3, complete};
+use planner::backup::{S3, complete};
 
 use super::*;
 
@@ -11,23 +9,7 @@ use super::*;
 const LARGE: usize = 6 << 20;
 
 fn draft() -> Manifest {
-    Manifest {
-        format: MANIFEST_FORMAT,
-        written_by: "0.1.0".to_owned(),
-        cluster: "k8s".to_owned(),
-        cluster_id: "0123456789abcdef".to_owned(),
-        client_name: String::new(),
-        member: "1".to_owned(),
-        taken_ms: 1_797_845_400_000,
-        etcd_version: "3.5.35".to_owned(),
-        revision_at_least: 7,
-        keys: None,
-        size: 0,
-        sha256: String::new(),
-        object_size: 0,
-        sealed: Sealed::Recipients(Vec::new()),
-        limits: BTreeMap::new(),
-    }
+    Manifest::draft("k8s", "0123456789abcdef", "1", 1_797_845_400_000)
 }
 
 /// Backs up what comes in these pieces.
