@@ -6,6 +6,7 @@
 use std::{fmt::Display, io, path::Path};
 
 use prost::Message;
+pub(crate) use store::chain;
 use tonic::{Code, Status};
 
 use crate::proto::{Failure, failure::Kind};
@@ -129,20 +130,6 @@ impl From<Failed> for Status {
         let message = failed.0.message.clone();
         Self::with_details(code, message, failed.0.encode_to_vec().into())
     }
-}
-
-/// An error with everything behind it, outermost first: libraries say little in their own text.
-pub(crate) fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        source = cause.source();
-    }
-    text
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use planner::{
     name::NodeKey,
     problem::{Place, Problems},
 };
+pub(crate) use store::chain;
 use tf_plugin::{Diagnostic, Diagnostics, Path};
 
 use crate::{
@@ -198,20 +199,6 @@ pub(crate) fn at(diagnostic: Diagnostic, place: Option<Path>) -> Diagnostic {
         Some(place) => diagnostic.at(place),
         None => diagnostic,
     }
-}
-
-/// An error with all its causes: "a: b: c".
-pub(crate) fn chain(error: &dyn StdError) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        source = cause.source();
-    }
-    text
 }
 
 /// A fragment with a capital at its beginning and a full stop at its end.

@@ -84,7 +84,7 @@ impl Error {
             (SdkError::ServiceError(_) | SdkError::ResponseError(_), None) => {
                 format!("it answers with status {status}")
             }
-            _ => causes(error),
+            _ => chain(error),
         };
         Self::new(kind, doing, why)
     }
@@ -133,7 +133,7 @@ impl Answer for aws_smithy_runtime_api::http::Response {
 }
 
 fn names_credentials(error: &dyn StdError) -> bool {
-    let text = causes(error).to_lowercase();
+    let text = chain(error).to_lowercase();
     text.contains("credential") || text.contains("identity")
 }
 
@@ -180,8 +180,8 @@ pub(crate) fn kind(code: &str, status: u16) -> Kind {
     }
 }
 
-/// An error and all behind it, the outermost first, each once.
-fn causes(error: &dyn StdError) -> String {
+/// An error with all its causes, the outermost first, each once: libraries say little in their own text.
+pub fn chain(error: &dyn StdError) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(cause) = source {
