@@ -85,6 +85,10 @@ pub struct Config {
 
 /// A cluster as it should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is independent of the others"
+)]
 pub struct Desired {
     /// Its name.
     pub name: Name,
@@ -140,8 +144,8 @@ pub struct Desired {
     pub issuer: Issuer,
     /// The former CA, if it is another one. A change that begins knows it.
     pub former_issuer: Option<Issuer>,
-    /// The former `trusted_roots`, if they are others. A change that begins knows them.
-    pub former_roots: Option<Roots>,
+    /// The change that begins has other `trusted_roots` than the last one.
+    pub has_new_roots: bool,
     /// Both CAs, on the way from one to the other.
     pub overlap: Option<Overlap>,
     /// What it puts up with on that way; none if it is on none.
@@ -240,7 +244,7 @@ impl Desired {
             former_places: BTreeMap::new(),
             issuer,
             former_issuer: None,
-            former_roots: None,
+            has_new_roots: false,
             overlap: None,
             passage: None,
             trust: if config.takes_over {
@@ -307,9 +311,10 @@ impl Desired {
 
     /// The roots by which the helper checks its member. New `trusted_roots` are not on the host when their change begins.
     pub fn checking_path(&self) -> String {
-        match self.former_roots {
-            Some(_) if self.overlap.is_none() => self.issuer.root_path(),
-            _ => self.trusted_path(),
+        if self.has_new_roots && self.overlap.is_none() {
+            self.issuer.root_path()
+        } else {
+            self.trusted_path()
         }
     }
 

@@ -288,7 +288,7 @@ pub(super) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
         .keys()
         .filter(|key| observed.host(key).is_some());
     // Without trusted_roots the way of one apply is taken, which needs nothing of a lost CA.
-    if path.is_some() && (desired.former_roots.is_some() || seen.any(is_behind)) {
+    if path.is_some() && (desired.has_new_roots || seen.any(is_behind)) {
         problems.error(
             &["trusted_roots"],
             "trusted_roots and the CA cannot change in one apply",
@@ -695,7 +695,7 @@ mod tests {
             .trusted_roots
             .0
             .insert("beef".to_owned(), "root".to_owned());
-        wanted.former_roots = Some(before.trusted_roots.clone());
+        wanted.has_new_roots = true;
         let (mut seen, mut problems) = (observed(&before), Problems::default());
         lose(&mut seen, "3");
         check_roots(&wanted, &seen, &mut problems);

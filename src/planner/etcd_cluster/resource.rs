@@ -99,8 +99,7 @@ impl OnHosts for Desired {
             self.renew_trigger.is_some() && self.renew_trigger != before.renew_trigger;
         let is_other = before.issuer.name != self.issuer.name;
         self.former_issuer = is_other.then(|| before.issuer.clone());
-        self.former_roots =
-            (before.trusted_roots != self.trusted_roots).then(|| before.trusted_roots.clone());
+        self.has_new_roots = before.trusted_roots != self.trusted_roots;
         self.was_kept = before.trust == Trust::Kept && self.trust == Trust::Issuer;
         self.adoption.converges |= takeover::is_next_change(before, &self);
         self
@@ -166,7 +165,7 @@ impl OnHosts for Desired {
                 ..restore
             }),
             former_issuer: None,
-            former_roots: None,
+            has_new_roots: false,
             is_renewed: false,
             adoption: Adoption::default(),
             was_kept: false,

@@ -114,7 +114,7 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
     }
     // Links follow the new roots when the state does: not while a host is away.
     let is_everywhere = hosts.keys().all(|key| ran.seen.host(key).is_some());
-    if ran.result.is_ok() && desired.former_roots.is_some() && is_everywhere {
+    if ran.result.is_ok() && desired.has_new_roots && is_everywhere {
         ran.result = other_ca::clean(&job, &ran.seen)
             .await
             .map_err(Error::Observe);
