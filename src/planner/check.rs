@@ -19,6 +19,12 @@ pub enum Stage {
     Removal,
 }
 
+/// A creation is planned, or about to begin.
+pub(crate) const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
+
+/// The same, or a change is about to begin.
+pub(crate) const ALL_WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::Change];
+
 /// One check of a resource whose facts are a `V`.
 pub(crate) struct Check<V: 'static> {
     pub(crate) stages: &'static [Stage],

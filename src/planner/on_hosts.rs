@@ -7,7 +7,7 @@ use std::{
 
 use crate::{
     check::Stage,
-    creation::{forgotten, unfinished},
+    creation::{forgotten, goes_on, unfinished},
     facts::Fact,
     name::{Name, NodeKey},
     node::Node,
@@ -207,6 +207,12 @@ impl<D: OnHosts> View<D> {
         let begun = || unfinished(&self.seen.hosts).map(|journal| journal.id.as_str());
         self.replaced.as_deref().or_else(begun)
     }
+}
+
+/// Warns that an unfinished creation of the same configuration is resumed.
+pub(crate) fn warn_resumed<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    let (name, config) = (view.wanted.name(), view.wanted.creation_fingerprint());
+    goes_on(D::WHAT, name, &view.seen.hosts, &config, problems);
 }
 
 /// Refuses hosts where another resource has the name.

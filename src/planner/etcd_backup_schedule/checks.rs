@@ -4,8 +4,7 @@ use super::{desired::Desired, findings::record};
 use crate::{
     admission,
     backup::job_file,
-    check::{self, Check, Stage, row},
-    creation,
+    check::{self, ALL_WRITES, CREATIONS, Check, Stage, row},
     on_hosts::{self, OnHosts as _},
     place,
     problem::Problems,
@@ -19,18 +18,12 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
-const ALL_WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::Change];
-
 const CHECKS: [Check<View>; 8] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan: the same apply may make the new machine.
     row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
-    row(CREATIONS, |view, problems| {
-        let (name, config) = (&view.wanted.name, view.wanted.creation_fingerprint());
-        creation::goes_on(Desired::WHAT, name, &view.seen.hosts, &config, problems);
-    }),
+    row(CREATIONS, on_hosts::warn_resumed),
     // Hosts may have changed since the plan.
     row(ALL_WRITES, |view, problems| {
         for (key, node) in &view.wanted.nodes {

@@ -3,10 +3,8 @@
 use super::desired::Desired;
 use crate::{
     admission,
-    check::{self, Check, Stage, row},
-    creation,
-    on_hosts::{self, OnHosts as _},
-    place,
+    check::{self, ALL_WRITES, CREATIONS, Check, Stage, row},
+    on_hosts, place,
     problem::Problems,
 };
 
@@ -18,18 +16,12 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
-const ALL_WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::Change];
-
 const CHECKS: [Check<View>; 9] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan: the same apply may make the new machine.
     row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
-    row(CREATIONS, |view, problems| {
-        let (name, config) = (&view.wanted.name, view.wanted.creation_fingerprint());
-        creation::goes_on(Desired::WHAT, name, &view.seen.hosts, &config, problems);
-    }),
+    row(CREATIONS, on_hosts::warn_resumed),
     // Hosts may have changed since the plan.
     row(ALL_WRITES, is_free),
     row(ALL_WRITES, can_read),

@@ -25,7 +25,7 @@ use super::{
     warnings::warnings,
 };
 use crate::{
-    check::{self, Check, Stage, row},
+    check::{self, CREATIONS, Check, Stage, row},
     creation,
     facts::{Fact, HostFacts},
     name::NodeKey,
@@ -49,7 +49,6 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 }
 
 const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
-const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 
 const CHECKS: [Check<View>; 30] = [
@@ -159,10 +158,7 @@ const CHECKS: [Check<View>; 30] = [
             );
         }
     }),
-    row(CREATIONS, |view, problems| {
-        let (name, config) = (&view.wanted.name, view.wanted.fingerprint());
-        creation::goes_on("cluster", name, &view.seen.hosts, &config, problems);
-    }),
+    row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
         let left = leftovers(&view.wanted, &view.seen);
         settle(&view.wanted, &left, &view.answers.left, problems);

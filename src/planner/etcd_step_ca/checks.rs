@@ -5,7 +5,7 @@ use super::{
     render::file as unit_file, root::other_root, warnings::warnings,
 };
 use crate::{
-    check::{self, Check, Stage, row},
+    check::{self, CREATIONS, Check, Stage, row},
     creation, on_hosts,
     problem::Problems,
 };
@@ -18,8 +18,6 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
-
 const CHECKS: [Check<View>; 12] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
@@ -29,10 +27,7 @@ const CHECKS: [Check<View>; 12] = [
     row(CREATIONS, |view, problems| {
         admit(&view.wanted, &view.seen, view.own_id(), problems);
     }),
-    row(CREATIONS, |view, problems| {
-        let (name, config) = (&view.wanted.name, view.wanted.fingerprint());
-        creation::goes_on("CA", name, &view.seen.hosts, &config, problems);
-    }),
+    row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
         earlier(&view.wanted, &view.seen, problems);
     }),
