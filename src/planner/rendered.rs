@@ -42,9 +42,14 @@ impl RenderedFile {
     pub fn unit(name: &str, content: String) -> Self {
         Self {
             unit: true,
-            ..Self::public(format!("/etc/systemd/system/{name}"), content)
+            ..Self::public(unit_path(name), content)
         }
     }
+}
+
+/// Path of the file of a unit.
+pub fn unit_path(name: &str) -> String {
+    format!("/etc/systemd/system/{name}")
 }
 
 /// SHA-256, lower-case hex.

@@ -13,7 +13,7 @@ use crate::{
     item::Item,
     name::{Name, NodeKey},
     place::parents,
-    rendered::RenderedFile,
+    rendered::{RenderedFile, unit_path},
     renewal::{TIMER_HELPER, sandbox},
 };
 
@@ -148,6 +148,15 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     files
 }
 
+/// Paths of the units that an earlier configuration may have left.
+fn unwanted(desired: &Desired, key: &NodeKey) -> Vec<String> {
+    if rehearsal(desired, key).is_some() {
+        return Vec::new();
+    }
+    let stem = unit_path(&REHEARSAL.unit(&desired.name));
+    vec![format!("{stem}.timer"), format!("{stem}.service")]
+}
+
 /// It reads the key of the cluster's user, so it is root, and may write where backups and their records lie alone.
 fn service_file(desired: &Desired, duty: Duty, rehearses: bool) -> String {
     let Duty {
@@ -221,13 +230,7 @@ pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
         .collect();
     items.push(Item::TimerHelper);
     // Before the job is written: while that is the former one, the next plan asks for all of this again.
-    if rehearsal(desired, key).is_none() {
-        items.extend(
-            REHEARSAL
-                .files(desired, key, "")
-                .map(|file| Item::Absent(file.path)),
-        );
-    }
+    items.extend(unwanted(desired, key).into_iter().map(Item::Absent));
     items.extend(files(desired, key).into_iter().map(Item::File));
     items.push(Item::Reload);
     items

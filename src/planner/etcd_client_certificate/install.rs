@@ -6,7 +6,7 @@ use crate::{
     etcd_cluster::{Role, Subject, common_name, names, split_sans},
     item::Item,
     place::parents,
-    rendered::RenderedFile,
+    rendered::{RenderedFile, unit_path},
     renewal::Renewal,
 };
 
@@ -74,17 +74,15 @@ pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
 
 /// Paths of the units that an earlier configuration may have left.
 pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
-    let mut paths = Vec::new();
+    let mut units = Vec::new();
     if !desired.has_timers {
-        paths.push(format!(
-            "/etc/systemd/system/{}.timer",
-            renewal_stem(desired)
-        ));
+        units.push(format!("{}.timer", renewal_stem(desired)));
     }
     if desired.reload_unit.is_none() {
-        paths.extend(reload(desired, "").into_iter().rev().map(|file| file.path));
+        let stem = reload_stem(desired);
+        units.extend([format!("{stem}.path"), format!("{stem}.service")]);
     }
-    paths
+    units.iter().map(|unit| unit_path(unit)).collect()
 }
 
 /// The unit that renews may start nothing, so systemd itself looks for new certificates.

@@ -3,7 +3,7 @@
 use super::{desired::Desired, names};
 use crate::{
     name::{Name, NodeKey},
-    rendered::RenderedFile,
+    rendered::{RenderedFile, unit_path},
     renewal::{TIMER_HELPER, sandbox},
 };
 
@@ -59,18 +59,14 @@ pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     vec![timer, service]
 }
 
-/// Paths that a host keeps from when they were wanted. The timer comes first: it is stopped with its file.
-pub(super) fn left(desired: &Desired) -> Vec<String> {
+/// Paths of the units that an earlier configuration may have left. The timer comes first: it is stopped with its file.
+pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
     if desired.defragmentation_hour.is_some() {
         return Vec::new();
     }
     let [timer, service] = units(&desired.name);
-    let directory = "/etc/systemd/system";
-    vec![
-        format!("{directory}/{timer}"),
-        format!("{directory}/{service}"),
-        format!("{directory}/timers.target.wants/{timer}"),
-    ]
+    let link = format!("timers.target.wants/{timer}");
+    vec![unit_path(&timer), unit_path(&service), unit_path(&link)]
 }
 
 #[cfg(test)]

@@ -101,7 +101,9 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: Phase) -> Vec<Item> {
             is_courtesy: false,
         });
     let items = files.map(Item::File).chain(wanted);
-    let unwanted = defragmentation::left(desired).into_iter().map(Item::Absent);
+    let unwanted = defragmentation::unwanted(desired)
+        .into_iter()
+        .map(Item::Absent);
     items.chain(unwanted).chain([Item::Reload]).collect()
 }
 

@@ -55,7 +55,7 @@ pub(super) fn written(
                 .map(|sentence| drift(sentence, Remedy::Write)),
         );
     }
-    let mut left = defragmentation::left(desired).into_iter();
+    let mut left = defragmentation::unwanted(desired).into_iter();
     let is_ours = |path: String| {
         let fact = host.files.get(&path);
         fact.is_some_and(|fact| fact.owner == names::owner(&desired.name))
