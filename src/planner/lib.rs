@@ -23,6 +23,8 @@ pub mod etcd_status;
 pub mod etcd_step_ca;
 pub mod facts;
 mod finding;
+#[cfg(test)]
+mod fixture;
 pub mod issuer;
 pub mod item;
 pub mod monitoring;

@@ -7,34 +7,20 @@ use super::{
     install::{files, job, timers},
     step::Manifest,
 };
+pub(super) use crate::fixture::key;
 use crate::{
     backup::{Keys, RECORD_FORMAT, Record, S3Config, Tls, record_file, secrets_file},
-    facts::{Fact, FileFact, HostFacts, OwnerFact, UnitFact},
+    facts::{Fact, FileFact, HostFacts, OwnerFact},
+    fixture::{nodes, running, written},
     name::{Name, NodeKey},
-    node::NodeConfig,
     observed::Observed,
     problem::{Problem, Problems},
-    rendered::sha256,
 };
 
-pub(super) fn key(text: &str) -> NodeKey {
-    NodeKey::parse(text).expect("a key")
-}
-
 pub(super) fn config() -> Config {
-    let node = |key: usize| {
-        let host = format!("10.0.1.{}", 10 + key);
-        (
-            key.to_string(),
-            NodeConfig {
-                host,
-                ..NodeConfig::default()
-            },
-        )
-    };
     Config {
         name: "k8s".to_owned(),
-        nodes: (1..=3).map(node).collect(),
+        nodes: nodes(3),
         keys: Keys {
             recipients: vec!["age1recipient".to_owned()],
             ..Keys::default()
@@ -95,25 +81,15 @@ pub(super) fn set_record(host: &mut HostFacts, record: &Record) {
 pub(super) fn applied(desired: &Desired) -> BTreeMap<NodeKey, HostFacts> {
     let host = |key: &NodeKey| {
         let mut host = HostFacts::default();
-        let file = |content: &str| FileFact {
-            sha256: sha256(content.as_bytes()),
-            recorded_sha256: sha256(content.as_bytes()),
-            user: "root".to_owned(),
-            ..FileFact::default()
-        };
         for rendered in files(desired, key) {
-            host.files.insert(rendered.path, file(&rendered.content));
+            host.files.insert(rendered.path, written(&rendered.content));
         }
-        host.files.insert(secrets_file(&desired.name), file("{}"));
         host.files
-            .extend(desired.directory.clone().map(|path| (path, file(""))));
-        let running = UnitFact {
-            active_state: "active".to_owned(),
-            unit_file_state: "enabled".to_owned(),
-            ..UnitFact::default()
-        };
+            .insert(secrets_file(&desired.name), written("{}"));
+        host.files
+            .extend(desired.directory.clone().map(|path| (path, written(""))));
         for timer in timers(desired, key) {
-            host.units.insert(timer, running.clone());
+            host.units.insert(timer, running());
         }
         let manifest = Manifest {
             format: 1,

@@ -4,11 +4,11 @@ use super::{
     Cluster, Config, Desired, Manifest, default_paths,
     install::{files, subject, units},
 };
+pub(super) use crate::fixture::bare;
 use crate::{
-    facts::{CertificateFact, Fact, FileFact, HostFacts, OwnerFact, UnitFact},
-    issuer::Issuer,
-    name::{Name, NodeKey},
-    node::NodeConfig,
+    facts::{CertificateFact, Fact, HostFacts, OwnerFact},
+    fixture::{issuer, key, node, running, written},
+    name::Name,
     observed::Observed,
     problem::{Problem, Problems},
     rendered::sha256,
@@ -18,19 +18,11 @@ fn name(text: &str) -> Name {
     Name::parse(text).expect("a name")
 }
 
-fn key() -> NodeKey {
-    NodeKey::parse("1").expect("a key")
-}
-
 pub(super) fn config() -> Config {
     let [ca_file, certificate_file, key_file] = default_paths("k8s");
-    let node = NodeConfig {
-        host: "10.0.2.11".to_owned(),
-        ..NodeConfig::default()
-    };
     Config {
         name: "apiserver".to_owned(),
-        nodes: [("1".to_owned(), node)].into(),
+        nodes: [("1".to_owned(), node("10.0.2.11"))].into(),
         ca_file,
         certificate_file,
         key_file,
@@ -44,15 +36,8 @@ fn read(config: &Config) -> (Option<Desired>, Problems) {
         id: "0123456789abcdef".to_owned(),
         client_name: "0123456789abcdef.k8s.client.etcd.internal".to_owned(),
     };
-    let issuer = Issuer {
-        name: name("main"),
-        urls: vec!["https://10.0.1.10:9000".to_owned()],
-        fingerprint: Some(sha256(b"root")),
-        directory: "/etc/step-ca".to_owned(),
-        port: 9000,
-    };
     let mut problems = Problems::default();
-    let desired = Desired::read(config, cluster, issuer, &mut problems);
+    let desired = Desired::read(config, cluster, issuer(), &mut problems);
     (desired, problems)
 }
 
@@ -69,45 +54,21 @@ pub(super) fn desired() -> Desired {
     }
 }
 
-/// A host on which nothing was done yet.
-pub(super) fn bare() -> HostFacts {
-    HostFacts {
-        architecture: "x86_64".to_owned(),
-        init: "systemd".to_owned(),
-        systemd_version: 252,
-        machine_id: "machine-1".to_owned(),
-        ..HostFacts::default()
-    }
-}
-
 /// The host after an apply.
 pub(super) fn host(desired: &Desired) -> HostFacts {
     let mut host = bare();
-    let file = |content: &str| FileFact {
-        sha256: sha256(content.as_bytes()),
-        recorded_sha256: sha256(content.as_bytes()),
-        mode: 0o644,
-        user: "root".to_owned(),
-        group: "root".to_owned(),
-        ..FileFact::default()
-    };
     for rendered in files(desired) {
-        host.files.insert(rendered.path, file(&rendered.content));
+        host.files.insert(rendered.path, written(&rendered.content));
     }
     let paths = desired.paths().map(|(_, path)| path.to_owned());
     for path in paths
         .into_iter()
         .chain([desired.issuer.root_path(), desired.issuer.file_path()])
     {
-        host.files.insert(path, file("it"));
+        host.files.insert(path, written("it"));
     }
     for unit in units(desired) {
-        let running = UnitFact {
-            active_state: "active".to_owned(),
-            unit_file_state: "enabled".to_owned(),
-            ..UnitFact::default()
-        };
-        host.units.insert(unit, running);
+        host.units.insert(unit, running());
     }
     let root = CertificateFact {
         present: true,
@@ -133,7 +94,7 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
     let manifest = Manifest {
         format: 1,
         id: desired.id.clone(),
-        node: key(),
+        node: key("1"),
         record: String::new(),
     };
     host.owner = Some(OwnerFact {
@@ -144,5 +105,5 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
 }
 
 pub(super) fn seen(host: HostFacts) -> Observed {
-    Observed::of([(key(), Fact::Known(host))].into())
+    Observed::of([(key("1"), Fact::Known(host))].into())
 }

@@ -6,14 +6,14 @@ use super::{
     CERTIFICATE_MODE, Config, Desired, Manifest, Observed, Phase, Plan, Role, files, fingerprint,
     manifest::Noted, membership::Standing, membership::standing, names, subject,
 };
+pub(crate) use crate::fixture::{issuer, key};
 use crate::{
     facts::{
         CertificateFact, EtcdFact, Fact, FileFact, FileKind, HostFacts, MemberFact, OwnerFact,
         UnitFact,
     },
-    issuer::Issuer,
-    name::{Name, NodeKey},
-    node::NodeConfig,
+    fixture::{nodes, written},
+    name::NodeKey,
     problem::{Problem, Problems},
     rendered::sha256,
     version,
@@ -24,31 +24,11 @@ pub(super) const MADE_MS: i64 = 1_790_000_000_000;
 /// An hour later.
 pub(crate) const NOW_MS: i64 = MADE_MS + 3_600_000;
 
-pub(crate) fn key(text: &str) -> NodeKey {
-    NodeKey::parse(text).expect("a key")
-}
-
-pub(super) fn issuer() -> Issuer {
-    Issuer {
-        name: Name::parse("main").expect("a name"),
-        urls: vec!["https://10.0.1.10:9000".to_owned()],
-        fingerprint: Some(sha256(b"root")),
-        directory: "/etc/step-ca".to_owned(),
-        port: 9000,
-    }
-}
-
 /// `k8s` on `members` hosts, 10.0.1.11 and so on.
 pub(super) fn config(members: usize) -> Config {
-    let node = |index: usize| NodeConfig {
-        host: format!("10.0.1.{}", 10 + index),
-        ..NodeConfig::default()
-    };
     Config {
         name: "k8s".to_owned(),
-        nodes: (1..=members)
-            .map(|index| (index.to_string(), node(index)))
-            .collect(),
+        nodes: nodes(members),
         ..Config::default()
     }
 }
@@ -74,18 +54,14 @@ pub(crate) fn desired(members: usize) -> Desired {
 }
 
 fn file(content: &str, mode: u32, user: &str, group: &str) -> FileFact {
-    let sha256 = sha256(content.as_bytes());
     FileFact {
-        kind: FileKind::File,
-        recorded_sha256: sha256.clone(),
-        sha256,
         mode,
         user: user.to_owned(),
         group: group.to_owned(),
         modified_ms: MADE_MS,
         content: Some(content.to_owned()),
         owner: "etcd_cluster/k8s".to_owned(),
-        ..FileFact::default()
+        ..written(content)
     }
 }
 

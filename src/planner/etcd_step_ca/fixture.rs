@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::{Config, Desired, Manifest, Observed, directory, unit, unit_file};
 use crate::{
-    facts::{CaFact, Fact, FileFact, FileKind, HostFacts, OwnerFact, UnitFact},
+    facts::{CaFact, Fact, FileFact, HostFacts, OwnerFact, UnitFact},
+    fixture::{self, node, running, written},
     name::NodeKey,
-    node::NodeConfig,
     problem::{Problem, Problems},
     rendered::sha256,
     version,
@@ -17,13 +17,9 @@ pub(super) fn key() -> NodeKey {
 }
 
 pub(crate) fn config() -> Config {
-    let node = NodeConfig {
-        host: "10.0.1.10".to_owned(),
-        ..NodeConfig::default()
-    };
     Config {
         name: "main".to_owned(),
-        nodes: [("1".to_owned(), node)].into(),
+        nodes: [("1".to_owned(), node("10.0.1.10"))].into(),
         active_node: "1".to_owned(),
         ..Config::default()
     }
@@ -47,14 +43,9 @@ pub(crate) fn read(config: &Config) -> Desired {
 
 fn file(content: &str) -> FileFact {
     FileFact {
-        kind: FileKind::File,
-        sha256: sha256(content.as_bytes()),
-        recorded_sha256: sha256(content.as_bytes()),
-        mode: 0o644,
-        user: "root".to_owned(),
         content: Some(content.to_owned()),
         owner: "etcd_step_ca/main".to_owned(),
-        ..FileFact::default()
+        ..written(content)
     }
 }
 
@@ -78,12 +69,8 @@ pub(super) fn manifest(desired: &Desired, started_with: &str) -> OwnerFact {
 /// A host on which nothing was done yet.
 pub(super) fn bare() -> HostFacts {
     HostFacts {
-        architecture: "x86_64".to_owned(),
-        init: "systemd".to_owned(),
-        systemd_version: 252,
-        machine_id: "machine-1".to_owned(),
         ca: Some(CaFact::default()),
-        ..HostFacts::default()
+        ..fixture::bare()
     }
 }
 
@@ -93,7 +80,6 @@ pub(crate) fn host(desired: &Desired) -> HostFacts {
     let directory = directory(desired.instance.as_ref());
     let program = |name| FileFact {
         mode: 0o755,
-        group: "root".to_owned(),
         ..file(name)
     };
     let files = BTreeMap::from([
@@ -106,12 +92,9 @@ pub(crate) fn host(desired: &Desired) -> HostFacts {
         (rendered.path, file(&rendered.content)),
     ]);
     let running = UnitFact {
-        load_state: "loaded".to_owned(),
-        active_state: "active".to_owned(),
-        unit_file_state: "enabled".to_owned(),
         active_since_ms: 1000,
         executable_sha256: sha256(b"step-ca"),
-        ..UnitFact::default()
+        ..running()
     };
     HostFacts {
         files,
@@ -166,11 +149,7 @@ pub(super) fn told(desired: &Desired, observed: &Observed) -> String {
 /// Two nodes, of which the first signs.
 pub(super) fn two() -> Config {
     let mut two = config();
-    let node = NodeConfig {
-        host: "10.0.1.20".to_owned(),
-        ..NodeConfig::default()
-    };
-    two.nodes.insert("2".to_owned(), node);
+    two.nodes.insert("2".to_owned(), node("10.0.1.20"));
     two
 }
 

@@ -1,0 +1,71 @@
+//! What the tests of all resources on hosts build their configurations and facts from.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    facts::{FileFact, HostFacts, UnitFact},
+    issuer::Issuer,
+    name::{Name, NodeKey},
+    node::NodeConfig,
+    rendered::sha256,
+};
+
+pub(crate) fn key(text: &str) -> NodeKey {
+    NodeKey::parse(text).expect("a key")
+}
+
+pub(crate) fn node(host: &str) -> NodeConfig {
+    NodeConfig {
+        host: host.to_owned(),
+        ..NodeConfig::default()
+    }
+}
+
+/// Node 1 on 10.0.1.11, and so on.
+pub(crate) fn nodes(count: usize) -> BTreeMap<String, NodeConfig> {
+    let entry = |key: usize| (key.to_string(), node(&format!("10.0.1.{}", 10 + key)));
+    (1..=count).map(entry).collect()
+}
+
+/// A public file of root's, as an apply has written it.
+pub(crate) fn written(content: &str) -> FileFact {
+    FileFact {
+        sha256: sha256(content.as_bytes()),
+        recorded_sha256: sha256(content.as_bytes()),
+        mode: 0o644,
+        user: "root".to_owned(),
+        group: "root".to_owned(),
+        ..FileFact::default()
+    }
+}
+
+/// A unit that runs, and starts at boot.
+pub(crate) fn running() -> UnitFact {
+    UnitFact {
+        load_state: "loaded".to_owned(),
+        active_state: "active".to_owned(),
+        unit_file_state: "enabled".to_owned(),
+        ..UnitFact::default()
+    }
+}
+
+pub(crate) fn issuer() -> Issuer {
+    Issuer {
+        name: Name::parse("main").expect("a name"),
+        urls: vec!["https://10.0.1.10:9000".to_owned()],
+        fingerprint: Some(sha256(b"root")),
+        directory: "/etc/step-ca".to_owned(),
+        port: 9000,
+    }
+}
+
+/// A host on which nothing was done yet.
+pub(crate) fn bare() -> HostFacts {
+    HostFacts {
+        architecture: "x86_64".to_owned(),
+        init: "systemd".to_owned(),
+        systemd_version: 252,
+        machine_id: "machine-1".to_owned(),
+        ..HostFacts::default()
+    }
+}
