@@ -1,6 +1,9 @@
 //! Small pieces that both resources share: items for hosts, outcomes, deletion.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 
 use futures::future::join_all;
 use host::proto::{
@@ -372,6 +375,16 @@ pub(crate) fn texts(values: &Value, name: &str) -> Vec<String> {
     elements
         .iter()
         .filter_map(|text| text.as_str().map(str::to_owned))
+        .collect()
+}
+
+/// A map of texts.
+pub(crate) fn text_map(values: &Value, name: &str) -> BTreeMap<String, String> {
+    let entries = values.get(name).as_map();
+    entries
+        .into_iter()
+        .flatten()
+        .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
         .collect()
 }
 

@@ -1,7 +1,6 @@
 //! The blocks `proxmox`, `factory` and `registry`: services that images come from and go to.
 
 use std::{
-    collections::BTreeMap,
     env, fs,
     sync::{Arc, OnceLock},
     time::Duration,
@@ -14,6 +13,7 @@ use tf_plugin::{
 };
 
 use crate::{
+    common::text_map,
     report::sentence,
     ssh,
     talos_artifact::factory::{Credentials, Settings},
@@ -232,7 +232,7 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
     let mut settings = proxmox::Settings::new(endpoint, credentials, trust);
     concat!("terraform-provider-etcd/", env!("CARGO_PKG_VERSION"))
         .clone_into(&mut settings.user_agent);
-    settings.node_endpoints = texts(block.get("node_endpoints"));
+    settings.node_endpoints = text_map(block, "node_endpoints");
     // What can be known without a network is said before anything is planned.
     if let (false, Err(error)) = (block.is_null(), proxmox::Client::new(settings.clone()))
         && let proxmox::Kind::Settings { setting, said } = error.kind()
@@ -245,13 +245,6 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
         wrong(&place, name, sentence(said), diagnostics);
     }
     Some(settings)
-}
-
-fn texts(map: &Value) -> BTreeMap<String, String> {
-    let entries = map.as_map().into_iter().flatten();
-    entries
-        .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
-        .collect()
 }
 
 fn trust(block: &Value, place: &Path, diagnostics: &mut Diagnostics) -> Trust {

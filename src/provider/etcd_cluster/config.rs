@@ -1,7 +1,5 @@
 //! From a configuration or state to what the planner knows.
 
-use std::collections::BTreeMap;
-
 use planner::{
     archives::Archives,
     etcd_cluster::{self as cluster, Config, Desired, Restore, names},
@@ -15,7 +13,7 @@ use tf_plugin::{Diagnostics, Path, Value, provider::Change};
 
 use super::schema;
 use crate::{
-    common::{integer, record, text, texts},
+    common::{integer, record, text, text_map, texts},
     issuer,
     nodes::{self, Nodes},
     on_hosts::Read,
@@ -76,7 +74,7 @@ pub(super) fn read(
     }
     let mut bad_numbers = Diagnostics::new();
     let config = Config {
-        archives: archives.clone().of_cluster(map(values, PINS)),
+        archives: archives.clone().of_cluster(text_map(values, PINS)),
         ..config(values, &nodes, &mut bad_numbers)
     };
     let has_bad_parts = has_bad_parts || bad_numbers.has_errors();
@@ -141,7 +139,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         data_dir: text(values, "data_dir"),
         wal_dir: text(values, "wal_dir"),
         options,
-        extra_options: map(values, "extra_options"),
+        extra_options: text_map(values, "extra_options"),
         server_sans: texts(values, "server_sans"),
         certificate_lifetime: text(values, "certificate_lifetime"),
         renewal_timers: values.get("renewal_timers").as_bool(),
@@ -226,14 +224,14 @@ fn version(values: &Value) -> Option<Version> {
 pub(super) fn check_pins(config: &Value, archives: &Archives) -> Problems {
     let mut problems = Problems::default();
     if let Some(version) = version(config) {
-        cluster::check_pins(&map(config, PINS), &version, archives, &mut problems);
+        cluster::check_pins(&text_map(config, PINS), &version, archives, &mut problems);
     }
     problems
 }
 
 /// Checksums that a mirror gave earlier, with what is known by now in their place.
 fn corrected(values: &Value, archives: &Archives) -> Value {
-    let (pins, Some(version)) = (map(values, PINS), version(values)) else {
+    let (pins, Some(version)) = (text_map(values, PINS), version(values)) else {
         return values.get(PINS).clone();
     };
     if pins.is_empty() {
@@ -245,16 +243,6 @@ fn corrected(values: &Value, archives: &Archives) -> Value {
             .map(|(name, sha256)| (name, Value::string(sha256)))
             .collect(),
     )
-}
-
-/// A map of texts.
-fn map(values: &Value, name: &str) -> BTreeMap<String, String> {
-    let entries = values.get(name).as_map();
-    entries
-        .into_iter()
-        .flatten()
-        .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
-        .collect()
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! From a configuration, plan or state to what the planner knows.
 
-use std::collections::BTreeMap;
-
 use planner::{
     node::NodeConfig,
     problem::Problems,
@@ -12,7 +10,11 @@ use planner::{
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
-use crate::{common::text, report, services::Services};
+use crate::{
+    common::{text, text_map, texts},
+    report,
+    services::Services,
+};
 
 /// A configuration that was read.
 pub(super) struct Read {
@@ -92,16 +94,16 @@ pub(super) fn artifact(
         architecture: text(values, "architecture"),
         mode: text(values, "mode"),
         schematic: text(values, "schematic"),
-        extensions: list(values.get("extensions")),
-        kernel_args: list(values.get("kernel_args")),
-        meta: map(values.get("meta")),
+        extensions: texts(values, "extensions"),
+        kernel_args: texts(values, "kernel_args"),
+        meta: text_map(values, "meta"),
         bootloader: text(values, "bootloader"),
         secure_boot: flag(values, "secure_boot"),
         overlay: overlay(values.get("overlay")),
         factory_url: text(values, "factory_url"),
         default_factory_url: services.map(|known| known.factory.url.as_str().to_owned()),
         server_id,
-        extension_images: list(values.get("extension_images")),
+        extension_images: texts(values, "extension_images"),
         builder: builder_config(values.get("builder")),
         image_format: text(values, "image_format"),
         file_name: text(values, "file_name"),
@@ -230,23 +232,8 @@ fn flag(values: &Value, name: &str) -> bool {
     values.get(name).as_bool() == Some(true)
 }
 
-fn list(value: &Value) -> Vec<String> {
-    let elements = value.as_list().unwrap_or_default();
-    elements
-        .iter()
-        .filter_map(|text| text.as_str().map(str::to_owned))
-        .collect()
-}
-
-fn map(value: &Value) -> BTreeMap<String, String> {
-    let entries = value.as_map().into_iter().flatten();
-    entries
-        .filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned())))
-        .collect()
-}
-
 fn overlay(block: &Value) -> Option<OverlayConfig> {
-    let options = map(block.get("options"));
+    let options = text_map(block, "options");
     (!block.is_null()).then(|| OverlayConfig {
         image: text(block, "image").unwrap_or_default(),
         name: text(block, "name").unwrap_or_default(),
@@ -292,7 +279,7 @@ fn targets(blocks: &Value) -> Vec<ProxmoxConfig> {
     let blocks = blocks.as_list().unwrap_or_default();
     let target = |block: &Value| ProxmoxConfig {
         storage: text(block, "storage").unwrap_or_default(),
-        nodes: list(block.get("nodes")),
+        nodes: texts(block, "nodes"),
         transfer: text(block, "transfer"),
     };
     blocks.iter().map(target).collect()
