@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    sync::{Mutex, MutexGuard, PoisonError},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -401,4 +402,9 @@ pub(crate) fn record(values: &Value, attributes: &[Attribute]) -> String {
             )
         });
     serde_json::Value::Object(given.collect()).to_string()
+}
+
+/// Locks a mutex, also after a panic of its last holder: Core hears of that panic, and other calls continue.
+pub(crate) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

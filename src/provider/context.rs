@@ -2,14 +2,17 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use host::{Pool, Profile, Target};
 use planner::{archives::Archives, node::NodeConfig};
 use tokio::sync::watch;
 
-use crate::{download::Downloads, in_state::InState, services::Services, talos_artifact::Places};
+use crate::{
+    common::held, download::Downloads, in_state::InState, services::Services,
+    talos_artifact::Places,
+};
 
 /// A configured provider. Each Configure makes one: what was stopped stays stopped, what comes after
 /// is not, in a process that serves several runs too (`-debug`).
@@ -55,7 +58,7 @@ impl Names {
         owner: &str,
         hosts: impl IntoIterator<Item = &'a str>,
     ) -> bool {
-        let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = held(&self.0);
         let wanted: BTreeSet<_> = hosts
             .into_iter()
             .map(|host| (when, owner.to_owned(), host.to_owned()))

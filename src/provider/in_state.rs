@@ -5,7 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, PoisonError},
+    sync::Mutex,
     time::Duration,
 };
 
@@ -13,7 +13,7 @@ use planner::facts::Fact;
 use tf_plugin::Value;
 use tokio::{sync::watch, time::timeout};
 
-use crate::facts::Facts;
+use crate::{common::held, facts::Facts};
 
 /// What is remembered of each: enough to say whether it may be deleted.
 const KEPT: [&str; 3] = ["id", "name", "deletion_protection"];
@@ -33,13 +33,13 @@ impl InState {
     /// Remembers an object that Core has in its state.
     pub(crate) fn note(&self, owner: String, state: &Value) {
         let kept = KEPT.map(|name| (name, state.get(name).clone()));
-        let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut objects = held(&self.objects);
         objects.insert(owner, Value::object(kept));
     }
 
     /// Whether an object of the state has this uid.
     pub(crate) fn has(&self, id: &str) -> bool {
-        let objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
+        let objects = held(&self.objects);
         objects
             .values()
             .any(|state| state.get("id").as_str() == Some(id))
@@ -69,7 +69,7 @@ impl InState {
 
     /// The object of the state that is on these hosts under this name, and its uid.
     pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Value)> {
-        let objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
+        let objects = held(&self.objects);
         let state = objects.get(owner)?;
         let id = state.get("id").as_str()?;
         let hosts = facts.values().filter_map(Fact::known);

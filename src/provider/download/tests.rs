@@ -3,10 +3,11 @@
 use std::{
     io::{BufRead, BufReader, Write},
     net::TcpListener,
-    sync::{Mutex as Shared, PoisonError},
+    sync::Mutex as Shared,
 };
 
 use super::*;
+use crate::common::held;
 
 fn release() -> Release {
     Release {
@@ -110,10 +111,7 @@ fn server(files: Vec<(String, u16, Vec<u8>, usize)>) -> (String, Asked) {
             } else {
                 &body[..body.len() - short]
             };
-            noted
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .push(request.clone());
+            held(&noted).push(request.clone());
             // Clients go away as they like.
             let _ = stream.write_all(&[head.as_bytes(), body].concat());
         }
@@ -144,7 +142,7 @@ fn by_http(url: &str, cache: &Path) -> Downloads {
 }
 
 fn asked_for_archives(asked: &Asked) -> usize {
-    let asked = asked.lock().unwrap_or_else(PoisonError::into_inner);
+    let asked = held(asked);
     asked
         .iter()
         .filter(|request| request.ends_with(ARCHIVE))
@@ -215,7 +213,7 @@ async fn a_plan_asks_without_fetching() {
     let downloads = by_http(&url, cache.path());
     let offered = downloads.offers(&release(), Some(&wanted())).await;
     offered.expect("it is there");
-    let asked = asked.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let asked = held(&asked).clone();
     assert_eq!(asked, [format!("HEAD /etcd/v3.5.35/{ARCHIVE}")]);
 }
 
@@ -252,7 +250,7 @@ async fn what_a_lying_mirror_says_of_its_archive_does_not_count() {
         "{text}"
     );
     // No other source knows it, and an interceptor could exchange both.
-    let asked = || asked.lock().unwrap_or_else(PoisonError::into_inner).len();
+    let asked = || held(&asked).len();
     let before = asked();
     for error in [
         downloads.archive(&release(), None).await.map(|_| ()),

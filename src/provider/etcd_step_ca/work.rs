@@ -1,10 +1,6 @@
 //! The steps of a CA, carried out by the helper on its host.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
 use async_trait::async_trait;
 use futures::future::join_all;
@@ -23,7 +19,7 @@ use tokio::time::{Instant, timeout};
 
 use super::observe;
 use crate::{
-    common::{self, control, ensure, ensured},
+    common::{self, control, ensure, ensured, held},
     download::Program,
     executor::{Ensure, Limits, Next, Retry, Work},
     facts::{self, Facts},
@@ -113,7 +109,7 @@ impl CaWork<'_> {
     }
 
     fn manifest(&self, step: &Step) -> String {
-        let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = held(&self.last);
         planner_ca::manifest(self.desired, &last, step).to_json()
     }
 
@@ -135,12 +131,10 @@ impl CaWork<'_> {
     }
 
     async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let machine = {
-            let last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-            last.host(key)
-                .map(|host| host.architecture.clone())
-                .unwrap_or_default()
-        };
+        let machine = held(&self.last)
+            .host(key)
+            .map(|host| host.architecture.clone())
+            .unwrap_or_default();
         let installation = programs::Installation {
             owner: &self.owner(),
             id: &self.desired.id,
@@ -250,11 +244,7 @@ impl CaWork<'_> {
         if fact.healthy {
             return Ok(Ensure::NotNeeded);
         }
-        let since = *self
-            .waiting
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get_or_insert_with(Instant::now);
+        let since = *held(&self.waiting).get_or_insert_with(Instant::now);
         if since.elapsed() < STARTING {
             return Err(HostError::NotYet(format!(
                 "step-ca does not answer yet: {}",
@@ -282,7 +272,7 @@ impl Work for CaWork<'_> {
         let observed = self.look().await?;
         let (mut steps, blocked) = planner_ca::plan(self.desired, &observed);
         steps.retain(|step| self.claims || !matches!(step, Step::ClaimCreation { .. }));
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = observed;
+        *held(&self.last) = observed;
         Ok(Next {
             wave: planner_ca::wave(self.desired, &steps),
             left: steps,

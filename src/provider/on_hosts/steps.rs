@@ -3,7 +3,7 @@
 use std::{
     fmt::{Debug, Display},
     sync::{
-        Mutex, PoisonError,
+        Mutex,
         atomic::{AtomicBool, Ordering},
     },
 };
@@ -13,6 +13,7 @@ use planner::{name::NodeKey, observed::Observed};
 
 use super::{Job, Kind, Ran, run, see_all};
 use crate::{
+    common::held,
     executor::{Ensure, Limits, Next, Retry, Work},
     report::HostError,
 };
@@ -80,7 +81,7 @@ impl<K: Steps> Work for Taking<'_, K> {
         if let Some(error) = trouble.filter(|_| !goes_on) {
             return Err(error);
         }
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = seen;
+        *held(&self.last) = seen;
         Ok(Next {
             wave: steps.clone(),
             left: steps,

@@ -6,11 +6,13 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 
 use planner::talos_artifact::{Begun, Desired, Observed, Recorded};
 use tokio::sync::{RwLock, RwLockReadGuard};
+
+use crate::common::held;
 
 /// What an object has at a place.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +40,7 @@ pub(crate) struct Places {
 
 impl Places {
     fn table(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        held(&self.table)
     }
 
     /// Says what `who` wants, in place of what it wanted before. Gives a place where another

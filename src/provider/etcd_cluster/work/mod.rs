@@ -14,7 +14,7 @@ mod upgrade;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::Mutex,
     time::Duration,
 };
 
@@ -32,7 +32,7 @@ use tf_plugin::Value;
 use tokio::{sync::OnceCell, time::Instant};
 
 use crate::{
-    common::{self, control},
+    common::{self, control, held},
     etcd_cluster::observe,
     executor::{Ensure, Error, Limits, Next, Retry, Work},
     hosts::Hosts,
@@ -207,10 +207,6 @@ async fn bring_to(
         tracing::warn!(%error, "a learner was not taken back");
     }
     work.end(result)
-}
-
-fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl ClusterWork<'_> {

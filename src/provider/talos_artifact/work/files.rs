@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use planner::talos_artifact::{Bytes, ContentKind, Done, FilePlace, RecordedFile, Source};
@@ -10,10 +10,13 @@ use proxmox::{Distribution, Target, Transfer, Watch};
 use tf_plugin::Diagnostic;
 
 use super::{ArtifactWork, fetch::packed};
-use crate::talos_artifact::{
-    fault::Fault,
-    images::{self, Note},
-    progress::Progress,
+use crate::{
+    common::held,
+    talos_artifact::{
+        fault::Fault,
+        images::{self, Note},
+        progress::Progress,
+    },
 };
 
 /// Restarts of a transfer that broke off.
@@ -216,7 +219,7 @@ fn watch() -> Watch {
     let told: Mutex<BTreeMap<String, Progress>> = Mutex::default();
     Arc::new(move |seen| {
         let what = format!("sending to {} on {}", seen.storage, seen.node);
-        let mut told = told.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut told = held(&told);
         told.entry(what.clone())
             .or_insert_with(|| Progress::new(what))
             .at(seen.done_bytes, Some(seen.total_bytes));

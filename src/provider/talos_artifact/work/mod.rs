@@ -31,6 +31,7 @@ use super::{
     progress::Progress,
 };
 use crate::{
+    common::held,
     context::Context,
     executor::{Ensure, Next, Retry, Work},
 };
@@ -110,11 +111,11 @@ impl<'a> ArtifactWork<'a> {
     }
 
     fn last(&self) -> MutexGuard<'_, Observed> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+        held(&self.last)
     }
 
     fn warn(&self, diagnostic: Diagnostic) {
-        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = held(&self.warnings);
         if !warnings.iter().any(|known| *known == diagnostic) {
             warnings.push(diagnostic);
         }
