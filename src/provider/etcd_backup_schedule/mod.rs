@@ -18,11 +18,9 @@ use planner::{
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 use crate::{
-    common,
     executor::{Ensure, Limits},
     on_hosts::{Job, Kind, Ran, Read, Steps, Target, take_all},
     report::HostError,
-    session,
 };
 
 /// The resource.
@@ -58,11 +56,6 @@ impl Kind for EtcdBackupSchedule {
 
     fn set_derived(state: &mut Value, desired: &Desired) {
         state.set("location", Value::string(desired.location()));
-    }
-
-    fn set_seen(state: &mut Value, desired: &Desired, seen: &Observed) {
-        Self::set_derived(state, desired);
-        common::set_sentences(state, &desired.drift(seen), &desired.status(seen));
     }
 
     fn request(desired: &Desired, key: &NodeKey, _stage: Stage) -> ObserveRequest {
@@ -116,15 +109,7 @@ impl Steps for EtcdBackupSchedule {
         match step {
             Step::Install { node } => work::install(job, node).await,
             Step::TakeBackup { node } => work::take_backup(job, node).await,
-            Step::ClaimCreation { node } => {
-                session::clear(
-                    &job.target.hosts,
-                    node,
-                    &job.desired.owner(),
-                    &job.desired.id,
-                )
-                .await
-            }
+            Step::ClaimCreation { node } => job.claim(node).await,
         }
     }
 }

@@ -18,11 +18,9 @@ use planner::{
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 use crate::{
-    common,
     executor::{Ensure, Error, Limits},
     on_hosts::{Job, Kind, Ran, Read, Steps, take_all},
     report::HostError,
-    session,
 };
 
 pub(crate) use ephemeral::EphemeralCertificate;
@@ -61,11 +59,6 @@ impl Kind for EtcdClientCertificate {
     fn set_derived(state: &mut Value, _desired: &Desired) {
         let flags = config::apiserver_flags(state);
         state.set("apiserver_flags", flags);
-    }
-
-    fn set_seen(state: &mut Value, desired: &Desired, seen: &Observed) {
-        Self::set_derived(state, desired);
-        common::set_sentences(state, &desired.drift(seen), &desired.status(seen));
     }
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
@@ -133,15 +126,7 @@ impl Steps for EtcdClientCertificate {
         match step {
             Step::Install { node } => work::install(job, node).await,
             Step::Issue { node } => work::issue(job, node).await,
-            Step::ClaimCreation { node } => {
-                session::clear(
-                    &job.target.hosts,
-                    node,
-                    &job.desired.owner(),
-                    &job.desired.id,
-                )
-                .await
-            }
+            Step::ClaimCreation { node } => job.claim(node).await,
         }
     }
 }

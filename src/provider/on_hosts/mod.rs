@@ -33,15 +33,15 @@ pub(crate) use target::{Read, Target};
 
 use crate::{
     bucket,
+    common::set_sentences,
     context::Context,
-    executor::{self, Limits, Work},
+    executor::{self, Ensure, Limits, Work},
     facts::Facts,
     hosts::Hosts,
     import, issuer,
     life::made,
     provider::Shared,
-    report,
-    report::HostError,
+    report::{self, HostError},
     session::{self, Locked},
     timeouts,
 };
@@ -91,7 +91,10 @@ pub(crate) trait Kind: Send + Sync + 'static {
     fn drop_outdated(_state: &mut Value) {}
 
     /// Sets what was seen. What was not seen stays as it was.
-    fn set_seen(state: &mut Value, desired: &Self::Desired, seen: &Observed);
+    fn set_seen(state: &mut Value, desired: &Self::Desired, seen: &Observed) {
+        Self::set_derived(state, desired);
+        set_sentences(state, &desired.drift(seen), &desired.status(seen));
+    }
 
     /// What is looked at on the host of a node.
     fn request(desired: &Self::Desired, key: &NodeKey, stage: Stage) -> ObserveRequest;
@@ -175,6 +178,14 @@ pub(crate) struct Job<'a, D: OnHosts> {
     pub(crate) config: &'a Value,
     /// Steps that the plan announced; none for a creation, which may do all that it needs.
     pub(crate) announced: Option<BTreeSet<String>>,
+}
+
+impl<D: OnHosts> Job<'_, D> {
+    /// Closes the journal of its creation on the host of a node.
+    pub(crate) async fn claim(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let (owner, id) = (self.desired.owner(), self.desired.id());
+        session::clear(&self.target.hosts, key, &owner, id).await
+    }
 }
 
 /// What a run came to.
