@@ -7,6 +7,7 @@ use std::{
 
 use host::{Pool, Profile, Target};
 use planner::{archives::Archives, node::NodeConfig};
+use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::sync::watch;
 
 use crate::{
@@ -138,6 +139,24 @@ impl Context {
             host_key,
             profile,
         })
+    }
+}
+
+/// The configured provider, or why there is none.
+pub(crate) fn ready(setup: &Setup) -> Result<Arc<Context>, Diagnostics> {
+    match setup {
+        Setup::Ready(context) => Ok(Arc::clone(context)),
+        Setup::Unknown => Err(Diagnostic::error(
+            "The provider's configuration is not known yet",
+            "Something in the provider block is made by this same apply. Apply that first (with \
+             -target), or use values that are known.",
+        )
+        .into()),
+        Setup::Missing => Err(Diagnostic::error(
+            "The provider is not configured",
+            "Core asked for work before it configured the provider. Please report this.",
+        )
+        .into()),
     }
 }
 

@@ -10,10 +10,9 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::{
     common::{protected, text},
-    context::{Context, Setup, When},
+    context::{Context, Setup, When, ready},
     facts::Facts,
     hosts::Hosts,
-    life::ready,
     report::{HostError, ToDiagnostic},
     session,
 };

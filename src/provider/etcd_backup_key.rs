@@ -13,7 +13,7 @@ use tf_plugin::{
 
 use crate::{
     common::{protected, text, texts, unknown},
-    life::{created, gone, made},
+    outcome::{created, gone, made},
     report::{self, sentence},
 };
 

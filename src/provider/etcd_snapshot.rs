@@ -16,11 +16,12 @@ use tf_plugin::{
 use crate::{
     bucket, cluster,
     common::{self, text},
+    context::ready,
     etcd_backups::instant,
     etcd_cluster::handle_type,
     hosts::Hosts,
-    life::{created, gone, ready},
     nodes,
+    outcome::{created, gone},
     provider::Shared,
     report::{self, ToDiagnostic},
     snapshot::{self, Taken},

@@ -10,10 +10,10 @@ use tf_plugin::{
 };
 
 use crate::{
-    context::{Context, Setup},
+    context::{Context, Setup, ready},
     hosts::Hosts,
-    life::{made, ready},
     nodes,
+    outcome::made,
     report::ToDiagnostic,
     root_certificate,
 };

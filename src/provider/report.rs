@@ -13,7 +13,7 @@ use planner::{
     problem::{Place, Problems},
 };
 pub(crate) use store::chain;
-use tf_plugin::{Diagnostic, Diagnostics, Path};
+use tf_plugin::{Diagnostic, Diagnostics, Path, Severity};
 
 use crate::{
     download,
@@ -356,6 +356,18 @@ pub(crate) fn run<S: Debug + Display, E: ToDiagnostic>(
     };
     diagnostic.detail = format!("{}\n{next}", diagnostic.detail);
     diagnostic
+}
+
+/// Only what stops: warnings about a configuration are validation's to tell, once.
+pub(crate) fn errors(diagnostics: &Diagnostics) -> Diagnostics {
+    let mut errors = Diagnostics::new();
+    for diagnostic in diagnostics
+        .iter()
+        .filter(|found| found.severity == Severity::Error)
+    {
+        errors.push(diagnostic.clone());
+    }
+    errors
 }
 
 #[cfg(test)]

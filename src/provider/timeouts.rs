@@ -7,6 +7,8 @@ use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Type, Value,
 };
 
+use crate::{context::Context, executor::Limits};
+
 /// Operations with their default limits in minutes.
 const DEFAULTS: [(&str, u64); 4] = [("create", 15), ("read", 1), ("update", 30), ("delete", 10)];
 
@@ -57,4 +59,12 @@ pub(crate) fn limit(values: &Value, operation: &str) -> Duration {
         .and_then(milliseconds)
         .filter(|limit| *limit > 0)
         .map_or_else(|| Duration::from_secs(default * 60), Duration::from_millis)
+}
+
+/// Limits of a run of an operation.
+pub(crate) fn limits(context: &Context, values: &Value, operation: &str) -> Limits {
+    Limits {
+        timeout: limit(values, operation),
+        stop: context.stop.subscribe(),
+    }
 }

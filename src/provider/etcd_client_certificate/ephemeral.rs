@@ -16,9 +16,9 @@ use tf_plugin::{
 use crate::{
     certify, cluster,
     common::{self, text},
+    context::ready,
     etcd_cluster::handle_type,
     hosts::Hosts,
-    life::ready,
     provider::Shared,
     report, root_certificate,
 };

@@ -19,8 +19,7 @@ use super::{certify, observe, restore};
 use crate::{
     download::{self, Architecture, Program, Release},
     facts::{Facts, from_response},
-    life::probe,
-    on_hosts::Target,
+    on_hosts::{Target, observe::probe},
     report,
 };
 

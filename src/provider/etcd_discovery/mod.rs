@@ -20,8 +20,8 @@ use self::{
 };
 use crate::{
     common::{text, texts},
+    context::ready,
     etcd_status::Reach,
-    life::ready,
     provider::Shared,
     recorded::Recorded,
 };

@@ -12,7 +12,7 @@ use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::Da
 use super::{Asked, Depth, Reach, gather};
 use crate::{
     common::{text, texts},
-    life::ready,
+    context::ready,
     provider::Shared,
 };
 

@@ -10,14 +10,14 @@ use tf_plugin::{
     provider::{Change, Outcome},
 };
 
-use super::{Job, Kind, Target, stored};
+use super::{Job, Kind, Target, observe::observe, stored};
 use crate::{
-    context::{Context, Setup},
+    context::{Context, Setup, ready},
     creation,
-    life::{created, errors, limits, observe, ready},
-    report,
+    outcome::created,
+    report::{self, errors},
     session::{self, Locked},
-    timeouts,
+    timeouts::{self, limits},
 };
 
 pub(super) async fn create<K: Kind>(setup: &Setup, change: Change) -> Outcome {

@@ -13,8 +13,8 @@ use tf_plugin::{
 use super::{Kind, Target};
 use crate::{
     common,
-    context::Setup,
-    life::{deleted, ready},
+    context::{Setup, ready},
+    outcome::deleted,
     report::{self, ToDiagnostic},
     session, timeouts,
 };

@@ -5,6 +5,7 @@
 
 mod create;
 mod delete;
+pub(crate) mod observe;
 mod plan;
 mod read;
 mod steps;
@@ -39,7 +40,7 @@ use crate::{
     facts::Facts,
     hosts::Hosts,
     import, issuer,
-    life::made,
+    outcome::made,
     provider::Shared,
     report::{self, HostError},
     session::{self, Locked},

@@ -11,16 +11,16 @@ use tf_plugin::{
     provider::{Change, Plan},
 };
 
-use super::{Kind, Read, Target, titled};
+use super::{Kind, Read, Target, observe::probe, titled};
 use crate::{
     change_plan,
     common::{self, text, texts},
-    context::Setup,
+    context::{Setup, ready},
     creation,
     hosts::Hosts,
-    import,
-    life::{errors, probe, ready, stores_settings},
-    nodes, report,
+    import, nodes,
+    outcome::stores_settings,
+    report::{self, errors},
 };
 
 pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {

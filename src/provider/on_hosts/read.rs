@@ -10,11 +10,11 @@ use tf_plugin::{
     provider::{Current, Outcome},
 };
 
-use super::{Kind, Target, titled};
+use super::{Kind, Target, observe::warn_unseen, titled};
 use crate::{
-    context::Setup,
+    context::{Setup, ready},
     creation,
-    life::{gone, made, not_read, ready, warn_unseen},
+    outcome::{gone, made, not_read},
     report, session, timeouts,
 };
 

@@ -6,7 +6,7 @@ use planner::{node::NodeConfig, on_hosts::OnHosts};
 use tf_plugin::{Diagnostics, Value};
 
 use super::Kind;
-use crate::{context::Context, hosts::Hosts, issuer::Handle, life::errors, nodes::Nodes};
+use crate::{context::Context, hosts::Hosts, issuer::Handle, nodes::Nodes, report::errors};
 
 /// A configuration that was read.
 pub(crate) struct Read<D> {

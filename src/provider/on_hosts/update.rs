@@ -13,14 +13,15 @@ use tf_plugin::{
     provider::{Change, Outcome},
 };
 
-use super::{Job, Kind, Target, delete::take_off, stored};
+use super::{Job, Kind, Target, delete::take_off, observe::unseen, stored};
 use crate::{
     change_plan,
-    context::{Context, Setup},
+    context::{Context, Setup, ready},
     executor::Error,
-    life::{limits, ready, settled, unseen, updated, with_settings},
+    outcome::{settled, updated, with_settings},
     report::{self, ToDiagnostic},
-    session, timeouts,
+    session,
+    timeouts::{self, limits},
 };
 
 pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {

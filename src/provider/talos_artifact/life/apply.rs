@@ -19,9 +19,9 @@ use super::{
 use crate::{
     change_plan::{self, CHANGE_PLAN},
     common::text,
-    context::{Context, Setup},
+    context::{Context, Setup, ready},
     executor,
-    life::{limits, ready, with_settings},
+    outcome::with_settings,
     report::{self, ToDiagnostic},
     session,
     talos_artifact::{
@@ -32,6 +32,7 @@ use crate::{
         state,
         work::ArtifactWork,
     },
+    timeouts::limits,
 };
 
 pub(in crate::talos_artifact) async fn create(

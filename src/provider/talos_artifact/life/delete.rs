@@ -12,15 +12,15 @@ use tf_plugin::{
 use super::{Kind, Target, called, placed, server_id, shut, stored, target};
 use crate::{
     common::text,
-    context::{Context, Setup},
+    context::{Context, Setup, ready},
     executor,
-    life::{limits, ready},
     report::{self, sentence},
     talos_artifact::{
         fault,
         observe::{self, Depth},
         work::ArtifactWork,
     },
+    timeouts::limits,
 };
 
 /// Gives up the files of others that an object uses.

@@ -16,8 +16,7 @@ use crate::{
     common::text,
     context::{Context, Setup},
     executor,
-    life::errors,
-    report::{self, sentence},
+    report::{self, errors, sentence},
     services::Services,
 };
 

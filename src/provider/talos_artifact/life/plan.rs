@@ -17,9 +17,8 @@ use super::{Kind, asks_factory, called, server_id, services, shut, stored};
 use crate::{
     change_plan,
     common::{self, text},
-    context::{Context, Setup},
-    life::{errors, ready},
-    report::{self, ToDiagnostic, sentence},
+    context::{Context, Setup, ready},
+    report::{self, ToDiagnostic, errors, sentence},
     services::Services,
     talos_artifact::{
         build::Builder,

@@ -15,8 +15,8 @@ use super::{Kind, Target, called, made, server_id, shut, stored, target};
 use crate::{
     change_plan,
     common::text,
-    context::Setup,
-    life::{not_read, ready},
+    context::{Setup, ready},
+    outcome::not_read,
     report::sentence,
     talos_artifact::{
         observe::{self, Depth},

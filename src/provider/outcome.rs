@@ -1,45 +1,11 @@
-//! What the lives of all resources have in common: refusing to work unconfigured, looking before a
-//! creation, results in the form that Core wants.
+//! The results of reading, creating, updating and deleting a resource, in the form that Core wants.
 
-use std::{sync::Arc, time::Duration};
-
-use host::proto::ObserveRequest;
-use planner::{facts::Fact, name::NodeKey};
 use tf_plugin::{
-    Diagnostic, Diagnostics, Severity, Value,
+    Diagnostics, Value,
     provider::{Change, Current, Outcome},
 };
 
-use crate::{
-    context::{Context, Setup},
-    executor::Limits,
-    facts::Facts,
-    hosts::Hosts,
-    import,
-    report::{HostError, ToDiagnostic, sentence},
-    timeouts,
-};
-
-/// Limit for looking at hosts within a plan: warnings come from it, no facts.
-const PROBE: Duration = Duration::from_secs(20);
-
-/// The configured provider, or why there is none.
-pub(crate) fn ready(setup: &Setup) -> Result<Arc<Context>, Diagnostics> {
-    match setup {
-        Setup::Ready(context) => Ok(Arc::clone(context)),
-        Setup::Unknown => Err(Diagnostic::error(
-            "The provider's configuration is not known yet",
-            "Something in the provider block is made by this same apply. Apply that first (with \
-             -target), or use values that are known.",
-        )
-        .into()),
-        Setup::Missing => Err(Diagnostic::error(
-            "The provider is not configured",
-            "Core asked for work before it configured the provider. Please report this.",
-        )
-        .into()),
-    }
-}
+use crate::{context::Setup, import};
 
 /// The object as it was, with a warning that it was not read.
 pub(crate) fn not_read(setup: &Setup, current: Current) -> Outcome {
@@ -52,18 +18,6 @@ pub(crate) fn not_read(setup: &Setup, current: Current) -> Outcome {
         );
     }
     Outcome::unchanged(current, diagnostics)
-}
-
-/// Only what stops: warnings about a configuration are validation's to tell, once.
-pub(crate) fn errors(diagnostics: &Diagnostics) -> Diagnostics {
-    let mut errors = Diagnostics::new();
-    for diagnostic in diagnostics
-        .iter()
-        .filter(|found| found.severity == Severity::Error)
-    {
-        errors.push(diagnostic.clone());
-    }
-    errors
 }
 
 /// An object with its identity.
@@ -154,115 +108,6 @@ pub(crate) fn deleted(current: Current, result: Result<Diagnostics, Diagnostics>
         Ok(diagnostics) => gone(diagnostics),
         Err(diagnostics) => Outcome::unchanged(current, diagnostics),
     }
-}
-
-/// Limits of a run of an operation.
-pub(crate) fn limits(context: &Context, values: &Value, operation: &str) -> Limits {
-    Limits {
-        timeout: timeouts::limit(values, operation),
-        stop: context.stop.subscribe(),
-    }
-}
-
-/// Looks at hosts for a creation that is planned. Hosts that are away are left to the planner's
-/// warning; whatever a person must mend is an error now.
-pub(crate) async fn probe(
-    hosts: &Hosts,
-    owner: &str,
-    request: impl Fn(&NodeKey) -> ObserveRequest,
-    diagnostics: &mut Diagnostics,
-) -> Facts {
-    let (mut facts, troubles) = hosts.observe_all(owner, PROBE, request).await;
-    for error in troubles.iter().filter(|error| !error.is_unreachable()) {
-        let Some(key) = error.key() else { continue };
-        let host = &hosts.target(key).host;
-        diagnostics.push(error.diagnostic(format!("Host {host} cannot be worked on")));
-        facts.remove(key);
-    }
-    facts
-}
-
-/// Looks at hosts before a creation: all must be there.
-///
-/// # Errors
-/// One diagnostic for each host that is not.
-pub(crate) async fn observe(
-    hosts: &Hosts,
-    owner: &str,
-    limit: Duration,
-    request: impl Fn(&NodeKey) -> ObserveRequest,
-) -> Result<Facts, Diagnostics> {
-    let (facts, troubles) = hosts.observe_all(owner, limit, request).await;
-    let diagnostics = unseen(hosts, &facts, &troubles);
-    if diagnostics.has_errors() {
-        Err(diagnostics)
-    } else {
-        Ok(facts)
-    }
-}
-
-/// One error for each host that was not seen.
-pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, troubles: &[HostError]) -> Diagnostics {
-    let mut diagnostics = Diagnostics::new();
-    for error in troubles {
-        let host = error
-            .key()
-            .map_or("", |key| hosts.target(key).host.as_str());
-        diagnostics.push(error.diagnostic(format!("Host {host} cannot be worked on")));
-    }
-    for (key, fact) in facts {
-        let is_told = troubles.iter().any(|error| error.key() == Some(key));
-        if let (Fact::Unknown(why), false) = (fact, is_told) {
-            let host = &hosts.target(key).host;
-            diagnostics.error(format!("Host {host} cannot be worked on"), why.clone());
-        }
-    }
-    diagnostics
-}
-
-/// Warnings about hosts that were not seen in a refresh, with what a person can do about each. A host
-/// that answers and whose records cannot be read is an error: nothing there mends itself. So is one that
-/// shows another key than the known one: an attacker answers, or the host was installed anew, and a plan on
-/// what was last seen there would be wrong in both cases.
-pub(crate) fn warn_unseen(
-    hosts: &Hosts,
-    facts: &Facts,
-    troubles: &[HostError],
-    what: &str,
-) -> Diagnostics {
-    let mut diagnostics = Diagnostics::new();
-    for (key, fact) in facts {
-        let Fact::Unknown(why) = fact else { continue };
-        let error = troubles.iter().find(|error| error.key() == Some(key));
-        let is_broken = error.is_some_and(HostError::is_broken);
-        let is_wrong_key = error.is_some_and(HostError::is_wrong_key);
-        let came_to = if is_wrong_key {
-            "shows another host key than the known one"
-        } else if is_broken {
-            "cannot be worked on"
-        } else {
-            "was not seen"
-        };
-        let summary = format!(
-            "{what}: host {} of node {key} {came_to}",
-            hosts.target(key).host
-        );
-        let mut diagnostic = match error {
-            Some(error) => error.diagnostic(summary),
-            None => Diagnostic::error(summary, sentence(why)),
-        };
-        if is_broken || is_wrong_key {
-            diagnostics.push(diagnostic);
-            continue;
-        }
-        diagnostic.severity = Severity::Warning;
-        diagnostic.detail = format!(
-            "What it has is taken to be as it was last seen. {}",
-            diagnostic.detail
-        );
-        diagnostics.push(diagnostic);
-    }
-    diagnostics
 }
 
 #[cfg(test)]
