@@ -170,11 +170,11 @@ pub(crate) struct Callers {
 
 impl Callers {
     /// Returns when Core is gone without a word: all connections are closed, or none has come until
-    /// `patience` is over.
-    pub(crate) async fn gone(mut callers: watch::Receiver<Self>, patience: impl Future) {
+    /// `timeout` is over.
+    pub(crate) async fn gone(mut callers: watch::Receiver<Self>, timeout: impl Future) {
         let came = tokio::select! {
             came = callers.wait_for(|callers| callers.has_come) => came.is_ok(),
-            _ = patience => false,
+            _ = timeout => false,
         };
         if came {
             // The sender is gone only with the listener and all connections.

@@ -319,7 +319,7 @@ fn read_registry(block: &Value, diagnostics: &mut Diagnostics) -> registry::Sett
         ca_pem: file(block, "ca_file", &place, diagnostics).map(String::into_bytes),
         keychain,
         // A factory builds an installer when it is asked for.
-        patience: BUILD,
+        timeout: BUILD,
         ..registry::Settings::default()
     }
 }

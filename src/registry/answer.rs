@@ -135,11 +135,11 @@ pub(crate) async fn whole(mut response: Response) -> Result<Option<Vec<u8>>, req
 }
 
 /// The error of an answer that is no success. `who` asked.
-pub(crate) async fn error(response: Response, errand: RequestContext, who: String) -> Error {
+pub(crate) async fn error(response: Response, context: RequestContext, who: String) -> Error {
     let status = response.status();
     let retry_after = retry_after(response.headers());
     let refusal = refusal(response).await;
-    of_refusal(status, retry_after, refusal, errand, who)
+    of_refusal(status, retry_after, refusal, context, who)
 }
 
 /// The same of an answer that was read already.
@@ -147,49 +147,49 @@ pub(crate) fn of_refusal(
     status: StatusCode,
     retry_after: Option<Duration>,
     refusal: Refusal,
-    errand: RequestContext,
+    context: RequestContext,
     who: String,
 ) -> Error {
     let Refusal { codes, message } = refusal;
     let is = |code: &str| codes.iter().any(|known| known == code);
     match status {
         StatusCode::UNAUTHORIZED => Error::Unauthorised {
-            errand,
+            context,
             who,
             message,
         },
         StatusCode::FORBIDDEN => Error::Denied {
-            errand,
+            context,
             who,
             message,
         },
-        StatusCode::NOT_FOUND => Error::NotFound { errand, message },
+        StatusCode::NOT_FOUND => Error::NotFound { context, message },
         StatusCode::TOO_MANY_REQUESTS => Error::RateLimited {
-            errand,
+            context,
             retry_after,
         },
         _ if is("TOOMANYREQUESTS") => Error::RateLimited {
-            errand,
+            context,
             retry_after,
         },
         _ if is("DENIED") => Error::Denied {
-            errand,
+            context,
             who,
             message,
         },
         status if status.is_server_error() => Error::Fault {
-            errand,
+            context,
             status: status.as_u16(),
             message,
         },
         status if status.is_client_error() => Error::Refused {
-            errand,
+            context,
             status: status.as_u16(),
             codes,
             message,
         },
         status => Error::Protocol {
-            errand,
+            context,
             what: format!("status {}", status.as_u16()),
         },
     }
@@ -291,13 +291,13 @@ mod tests {
     #[test]
     fn each_answer_has_its_kind() {
         let kind = |status: u16, body: &str| {
-            let errand = RequestContext {
+            let context = RequestContext {
                 host: "a.example".into(),
                 what: "read".into(),
             };
             let status = StatusCode::from_u16(status).expect("a status");
             let refusal = Refusal::parse(body.as_bytes());
-            of_refusal(status, None, refusal, errand, "user \"u\"".into())
+            of_refusal(status, None, refusal, context, "user \"u\"".into())
         };
         assert!(matches!(kind(401, ""), Error::Unauthorised { .. }));
         assert!(matches!(kind(403, ""), Error::Denied { .. }));

@@ -85,7 +85,7 @@ impl Registries {
         };
         let digest = manifest.digest();
         let no_artifact = |what: &str| Error::Protocol {
-            errand: crate::error::RequestContext {
+            context: crate::error::RequestContext {
                 host: reference.repository().host().to_owned(),
                 what: format!("read {reference}"),
             },

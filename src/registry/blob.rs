@@ -28,7 +28,7 @@ const LOOKS: u32 = 20;
 /// A blob that is being read.
 pub(crate) struct Opened {
     response: Response,
-    pub(crate) errand: RequestContext,
+    pub(crate) context: RequestContext,
     /// Bytes before the place that was asked for, which a server without ranges sends too.
     skip: u64,
 }
@@ -37,18 +37,18 @@ impl Opened {
     /// The next bytes; nothing at the end.
     pub(crate) async fn piece(
         &mut self,
-        errand: &RequestContext,
-        patience: Duration,
+        context: &RequestContext,
+        timeout: Duration,
     ) -> Result<Option<Bytes>, Error> {
         loop {
-            let piece = tokio::time::timeout(patience, self.response.chunk())
+            let piece = tokio::time::timeout(timeout, self.response.chunk())
                 .await
                 .map_err(|_| Error::Silent {
-                    errand: errand.clone(),
-                    seconds: patience.as_secs(),
+                    context: context.clone(),
+                    seconds: timeout.as_secs(),
                 })?
                 .map_err(|source| Error::Unreachable {
-                    errand: errand.clone(),
+                    context: context.clone(),
                     source: source.without_url(),
                 })?;
             let Some(mut piece) = piece else {
@@ -102,7 +102,7 @@ impl Registries {
             call.headers.insert(RANGE, range);
         }
         let response = self.send(&call).await?;
-        let errand = call.errand();
+        let context = call.context();
         let skip = match response.status() {
             StatusCode::OK => offset,
             StatusCode::PARTIAL_CONTENT => 0,
@@ -110,7 +110,7 @@ impl Registries {
         };
         Ok(Opened {
             response,
-            errand,
+            context,
             skip,
         })
     }
@@ -128,22 +128,22 @@ impl Registries {
         let mut hasher = Hasher::new();
         let mut received = 0;
         let mut failures = 0;
-        let errand = loop {
+        let context = loop {
             let before = received;
             let mut opened = self.open(repository, descriptor, received).await?;
-            let errand = opened.errand.clone();
+            let context = opened.context.clone();
             let result: Result<(), Error> = async {
-                while let Some(piece) = opened.piece(&errand, self.settings().patience).await? {
+                while let Some(piece) = opened.piece(&context, self.settings().timeout).await? {
                     received += piece.len() as u64;
                     if received > descriptor.size {
-                        return Err(mismatch(&errand, descriptor, "more bytes".to_owned()));
+                        return Err(mismatch(&context, descriptor, "more bytes".to_owned()));
                     }
                     hasher.update(&piece);
                     writer
                         .write_all(&piece)
                         .await
                         .map_err(|source| Error::Write {
-                            errand: errand.clone(),
+                            context: context.clone(),
                             source,
                         })?;
                     meter.add(piece.len() as u64);
@@ -152,7 +152,7 @@ impl Registries {
             }
             .await;
             match result {
-                Ok(()) => break errand,
+                Ok(()) => break context,
                 Err(error) => {
                     if received > before {
                         failures = 0;
@@ -162,12 +162,12 @@ impl Registries {
             }
         };
         writer.flush().await.map_err(|source| Error::Write {
-            errand: errand.clone(),
+            context: context.clone(),
             source,
         })?;
         let found = hasher.finish();
         if received != descriptor.size || found != descriptor.digest {
-            return Err(mismatch(&errand, descriptor, found.to_string()));
+            return Err(mismatch(&context, descriptor, found.to_string()));
         }
         Ok(())
     }
@@ -259,7 +259,7 @@ impl Registries {
 /// Where an upload goes on: may be relative and carries a state of the registry's own, so it is only completed.
 fn location(call: &Call<'_>, response: &Response) -> Result<Url, Error> {
     let wrong = |what: &str| Error::Protocol {
-        errand: call.errand(),
+        context: call.context(),
         what: what.to_owned(),
     };
     let location = response
@@ -283,9 +283,9 @@ fn location(call: &Call<'_>, response: &Response) -> Result<Url, Error> {
     Ok(url)
 }
 
-fn mismatch(errand: &RequestContext, descriptor: &Descriptor, found: String) -> Error {
+fn mismatch(context: &RequestContext, descriptor: &Descriptor, found: String) -> Error {
     Error::DigestMismatch {
-        errand: errand.clone(),
+        context: context.clone(),
         wanted: descriptor.digest,
         found,
     }
@@ -407,12 +407,12 @@ impl Upload<'_> {
         call: &Call<'_>,
         sent: impl Future<Output = Result<Response, Error>>,
     ) -> Result<Response, Error> {
-        let patience = self.registries.settings().patience;
+        let timeout = self.registries.settings().timeout;
         let mut sent = Box::pin(sent);
         let mut done = self.meter.done();
         let mut looks = 0;
         loop {
-            if let Ok(result) = tokio::time::timeout(patience / LOOKS, &mut sent).await {
+            if let Ok(result) = tokio::time::timeout(timeout / LOOKS, &mut sent).await {
                 return result;
             }
             looks += 1;
@@ -422,8 +422,8 @@ impl Upload<'_> {
             }
             if looks >= LOOKS {
                 return Err(Error::Silent {
-                    errand: call.errand(),
-                    seconds: patience.as_secs(),
+                    context: call.context(),
+                    seconds: timeout.as_secs(),
                 });
             }
         }
@@ -457,15 +457,15 @@ impl Upload<'_> {
         let retry_after = answer::retry_after(response.headers());
         let refusal = answer::refusal(response).await;
         if refusal.has("DIGEST_INVALID") || refusal.has("SIZE_INVALID") {
-            return Err(mismatch(&call.errand(), self.descriptor, refusal.message));
+            return Err(mismatch(&call.context(), self.descriptor, refusal.message));
         }
         let who = self.registries.who(&call).await;
-        let errand = call.errand();
+        let context = call.context();
         Err(answer::of_refusal(
             status,
             retry_after,
             refusal,
-            errand,
+            context,
             who,
         ))
     }

@@ -47,7 +47,7 @@ pub struct Settings {
     pub longest_pause: Duration,
     /// How long a connection may be silent: nothing sent, nothing received. A registry that builds what is asked for
     /// (an image factory) needs minutes.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 impl Default for Settings {
@@ -59,7 +59,7 @@ impl Default for Settings {
             retries: 4,
             first_pause: Duration::from_millis(500),
             longest_pause: Duration::from_mins(1),
-            patience: Duration::from_mins(3),
+            timeout: Duration::from_mins(3),
         }
     }
 }
@@ -120,7 +120,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    pub(crate) fn errand(&self) -> RequestContext {
+    pub(crate) fn context(&self) -> RequestContext {
         RequestContext {
             host: self.repository.host().to_owned(),
             what: self.what.clone(),
@@ -205,12 +205,14 @@ impl Registries {
                     }
                 }
                 Ok(response) if response.status() == StatusCode::UNAUTHORIZED => {
-                    return Err(answer::error(response, call.errand(), self.who(call).await).await);
+                    return Err(
+                        answer::error(response, call.context(), self.who(call).await).await,
+                    );
                 }
                 Ok(response) if is_passing(response.status()) => {
                     let pause = answer::retry_after(response.headers());
                     let who = self.who(call).await;
-                    (pause, answer::error(response, call.errand(), who).await)
+                    (pause, answer::error(response, call.context(), who).await)
                 }
                 Ok(response) => return Ok(response),
                 Err(error) => (None, error),
@@ -295,16 +297,16 @@ impl Registries {
             // A body's sender watches it.
             sent.await
         } else {
-            let patience = self.settings().patience;
-            tokio::time::timeout(patience, sent)
+            let timeout = self.settings().timeout;
+            tokio::time::timeout(timeout, sent)
                 .await
                 .map_err(|_| Error::Silent {
-                    errand: call.errand(),
-                    seconds: patience.as_secs(),
+                    context: call.context(),
+                    seconds: timeout.as_secs(),
                 })?
         };
         result.map_err(|source| Error::Unreachable {
-            errand: call.errand(),
+            context: call.context(),
             source: source.without_url(),
         })
     }
@@ -342,8 +344,8 @@ impl Registries {
                     is_insecure: endpoint.base.scheme() == "http",
                 };
                 let client = self.client(&endpoint);
-                let errand = call.errand();
-                let fetch = service.token(client, &credentials, &scopes, &errand);
+                let context = call.context();
+                let fetch = service.token(client, &credentials, &scopes, &context);
                 let (token, life) = fetch.await?;
                 tokens.keep(host, &scopes, token::bearer(&token), Some(life));
                 return Ok(());
@@ -354,7 +356,7 @@ impl Registries {
             }
             _ => {}
         }
-        Err(answer::error(response, call.errand(), credentials.who()).await)
+        Err(answer::error(response, call.context(), credentials.who()).await)
     }
 
     /// The login of this call. Looked up once for each repository: helpers are slow and may ask their owner.
@@ -384,7 +386,7 @@ impl Registries {
     /// The error of an answer that the caller did not want.
     pub(crate) async fn unwanted(&self, call: &Call<'_>, response: Response) -> Error {
         let who = self.who(call).await;
-        answer::error(response, call.errand(), who).await
+        answer::error(response, call.context(), who).await
     }
 }
 
@@ -430,11 +432,11 @@ fn random() -> f64 {
 
 fn host_of(error: &Error) -> &str {
     match error {
-        Error::Unreachable { errand, .. }
-        | Error::Silent { errand, .. }
-        | Error::RateLimited { errand, .. }
-        | Error::Refused { errand, .. }
-        | Error::Fault { errand, .. } => &errand.host,
+        Error::Unreachable { context, .. }
+        | Error::Silent { context, .. }
+        | Error::RateLimited { context, .. }
+        | Error::Refused { context, .. }
+        | Error::Fault { context, .. } => &context.host,
         _ => "",
     }
 }

@@ -72,12 +72,12 @@ impl Content {
             } => file(path.clone(), start + offset, descriptor.size - offset).await,
             Self::Remote(registries, repository) => {
                 let response = registries.open(repository, descriptor, offset).await?;
-                let patience = registries.settings().patience;
-                let errand = response.errand.clone();
+                let timeout = registries.settings().timeout;
+                let context = response.context.clone();
                 let pieces = stream::try_unfold(response, move |mut response| {
-                    let errand = errand.clone();
+                    let context = context.clone();
                     async move {
-                        let piece = response.piece(&errand, patience).await?;
+                        let piece = response.piece(&context, timeout).await?;
                         Ok(piece.map(|piece| (piece, response)))
                     }
                 });

@@ -58,36 +58,36 @@ pub enum Error {
         source: NoCredentials,
     },
     /// No connection, or one that broke.
-    #[error("{errand}: {host} could not be reached", host = .errand.host)]
+    #[error("{context}: {host} could not be reached", host = .context.host)]
     Unreachable {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// Why.
         source: reqwest::Error,
     },
     /// A connection on which nothing moves.
-    #[error("{errand}: {host} has been silent for {seconds} s", host = .errand.host)]
+    #[error("{context}: {host} has been silent for {seconds} s", host = .context.host)]
     Silent {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// The limit.
         seconds: u64,
     },
     /// The login is unknown there, or not let in.
-    #[error("{errand}: {host} does not let in {who}{}", said(.message), host = .errand.host)]
+    #[error("{context}: {host} does not let in {who}{}", said(.message), host = .context.host)]
     Unauthorised {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// The login.
         who: String,
         /// What the registry says; may be empty.
         message: String,
     },
     /// The login may not do this.
-    #[error("{errand}: {host} denies it to {who}{}", said(.message), host = .errand.host)]
+    #[error("{context}: {host} denies it to {who}{}", said(.message), host = .context.host)]
     Denied {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// The login.
         who: String,
         /// What the registry says; may be empty.
@@ -112,46 +112,46 @@ pub enum Error {
         wanted: Digest,
     },
     /// It is not there.
-    #[error("{errand}: it is not there{}", said(.message))]
+    #[error("{context}: it is not there{}", said(.message))]
     NotFound {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// What the registry says; may be empty.
         message: String,
     },
     /// Bytes that are not what their name says.
-    #[error("{errand}: the content is not what was asked for: {wanted} is wanted, {found} came")]
+    #[error("{context}: the content is not what was asked for: {wanted} is wanted, {found} came")]
     DigestMismatch {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// Digest that was wanted.
         wanted: Digest,
         /// Digest that came, or what the registry says of it.
         found: String,
     },
     /// Too many requests.
-    #[error("{errand}: {host} wants fewer requests{}", later(*.retry_after), host = .errand.host)]
+    #[error("{context}: {host} wants fewer requests{}", later(*.retry_after), host = .context.host)]
     RateLimited {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// How long it wants to be left alone, if it says so.
         retry_after: Option<Duration>,
     },
     /// The registry has a fault.
-    #[error("{errand}: {host} answers {status}{}", said(.message), host = .errand.host)]
+    #[error("{context}: {host} answers {status}{}", said(.message), host = .context.host)]
     Fault {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// From 500.
         status: u16,
         /// What the registry says; may be empty.
         message: String,
     },
     /// The registry refuses the request for another reason.
-    #[error("{errand}: {host} refuses with {status}{}", said(.message), host = .errand.host)]
+    #[error("{context}: {host} refuses with {status}{}", said(.message), host = .context.host)]
     Refused {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// From 400 to 499.
         status: u16,
         /// The registry's codes, as `MANIFEST_INVALID`.
@@ -160,26 +160,26 @@ pub enum Error {
         message: String,
     },
     /// What answers does not keep to the protocol.
-    #[error("{errand}: the answer of {host} is not that of a registry: {what}", host = .errand.host)]
+    #[error("{context}: the answer of {host} is not that of a registry: {what}", host = .context.host)]
     Protocol {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// What is wrong with it.
         what: String,
     },
     /// Credentials would have to be sent without encryption.
-    #[error("{errand}: {host} sends us for a token to {realm}, where the credentials would travel in clear", host = .errand.host)]
+    #[error("{context}: {host} sends us for a token to {realm}, where the credentials would travel in clear", host = .context.host)]
     Realm {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// Where the token would be.
         realm: String,
     },
     /// A manifest that is none.
-    #[error("{errand}")]
+    #[error("{context}")]
     Manifest {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// Why.
         source: NoManifest,
     },
@@ -195,10 +195,10 @@ pub enum Error {
         source: io::Error,
     },
     /// Where the content was to be written to.
-    #[error("{errand}: write what comes")]
+    #[error("{context}: write what comes")]
     Write {
         /// What was asked.
-        errand: RequestContext,
+        context: RequestContext,
         /// Why.
         source: io::Error,
     },
@@ -226,18 +226,18 @@ impl Error {
             Self::Immutable { reference, .. } | Self::OtherContent { reference, .. } => {
                 Some(reference.repository().host())
             }
-            Self::Unreachable { errand, .. }
-            | Self::Silent { errand, .. }
-            | Self::Unauthorised { errand, .. }
-            | Self::Denied { errand, .. }
-            | Self::NotFound { errand, .. }
-            | Self::DigestMismatch { errand, .. }
-            | Self::RateLimited { errand, .. }
-            | Self::Fault { errand, .. }
-            | Self::Refused { errand, .. }
-            | Self::Protocol { errand, .. }
-            | Self::Realm { errand, .. }
-            | Self::Manifest { errand, .. } => Some(&errand.host),
+            Self::Unreachable { context, .. }
+            | Self::Silent { context, .. }
+            | Self::Unauthorised { context, .. }
+            | Self::Denied { context, .. }
+            | Self::NotFound { context, .. }
+            | Self::DigestMismatch { context, .. }
+            | Self::RateLimited { context, .. }
+            | Self::Fault { context, .. }
+            | Self::Refused { context, .. }
+            | Self::Protocol { context, .. }
+            | Self::Realm { context, .. }
+            | Self::Manifest { context, .. } => Some(&context.host),
             Self::Reference(_)
             | Self::Authority(_)
             | Self::Client { .. }
@@ -271,20 +271,20 @@ impl Error {
     /// What to do next, as a sentence without "Hint:"; nothing where the error says it.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
-            Self::Unreachable { source, errand } if is_certificate(source) => format!(
+            Self::Unreachable { source, context } if is_certificate(source) => format!(
                 "give the CA that signed the certificate of {} as the registry's CA file.",
-                errand.host
+                context.host
             ),
-            Self::Unreachable { errand, .. } | Self::Silent { errand, .. } => format!(
+            Self::Unreachable { context, .. } | Self::Silent { context, .. } => format!(
                 "see that {} is up and can be reached from here; if it speaks plain HTTP, list it as insecure.",
-                errand.host
+                context.host
             ),
-            Self::Unauthorised { errand, .. } => format!(
+            Self::Unauthorised { context, .. } => format!(
                 "log in with `docker login {0}` or `podman login {0}`, or name the file that has the credentials.",
-                errand.host
+                context.host
             ),
-            Self::Denied { errand, who, .. } => {
-                format!("give {who} the right to do this on {}.", errand.host)
+            Self::Denied { context, who, .. } => {
+                format!("give {who} the right to do this on {}.", context.host)
             }
             Self::Immutable { .. } => {
                 "choose another tag: this one keeps its content for ever.".to_owned()
@@ -292,17 +292,17 @@ impl Error {
             Self::OtherContent { reference, .. } => format!(
                 "choose another tag, or allow {reference} to be overwritten; any installation from it then gets the new content."
             ),
-            Self::RateLimited { errand, .. } => {
-                format!("wait, or log in to {}: users have higher limits.", errand.host)
+            Self::RateLimited { context, .. } => {
+                format!("wait, or log in to {}: users have higher limits.", context.host)
             }
-            Self::Fault { errand, .. } => {
-                format!("try again later, and see the log of {}.", errand.host)
+            Self::Fault { context, .. } => {
+                format!("try again later, and see the log of {}.", context.host)
             }
             Self::DigestMismatch { .. } => {
                 "nothing of it was used; see whether the file changed meanwhile, else whether the registry's storage is sound.".to_owned()
             }
-            Self::Realm { errand, .. } => {
-                format!("let {} name its token service by https.", errand.host)
+            Self::Realm { context, .. } => {
+                format!("let {} name its token service by https.", context.host)
             }
             _ => return None,
         })

@@ -55,7 +55,7 @@ impl Registries {
         overwrite: bool,
         progress: &Progress,
     ) -> Result<Pushed, Error> {
-        if let Some(pushed) = self.settled(image, to, overwrite).await? {
+        if let Some(pushed) = self.check_tag(image, to, overwrite).await? {
             return Ok(pushed);
         }
         let repository = to.repository();
@@ -88,7 +88,7 @@ impl Registries {
     }
 
     /// The end, if the tag's present content decides already.
-    async fn settled(
+    async fn check_tag(
         &self,
         image: &Image,
         to: &Reference,
@@ -216,7 +216,7 @@ impl Registries {
     async fn must_read(&self, reference: &Reference) -> Result<Manifest, Error> {
         let manifest = self.read(reference).await?;
         manifest.ok_or_else(|| Error::NotFound {
-            errand: crate::error::RequestContext {
+            context: crate::error::RequestContext {
                 host: reference.repository().host().to_owned(),
                 what: format!("read {reference}"),
             },

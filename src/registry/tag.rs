@@ -54,7 +54,7 @@ impl Registries {
         if let Some(digest) = digest_of(response.headers()) {
             if let Some(wanted) = reference.digest().filter(|wanted| *wanted != digest) {
                 return Err(Error::DigestMismatch {
-                    errand: call.errand(),
+                    context: call.context(),
                     wanted,
                     found: digest.to_string(),
                 });
@@ -94,7 +94,7 @@ impl Registries {
                 _ => return Err(self.unwanted(&call, response).await),
             }
             let headers = response.headers().clone();
-            let patience = self.settings().patience;
+            let timeout = self.settings().timeout;
             let body = async {
                 let mut bytes = Vec::new();
                 while let Some(piece) = response.chunk().await? {
@@ -105,17 +105,17 @@ impl Registries {
                 }
                 Ok(Some(bytes))
             };
-            let bytes = match tokio::time::timeout(patience, body).await {
+            let bytes = match tokio::time::timeout(timeout, body).await {
                 Err(_) => Err(Error::Silent {
-                    errand: call.errand(),
-                    seconds: patience.as_secs(),
+                    context: call.context(),
+                    seconds: timeout.as_secs(),
                 }),
                 Ok(Err(source)) => Err(Error::Unreachable {
-                    errand: call.errand(),
+                    context: call.context(),
                     source,
                 }),
                 Ok(Ok(None)) => Err(Error::Protocol {
-                    errand: call.errand(),
+                    context: call.context(),
                     what: format!("the manifest has over {LARGEST_MANIFEST} bytes"),
                 }),
                 Ok(Ok(Some(bytes))) => Ok(bytes),
@@ -144,7 +144,7 @@ impl Registries {
         let mut call = Call::new(Method::PUT, url, repository, Access::Push, what);
         let media_type =
             HeaderValue::from_str(&manifest.media_type).map_err(|_| Error::Protocol {
-                errand: call.errand(),
+                context: call.context(),
                 what: "the manifest's type does not fit a header".to_owned(),
             })?;
         call.headers.insert(CONTENT_TYPE, media_type);
@@ -153,7 +153,7 @@ impl Registries {
         if response.status().is_success() {
             return match digest_of(response.headers()) {
                 Some(found) if found != digest => Err(Error::DigestMismatch {
-                    errand: call.errand(),
+                    context: call.context(),
                     wanted: digest,
                     found: found.to_string(),
                 }),
@@ -170,12 +170,12 @@ impl Registries {
             });
         }
         let who = self.who(&call).await;
-        let errand = call.errand();
+        let context = call.context();
         Err(answer::of_refusal(
             status,
             retry_after,
             refusal,
-            errand,
+            context,
             who,
         ))
     }
@@ -207,7 +207,7 @@ fn checked(
     let wanted = reference.digest().or_else(|| digest_of(headers));
     if let Some(wanted) = wanted.filter(|wanted| *wanted != found) {
         return Err(Error::DigestMismatch {
-            errand: call.errand(),
+            context: call.context(),
             wanted,
             found: found.to_string(),
         });
@@ -216,7 +216,7 @@ fn checked(
         .get(CONTENT_TYPE)
         .and_then(|value| value.to_str().ok());
     Manifest::parse(bytes, declared).map_err(|source| Error::Manifest {
-        errand: call.errand(),
+        context: call.context(),
         source,
     })
 }

@@ -122,15 +122,15 @@ impl Service<'_> {
         client: &reqwest::Client,
         credentials: &Credentials,
         scopes: &[String],
-        errand: &RequestContext,
+        context: &RequestContext,
     ) -> Result<(Secret, Duration), Error> {
         let realm = Url::parse(self.realm).map_err(|_| Error::Protocol {
-            errand: errand.clone(),
+            context: context.clone(),
             what: format!("{:?} is no address of a token service", self.realm),
         })?;
         if realm.scheme() != "https" && !self.is_insecure {
             return Err(Error::Realm {
-                errand: errand.clone(),
+                context: context.clone(),
                 realm: realm.to_string(),
             });
         }
@@ -162,18 +162,18 @@ impl Service<'_> {
             request
         };
         let unreachable = |source| Error::Unreachable {
-            errand: errand.clone(),
+            context: context.clone(),
             source,
         };
         let response = request.send().await.map_err(unreachable)?;
         if !response.status().is_success() {
-            let error = answer::error(response, errand.clone(), credentials.who()).await;
+            let error = answer::error(response, context.clone(), credentials.who()).await;
             return Err(error);
         }
         let body = answer::whole(response).await.map_err(unreachable)?;
         let body = zeroize::Zeroizing::new(body.unwrap_or_default());
         let no_token = || Error::Protocol {
-            errand: errand.clone(),
+            context: context.clone(),
             what: "its token service gives no token".to_owned(),
         };
         let answer: Answer = serde_json::from_slice(&body).map_err(|_| no_token())?;

@@ -281,12 +281,12 @@ mod tests {
     }
 
     fn denied(host: &str) -> Fault {
-        let errand = registry::RequestContext {
+        let context = registry::RequestContext {
             host: host.to_owned(),
             what: "push".to_owned(),
         };
         registry::Error::Denied {
-            errand,
+            context,
             who: "ops".to_owned(),
             message: String::new(),
         }

@@ -20,7 +20,7 @@ fn client(host: &str) -> Registries {
         retries: 2,
         first_pause: Duration::from_millis(1),
         longest_pause: Duration::from_secs(1),
-        patience: Duration::from_secs(2),
+        timeout: Duration::from_secs(2),
         ..Settings::default()
     })
     .expect("the settings are right")
@@ -92,7 +92,7 @@ async fn a_server_that_says_nothing_is_silent() {
     let registries = Registries::new(Settings {
         keychain: Keychain::anonymous(),
         retries: 0,
-        patience: Duration::from_millis(200),
+        timeout: Duration::from_millis(200),
         ..Settings::default()
     });
     let registries = registries.expect("the settings are right");
