@@ -120,7 +120,7 @@ impl Login<'_> {
     }
 
     /// Takes an answer in; true if it let us in.
-    fn settle<E: Display>(&mut self, name: &str, result: Result<AuthResult, E>) -> bool {
+    fn note_answer<E: Display>(&mut self, name: &str, result: Result<AuthResult, E>) -> bool {
         match result {
             Ok(AuthResult::Success) => true,
             Ok(AuthResult::Failure {
@@ -178,7 +178,7 @@ impl Login<'_> {
                 .handle
                 .authenticate_certificate_with(self.user, certificate.clone(), hash, &mut signer)
                 .await;
-            if self.settle(&format!("certificate of {}", loaded.name), answer) {
+            if self.note_answer(&format!("certificate of {}", loaded.name), answer) {
                 return true;
             }
         }
@@ -199,7 +199,7 @@ impl Login<'_> {
             }
             let key = PrivateKeyWithHashAlg::new(Arc::clone(&loaded.key), hash);
             let answer = self.handle.authenticate_publickey(self.user, key).await;
-            if self.settle(&loaded.name, answer) {
+            if self.note_answer(&loaded.name, answer) {
                 return true;
             }
         }
@@ -267,7 +267,7 @@ impl Login<'_> {
                         (format!("{name}, certificate {comment}"), answer)
                     }
                 };
-                if self.settle(&what, answer) {
+                if self.note_answer(&what, answer) {
                     return true;
                 }
             }
@@ -281,7 +281,7 @@ impl Login<'_> {
                 .handle
                 .authenticate_password(self.user, password.expose())
                 .await;
-            if self.settle("password", answer) {
+            if self.note_answer("password", answer) {
                 return true;
             }
         }
@@ -290,7 +290,7 @@ impl Login<'_> {
             return false;
         }
         let answer = self.interactive(password).await;
-        self.settle("password (keyboard-interactive)", answer)
+        self.note_answer("password (keyboard-interactive)", answer)
     }
 
     async fn interactive(&mut self, password: &Secret) -> Result<AuthResult, russh::Error> {

@@ -39,7 +39,7 @@ const MESSAGE_LIMIT: usize = 256 << 20;
 const GRACE: Duration = Duration::from_millis(1500);
 
 /// Core connects as soon as it has read the line, for which it waits a minute.
-const PATIENCE: Duration = Duration::from_mins(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Why serving ended early.
 #[derive(Debug, thiserror::Error)]
@@ -138,7 +138,7 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
         match debug {
             // One run of a CLI after another comes and goes.
             Some(_) => std::future::pending().await,
-            None => Callers::gone(callers.subscribe(), sleep(PATIENCE)).await,
+            None => Callers::gone(callers.subscribe(), sleep(CONNECT_TIMEOUT)).await,
         }
     };
     let mut server = pin!(server);

@@ -126,8 +126,8 @@ async fn find(
         owners: vec![owner.clone()],
         ..ObserveRequest::default()
     };
-    let (facts, troubles) = hosts.observe_all(&owner, LOOK, request).await;
-    if let Some(error) = troubles.first() {
+    let (facts, failures) = hosts.observe_all(&owner, LOOK, request).await;
+    if let Some(error) = failures.first() {
         return Err(error
             .diagnostic(format!("{name} cannot be imported: a host cannot be asked"))
             .into());

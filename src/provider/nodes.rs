@@ -175,7 +175,7 @@ fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
 }
 
 /// The prior value if the new one means the same, so that form alone is never a change.
-pub(crate) fn settle(prior: &Value, config: &Value) -> Value {
+pub(crate) fn normalize(prior: &Value, config: &Value) -> Value {
     if prior.is_null() || config.is_null() || !config.is_wholly_known() {
         return config.clone();
     }
@@ -245,12 +245,12 @@ mod tests {
             ("port", Value::string("22")),
             ("user", Value::Null),
         ]);
-        assert_eq!(settle(&plain, &other), plain);
+        assert_eq!(normalize(&plain, &other), plain);
         let changed = one(vec![
             ("host", Value::string("h")),
             ("port", Value::integer(23)),
         ]);
-        assert_eq!(settle(&plain, &changed), changed);
+        assert_eq!(normalize(&plain, &changed), changed);
     }
 
     #[test]

@@ -65,7 +65,7 @@ pub(crate) fn stores_settings(prior: &Value, planned: &mut Value) -> bool {
 
 /// The answer to a change that leaves nothing to look at on hosts: what was planned is wholly known, or
 /// settings are all of it.
-pub(crate) fn settled(change: &Change) -> Option<Outcome> {
+pub(crate) fn without_hosts(change: &Change) -> Option<Outcome> {
     let mut state = change.planned.clone();
     let stored = with_settings(&change.prior, &state);
     if state.get("status").is_unknown() {
@@ -140,11 +140,11 @@ mod tests {
         assert!(stores_settings(&prior, &mut planned));
         assert!(planned.get("status").is_unknown(), "no condition stops it");
         let stored = object(sick(), Value::Bool(true), 1);
-        let outcome = settled(&change(&prior, &planned)).expect("no host is needed");
+        let outcome = without_hosts(&change(&prior, &planned)).expect("no host is needed");
         assert_eq!(outcome.state, stored);
         // With something else beside them that needs hosts.
         let more = object(Value::unknown(), Value::Bool(true), 2);
-        assert!(settled(&change(&prior, &more)).is_none());
+        assert!(without_hosts(&change(&prior, &more)).is_none());
         let failed = updated(change(&prior, &more), Err(Diagnostics::new()));
         assert_eq!(failed.state, stored);
     }

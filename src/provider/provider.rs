@@ -29,7 +29,7 @@ use crate::{
     etcd_step_ca::EtcdStepCa,
     helper,
     in_state::InState,
-    on_hosts::Living,
+    on_hosts::HostResource,
     services, ssh,
     talos_artifact::{Places, SchematicId, TalosArtifact},
 };
@@ -248,10 +248,12 @@ impl Provider for EtcdProvider {
 
     fn resources(&self) -> Vec<Arc<dyn Resource>> {
         vec![
-            Arc::new(Living::<EtcdCluster>::new(Arc::clone(&self.shared))),
-            Arc::new(Living::<EtcdStepCa>::new(Arc::clone(&self.shared))),
-            Arc::new(Living::<EtcdBackupSchedule>::new(Arc::clone(&self.shared))),
-            Arc::new(Living::<EtcdClientCertificate>::new(Arc::clone(
+            Arc::new(HostResource::<EtcdCluster>::new(Arc::clone(&self.shared))),
+            Arc::new(HostResource::<EtcdStepCa>::new(Arc::clone(&self.shared))),
+            Arc::new(HostResource::<EtcdBackupSchedule>::new(Arc::clone(
+                &self.shared,
+            ))),
+            Arc::new(HostResource::<EtcdClientCertificate>::new(Arc::clone(
                 &self.shared,
             ))),
             Arc::new(EtcdBackupKey),

@@ -200,7 +200,7 @@ impl Transfer<'_> {
                 self.let_copies_end().await;
                 continue;
             }
-            let left = self.settle(before.as_ref()).await;
+            let left = self.clean_up(before.as_ref()).await;
             return Err(error.leaving(left));
         }
         self.client
@@ -392,7 +392,7 @@ impl Transfer<'_> {
 
     /// What the failed upload left on the storage. A part of a file that was not there before is
     /// removed; Proxmox itself removes its temporary file, and newer ones the failed copy.
-    async fn settle(&self, before: Option<&Volume>) -> Left {
+    async fn clean_up(&self, before: Option<&Volume>) -> Left {
         if !self.has_arrived.load(Ordering::Relaxed) {
             return Left::Nothing;
         }

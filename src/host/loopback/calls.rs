@@ -7,7 +7,7 @@ use tokio::io::AsyncReadExt;
 
 use crate::{
     Node, NodeError, NodeErrorKind, Target,
-    loopback::{PATIENCE, observe, pool, proxy::Proxy, sshd::Sshd, target, target_with},
+    loopback::{TIMEOUT, observe, pool, proxy::Proxy, sshd::Sshd, target, target_with},
     proto,
 };
 
@@ -17,7 +17,7 @@ async fn unanswered(node: Node) -> NodeError {
         "Lock",
         |mut client| async move { client.lock(request).await },
     );
-    let answer = tokio::time::timeout(PATIENCE, call)
+    let answer = tokio::time::timeout(TIMEOUT, call)
         .await
         .expect("the end is noticed in time");
     answer.expect_err("the sample never answers")

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Longest wait for anything on loopback.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The sample helper, as a script that any architecture runs.
 fn helpers() -> HelperSource {
@@ -85,9 +85,9 @@ async fn observe(node: &crate::Node) -> String {
         .hostname
 }
 
-/// Waits until `is_so`, or fails after [`PATIENCE`].
+/// Waits until `is_so`, or fails after [`TIMEOUT`].
 async fn wait_until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !is_so().await {
         assert!(Instant::now() < deadline, "not so in time: {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;

@@ -21,7 +21,7 @@ use host::{
 use lab::{Access, Home, HostSpec, Lab, Release, Spec};
 
 /// Longest wait for anything that a lab host does by itself.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn helper_path() -> PathBuf {
     if let Some(path) = std::env::var_os("ETCD_NODE_PATH") {
@@ -133,9 +133,9 @@ async fn refusal(target: &Target, helpers: HelperSource) -> Refusal {
     *refusal
 }
 
-/// Waits until `is_so` or fails after [`PATIENCE`].
+/// Waits until `is_so` or fails after [`TIMEOUT`].
 async fn wait_until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !is_so().await {
         assert!(Instant::now() < deadline, "not so in time: {what}");
         tokio::time::sleep(Duration::from_millis(20)).await;

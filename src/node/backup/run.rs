@@ -42,10 +42,10 @@ const RESERVE: u64 = 384 << 20;
 pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
-    let (job, secrets) = job::load(&root, &name).map_err(|failed| told(&failed))?;
+    let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
     let _lock = lock_schedule(&root, &name)
         .await
-        .map_err(|failed| told(&failed))?;
+        .map_err(|failed| with_hint(&failed))?;
     rehearse::forget(&root, &name);
     let is_changed = job::is_changed(&root, &job);
     // Before the backup, which may need the room.
@@ -63,7 +63,7 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
             (done.text.clone(), done.is_ours)
         }
         Err(failed) => {
-            let text = told(failed);
+            let text = with_hint(failed);
             report::record(&root, &job, Err(&text));
             (text, true)
         }
@@ -109,10 +109,10 @@ async fn rehearsal(
 pub async fn rehearse(name: &str) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
-    let (job, secrets) = job::load(&root, &name).map_err(|failed| told(&failed))?;
+    let (job, secrets) = job::load(&root, &name).map_err(|failed| with_hint(&failed))?;
     let _lock = lock_schedule(&root, &name)
         .await
-        .map_err(|failed| told(&failed))?;
+        .map_err(|failed| with_hint(&failed))?;
     let said = rehearse_now(&root, &job, &secrets).await?;
     Ok(format!("{said}\n"))
 }
@@ -123,7 +123,7 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
     let (said, is_restored) = match result {
         Ok(Outcome::Restored(text)) => (Ok(text), true),
         Ok(Outcome::Postponed(text)) => (Ok(text), false),
-        Err(failed) => (Err(told(&failed)), false),
+        Err(failed) => (Err(with_hint(&failed)), false),
     };
     let (Ok(text) | Err(text)) = &said;
     report::log(root, &job.name, text);
@@ -145,7 +145,7 @@ async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<Strin
     said
 }
 
-fn told(failed: &Failed) -> String {
+fn with_hint(failed: &Failed) -> String {
     format!("{failed}. {}", failed.0.hint).trim().to_owned()
 }
 
@@ -224,7 +224,10 @@ async fn attempt(
         if bucket.is_none() {
             return Err(failed);
         }
-        warnings.push(format!("Backups go to the bucket alone: {}", told(&failed)));
+        warnings.push(format!(
+            "Backups go to the bucket alone: {}",
+            with_hint(&failed)
+        ));
         job.directory = None;
     }
     let job = &job;

@@ -69,7 +69,7 @@ pub(crate) fn lost(root: &Root, directory: &str) -> Vec<String> {
 pub(super) fn make(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool, Failed> {
     let paths = paths(place, stage.name);
     if paths.complete.exists() {
-        settle(&paths)?;
+        move_into_place(&paths)?;
         return Ok(true);
     }
     match (paths.certificate.exists(), paths.key.exists()) {
@@ -102,7 +102,7 @@ pub(super) fn make(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool, 
     run_step(place, step, stage, &paths)?;
     fs::rename(&paths.unfinished, &paths.complete)
         .map_err(|error| failed(&paths.complete, &error))?;
-    settle(&paths)?;
+    move_into_place(&paths)?;
     Ok(true)
 }
 
@@ -159,7 +159,7 @@ fn run_step(place: &Path, step: &str, stage: &Stage<'_>, new: &Paths) -> Result<
 }
 
 /// Moves a complete pair into place, the key first; what was moved already is not there any more.
-fn settle(paths: &Paths) -> Result<(), Failed> {
+fn move_into_place(paths: &Paths) -> Result<(), Failed> {
     for (name, to, mode) in [
         ("key", &paths.key, 0o400),
         ("certificate", &paths.certificate, 0o444),

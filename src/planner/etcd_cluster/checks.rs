@@ -5,14 +5,14 @@ use super::{
     begun::check_begun,
     change::refuse,
     desired::Desired,
-    earlier::{leftovers, settle},
+    earlier::{check_leftovers, leftovers},
     forgotten::{clearing, forgotten, orphaned},
     leave::{is_saved, joining},
     names,
     not_applied::check_seen,
     observed::Observed,
     other_ca::{check_roots, is_ahead, warn},
-    place::misplaced,
+    place::check_machines,
     quota::check_quota,
     readdress,
     refusal::Refusal,
@@ -161,7 +161,7 @@ const CHECKS: [Check<View>; 30] = [
     row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
         let left = leftovers(&view.wanted, &view.seen);
-        settle(&view.wanted, &left, &view.answers.left, problems);
+        check_leftovers(&view.wanted, &left, &view.answers.left, problems);
     }),
     // Before everything else that is said of what is on hosts.
     row(&[Stage::Read, Stage::Removal], |view, problems| {
@@ -182,11 +182,11 @@ const CHECKS: [Check<View>; 30] = [
     // A plan looks behind those hosts alone that are reached otherwise; the refresh has seen the others.
     row(&[Stage::PlanChange], |view, problems| {
         if view.is_rerouted {
-            misplaced(&view.wanted, &view.seen, &view.known, problems);
+            check_machines(&view.wanted, &view.seen, &view.known, problems);
         }
     }),
     row(&[Stage::Change], |view, problems| {
-        misplaced(&view.wanted, &view.seen, &view.known, problems);
+        check_machines(&view.wanted, &view.seen, &view.known, problems);
     }),
     // No error at plan, because a destroy plans first.
     row(&[Stage::Change], |view, problems| {

@@ -72,7 +72,7 @@ impl Leftover {
 
 /// Says what will be removed, or refuses because it may hold something. `looks` are the answers of the
 /// hosts when they were asked for what [`Leftover::reach`] says.
-pub(super) fn settle(
+pub(super) fn check_leftovers(
     desired: &Desired,
     left: &[Leftover],
     looks: &BTreeMap<NodeKey, Fact<HostFacts>>,

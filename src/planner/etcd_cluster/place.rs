@@ -8,7 +8,7 @@ use crate::{facts::HostFacts, name::NodeKey, node::Node, problem::Problems};
 
 /// Collects, at each node, why its host is not where its member belongs. `before` is what was last known
 /// of the machines; a node of which nothing was known may be on any.
-pub(super) fn misplaced(
+pub(super) fn check_machines(
     desired: &Desired,
     observed: &Observed,
     before: &Observed,

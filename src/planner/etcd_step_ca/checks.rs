@@ -1,7 +1,7 @@
 //! All checks of a CA, each with the moments at which it runs.
 
 use super::{
-    admission::admit, change::refuse, desired::Desired, observed::Observed, place::misplaced,
+    admission::admit, change::refuse, desired::Desired, observed::Observed, place::check_machines,
     render::file as unit_file, root::other_root, warnings::warnings,
 };
 use crate::{
@@ -54,11 +54,11 @@ const CHECKS: [Check<View>; 12] = [
     // A plan looks behind those hosts alone that are reached otherwise.
     row(&[Stage::PlanChange], |view, problems| {
         if view.is_rerouted {
-            misplaced(&view.wanted, &view.seen, &view.known, problems);
+            check_machines(&view.wanted, &view.seen, &view.known, problems);
         }
     }),
     row(&[Stage::Change], |view, problems| {
-        misplaced(&view.wanted, &view.seen, &view.known, problems);
+        check_machines(&view.wanted, &view.seen, &view.known, problems);
     }),
     row(&[Stage::Read], |view, problems| {
         warnings(&view.wanted, &view.seen, problems);

@@ -4,7 +4,7 @@ use super::{copies, desired::Desired, observed::Observed};
 use crate::problem::Problems;
 
 /// Collects, at each node, that its host is another machine than before.
-pub(super) fn misplaced(
+pub(super) fn check_machines(
     desired: &Desired,
     observed: &Observed,
     before: &Observed,
@@ -46,7 +46,7 @@ mod tests {
         other.machine_id = "machine-9".to_owned();
         for (now, errors) in [(before.clone(), 0), (lost(), 0), (seen(other), 1)] {
             let mut problems = Problems::default();
-            misplaced(&desired, &now, &before, &mut problems);
+            check_machines(&desired, &now, &before, &mut problems);
             assert_eq!(problems.0.len(), errors, "{now:?}");
         }
     }

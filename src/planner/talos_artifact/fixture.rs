@@ -488,7 +488,7 @@ impl World {
             assert!(now.is_empty() || now != previous, "stuck at {now:?}");
             if now.is_empty() {
                 let seen = self.observe(desired);
-                self.recorded.settle(desired, &seen);
+                self.recorded.reconcile(desired, &seen);
                 return self.log.join("\n");
             }
             for step in &now {

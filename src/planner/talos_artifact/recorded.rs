@@ -228,7 +228,7 @@ impl Recorded {
 
     /// Forgets files that are not wanted any more and are gone, or others by now; remembers which
     /// nodes see one that they share, and whose they are.
-    pub fn settle(&mut self, desired: &Desired, seen: &Observed) {
+    pub fn reconcile(&mut self, desired: &Desired, seen: &Observed) {
         self.files.retain(|file| {
             let fact = seen.storage(&file.storage, &file.node);
             let is_gone = matches!(fact, Some(Fact::Known(storage))

@@ -30,14 +30,14 @@ pub(super) enum Error {
     Architecture,
     #[error("{0}")]
     Checksums(String),
-    #[error("{}", told(.0))]
+    #[error("{}", with_hint(.0))]
     Download(download::Error),
     #[error("using {} failed", path.display())]
     File { path: PathBuf, source: io::Error },
 }
 
 /// With the next step of a user who fills a mirror, and has no other one.
-fn told(error: &download::Error) -> String {
+fn with_hint(error: &download::Error) -> String {
     let hint = match error {
         download::Error::Fetch { .. } | download::Error::Status { .. } => {
             "run this on a machine that reaches the release pages of etcd and step-ca.".to_owned()

@@ -9,7 +9,7 @@ use std::{
 use reqwest::Method;
 use sha2::{Digest, Sha256};
 
-use super::{Archive, Error, Wanted, patience::Patience, source};
+use super::{Archive, Error, Wanted, retries::Retries, source};
 
 /// Several times the largest release.
 const ARCHIVE_MIB: usize = 256;
@@ -84,10 +84,10 @@ impl LockedArchive {
         url: &str,
         wanted: &Wanted,
     ) -> Result<Archive, Error> {
-        let mut patience = Patience::new();
+        let mut retries = Retries::new();
         loop {
             match self.try_fill(client, url, wanted).await {
-                Err(error) => patience.bear(error).await?,
+                Err(error) => retries.wait(error).await?,
                 filled => return filled,
             }
         }

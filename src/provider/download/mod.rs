@@ -4,7 +4,7 @@
 //! the right ones. Sending it to hosts is the executor's work.
 
 mod cache;
-mod patience;
+mod retries;
 mod source;
 
 use std::{

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use reqwest::{Method, StatusCode};
 
-use super::{Error, Release, patience::Patience};
+use super::{Error, Release, retries::Retries};
 use store::web::{self as http, End};
 
 /// Where archives come from.
@@ -69,11 +69,11 @@ pub(super) fn client() -> Result<reqwest::Client, http::Error> {
 
 /// Asks whether there is something at `url`.
 pub(super) async fn head(client: &reqwest::Client, url: &str) -> Result<(), Error> {
-    let mut patience = Patience::new();
+    let mut retries = Retries::new();
     loop {
         match ask(client, Method::HEAD, url).await {
             Ok(_) => return Ok(()),
-            Err(error) => patience.bear(error).await?,
+            Err(error) => retries.wait(error).await?,
         }
     }
 }
@@ -83,7 +83,7 @@ const TEXT_MIB: usize = 1;
 
 /// The text at `url`.
 pub(super) async fn text(client: &reqwest::Client, url: &str) -> Result<String, Error> {
-    let mut patience = Patience::new();
+    let mut retries = Retries::new();
     loop {
         let text = match ask(client, Method::GET, url).await {
             Ok(response) => match http::beginning(response, TEXT_MIB << 20).await {
@@ -98,7 +98,7 @@ pub(super) async fn text(client: &reqwest::Client, url: &str) -> Result<String, 
         };
         match text {
             Ok(text) => return Ok(text),
-            Err(error) => patience.bear(error).await?,
+            Err(error) => retries.wait(error).await?,
         }
     }
 }

@@ -216,17 +216,17 @@ pub(crate) async fn see_all<K: Kind>(
 ) -> Result<(Observed, Option<HostError>), HostError> {
     locked.keep().await?;
     let request = |key: &NodeKey| K::request(desired, key, Stage::Change);
-    let (facts, troubles) = hosts.observe_all(&desired.owner(), LOOK, request).await;
+    let (facts, failures) = hosts.observe_all(&desired.owner(), LOOK, request).await;
 
     let unseen = facts.values().find_map(|fact| match fact {
         Fact::Unknown(why) => Some(why.clone()),
         Fact::Known(_) => None,
     });
-    let trouble = troubles
+    let failure = failures
         .into_iter()
         .next()
         .or_else(|| unseen.map(HostError::NotYet));
-    Ok((Observed::of(facts), trouble))
+    Ok((Observed::of(facts), failure))
 }
 
 /// How a sentence begins that is about a resource: `Cluster k8s`.
@@ -258,12 +258,12 @@ fn stored<K: Kind>(
 }
 
 /// A resource on hosts, as Core knows it.
-pub(crate) struct Living<K> {
+pub(crate) struct HostResource<K> {
     shared: Arc<Shared>,
     kind: PhantomData<fn() -> K>,
 }
 
-impl<K: Kind> Living<K> {
+impl<K: Kind> HostResource<K> {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
         Self {
             shared,
@@ -273,7 +273,7 @@ impl<K: Kind> Living<K> {
 }
 
 #[async_trait]
-impl<K: Kind> Resource for Living<K> {
+impl<K: Kind> Resource for HostResource<K> {
     fn type_name(&self) -> &'static str {
         K::Desired::KIND
     }

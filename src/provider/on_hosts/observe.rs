@@ -23,8 +23,8 @@ pub(crate) async fn probe(
     request: impl Fn(&NodeKey) -> ObserveRequest,
     diagnostics: &mut Diagnostics,
 ) -> Facts {
-    let (mut facts, troubles) = hosts.observe_all(owner, PROBE, request).await;
-    for error in troubles.iter().filter(|error| !error.is_unreachable()) {
+    let (mut facts, failures) = hosts.observe_all(owner, PROBE, request).await;
+    for error in failures.iter().filter(|error| !error.is_unreachable()) {
         let Some(key) = error.key() else { continue };
         let host = &hosts.target(key).host;
         diagnostics.push(error.diagnostic(format!("Host {host} cannot be worked on")));
@@ -43,8 +43,8 @@ pub(crate) async fn observe(
     limit: Duration,
     request: impl Fn(&NodeKey) -> ObserveRequest,
 ) -> Result<Facts, Diagnostics> {
-    let (facts, troubles) = hosts.observe_all(owner, limit, request).await;
-    let diagnostics = unseen(hosts, &facts, &troubles);
+    let (facts, failures) = hosts.observe_all(owner, limit, request).await;
+    let diagnostics = unseen(hosts, &facts, &failures);
     if diagnostics.has_errors() {
         Err(diagnostics)
     } else {
@@ -53,16 +53,16 @@ pub(crate) async fn observe(
 }
 
 /// One error for each host that was not seen.
-pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, troubles: &[HostError]) -> Diagnostics {
+pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
-    for error in troubles {
+    for error in failures {
         let host = error
             .key()
             .map_or("", |key| hosts.target(key).host.as_str());
         diagnostics.push(error.diagnostic(format!("Host {host} cannot be worked on")));
     }
     for (key, fact) in facts {
-        let is_told = troubles.iter().any(|error| error.key() == Some(key));
+        let is_told = failures.iter().any(|error| error.key() == Some(key));
         if let (Fact::Unknown(why), false) = (fact, is_told) {
             let host = &hosts.target(key).host;
             diagnostics.error(format!("Host {host} cannot be worked on"), why.clone());
@@ -78,13 +78,13 @@ pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, troubles: &[HostError]) -> Di
 pub(crate) fn warn_unseen(
     hosts: &Hosts,
     facts: &Facts,
-    troubles: &[HostError],
+    failures: &[HostError],
     what: &str,
 ) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     for (key, fact) in facts {
         let Fact::Unknown(why) = fact else { continue };
-        let error = troubles.iter().find(|error| error.key() == Some(key));
+        let error = failures.iter().find(|error| error.key() == Some(key));
         let is_broken = error.is_some_and(HostError::is_broken);
         let is_wrong_key = error.is_some_and(HostError::is_wrong_key);
         let came_to = if is_wrong_key {

@@ -28,7 +28,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
     let mut planned = change.planned.clone();
     planned.set(
         "nodes",
-        nodes::settle(change.prior.get("nodes"), change.config.get("nodes")),
+        nodes::normalize(change.prior.get("nodes"), change.config.get("nodes")),
     );
     let archives = setup.archives();
     K::complete(&change, &mut planned, &archives);

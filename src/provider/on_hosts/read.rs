@@ -31,10 +31,10 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     target.desired = target.desired.clone().succeeding(&target.desired);
     let Target { hosts, desired, .. } = &target;
     let limit = timeouts::limit(&current.state, "read");
-    let (mut facts, troubles) = K::observe(&target, Stage::Read, limit).await;
+    let (mut facts, failures) = K::observe(&target, Stage::Read, limit).await;
     session::claim(hosts, &mut facts, &desired.owner(), desired.id()).await;
     let what = titled::<K::Desired>(desired.name().as_str());
-    let mut diagnostics = warn_unseen(hosts, &facts, &troubles, &what);
+    let mut diagnostics = warn_unseen(hosts, &facts, &failures, &what);
     let before = Observed::load(&current.private).ok().flatten();
     let before = before.unwrap_or_default();
     let view = View::of(desired.clone(), Observed::of(facts).remembering(&before));

@@ -71,14 +71,14 @@ impl<K: Steps> Work for Taking<'_, K> {
             announced,
             ..
         } = &self.job;
-        let (seen, trouble) = see_all::<K>(&target.hosts, desired, locked).await?;
+        let (seen, failure) = see_all::<K>(&target.hosts, desired, locked).await?;
         let (mut steps, blocked) = K::plan(desired, &seen);
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
         // A change reaches the hosts that answer before it waits for the rest: a dead host holds up no other.
         let goes_on = self.is_first.swap(false, Ordering::Relaxed)
             && announced.is_some()
             && !steps.is_empty();
-        if let Some(error) = trouble.filter(|_| !goes_on) {
+        if let Some(error) = failure.filter(|_| !goes_on) {
             return Err(error);
         }
         *held(&self.last) = seen;

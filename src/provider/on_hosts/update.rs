@@ -18,7 +18,7 @@ use crate::{
     change_plan,
     context::{Context, Setup, ready},
     executor::Error,
-    outcome::{settled, updated, with_settings},
+    outcome::{updated, with_settings, without_hosts},
     report::{self, ToDiagnostic},
     session,
     timeouts::{self, limits},
@@ -88,7 +88,7 @@ async fn on_the_way<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
 }
 
 async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, Diagnostics> {
-    if let Some(outcome) = settled(change) {
+    if let Some(outcome) = without_hosts(change) {
         return Ok(outcome);
     }
     let context = ready(setup)?;
@@ -100,9 +100,9 @@ async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     let Target { hosts, desired, .. } = &target;
     let what = format!("Change of {} {}", K::Desired::WHAT, desired.name());
     let limit = timeouts::limit(&change.planned, "read");
-    let (facts, troubles) = K::observe(&target, Stage::Change, limit).await;
+    let (facts, failures) = K::observe(&target, Stage::Change, limit).await;
     if facts.values().all(|fact| fact.known().is_none()) {
-        return Err(unseen(hosts, &facts, &troubles));
+        return Err(unseen(hosts, &facts, &failures));
     }
     let known = Observed::load(&change.private).ok().flatten();
     let view = View {

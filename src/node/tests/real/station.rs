@@ -25,7 +25,7 @@ use crate::proto::{
 };
 
 /// Longest wait for anything that a host or a program does by itself.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Between two checks of what may have changed.
 const PAUSE: Duration = Duration::from_millis(50);
 /// Where the helper under test lies on the host.
@@ -161,7 +161,7 @@ pub(crate) fn plain_file() -> File {
 
 /// Starts the helper on the host and connects to it.
 async fn connect(host: &Host) -> (Child, Node) {
-    tokio::time::timeout(PATIENCE, serve(host))
+    tokio::time::timeout(TIMEOUT, serve(host))
         .await
         .expect("the helper announces itself in time")
 }
@@ -213,7 +213,7 @@ pub(crate) fn refused<T>(kind: Kind, result: Result<tonic::Response<T>, Status>)
 
 /// What `look` finds, as soon as it finds something.
 pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = look().await {
             return found;
@@ -221,7 +221,7 @@ pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T
         assert!(
             Instant::now() < end,
             "not within {} s: {what}",
-            PATIENCE.as_secs()
+            TIMEOUT.as_secs()
         );
         tokio::time::sleep(PAUSE).await;
     }

@@ -49,7 +49,7 @@ fn said(desired: &Desired, observed: &Observed, etcd: &EtcdFact, wal: bool) -> S
     });
     let looks = looks.collect();
     let mut problems = Problems::default();
-    settle(desired, &left, &looks, &mut problems);
+    check_leftovers(desired, &left, &looks, &mut problems);
     let line = |problem: crate::problem::Problem| {
         let kind = if problem.is_error { "error" } else { "warning" };
         format!("{kind}: {} {}", problem.summary, problem.detail)
@@ -119,7 +119,7 @@ fn a_host_that_cannot_be_asked_may_have_seen_a_quorum() {
     assert!(never.starts_with("warning"), "{never}");
     let left = leftovers(&moved, &observed);
     let mut problems = Problems::default();
-    settle(&moved, &left, &BTreeMap::new(), &mut problems);
+    check_leftovers(&moved, &left, &BTreeMap::new(), &mut problems);
     assert!(problems.has_errors(), "nobody was asked");
 }
 

@@ -12,7 +12,7 @@ fn said(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
     let mut now = before.clone();
     change(&desired, &mut now);
     let mut problems = Problems::default();
-    misplaced(&desired, &now, &before, &mut problems);
+    check_machines(&desired, &now, &before, &mut problems);
     let line = |problem: crate::problem::Problem| {
         assert!(problem.is_error && problem.detail.ends_with("Nothing was changed."));
         format!("{}: {}", problem.place.join("."), problem.detail)
@@ -90,7 +90,7 @@ fn clones_are_told_with_the_command_that_makes_new_ids() {
     let mut seen = observed(&desired);
     cloned(&desired, &mut seen);
     let mut problems = Problems::default();
-    misplaced(&desired, &seen, &observed(&desired), &mut problems);
+    check_machines(&desired, &seen, &observed(&desired), &mut problems);
     let told = problems.0.pop().expect("a problem");
     expect_test::expect![[r#"
         Hosts 10.0.1.12 and 10.0.1.13 have the same machine id
@@ -129,7 +129,7 @@ fn a_machine_is_remembered_while_its_host_is_not_seen() {
     host_mut(&mut other, "2").machine_id = "machine-9".to_owned();
     host_mut(&mut other, "2").owner = None;
     let mut problems = Problems::default();
-    misplaced(&desired, &other, &stored, &mut problems);
+    check_machines(&desired, &other, &stored, &mut problems);
     assert_eq!(problems.0.len(), 1, "{problems:?}");
     // A refresh that sees the host takes its machine for that of the node.
     let seen = other.clone().remembering(&stored);
@@ -158,7 +158,7 @@ fn a_lost_address_and_a_copied_machine_id_keep_nobody_from_being_mended() {
     let mut seen = observed(&desired);
     change(&desired, &mut seen);
     let mut problems = Problems::default();
-    misplaced(&desired, &seen, &seen.clone(), &mut problems);
+    check_machines(&desired, &seen, &seen.clone(), &mut problems);
     assert!(problems.0.is_empty(), "{problems:?}");
     let steps = plan(&desired, &seen).sentences();
     assert!(steps.contains(&"start 2".to_owned()), "{steps:?}");

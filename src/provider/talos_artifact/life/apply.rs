@@ -93,12 +93,12 @@ async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcom
         diagnostics.push(diagnostic);
     }
     state::set_seen(&mut values, kind, &desired, &observed);
-    settle(&mut values, &desired, &change.prior);
+    set_applied(&mut values, &desired, &change.prior);
     Ok(made(values, &observed, diagnostics))
 }
 
 /// After an apply nothing is drift: what is not done yet is work.
-fn settle(values: &mut Value, desired: &Desired, prior: &Value) {
+fn set_applied(values: &mut Value, desired: &Desired, prior: &Value) {
     values.set("drift", Value::List(Vec::new()));
     if values.get(CHANGE_PLAN).is_unknown() {
         let announced = planner_artifact::announce_creation(desired);
@@ -204,7 +204,7 @@ pub(in crate::talos_artifact) async fn update(
     }
     let mut values = change.planned.clone();
     state::set_seen(&mut values, kind, &desired, &observed);
-    settle(&mut values, &desired, &change.prior);
+    set_applied(&mut values, &desired, &change.prior);
     if let Some(name) = state::broken_promise(&change.planned, &values) {
         // Core would take it for a fault of the provider.
         diagnostics.error(

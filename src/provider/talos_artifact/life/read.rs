@@ -68,7 +68,7 @@ pub(in crate::talos_artifact) async fn read(
         return Outcome::unchanged(current, diagnostics);
     }
     let seen = observed.clone();
-    observed.recorded.settle(&desired, &seen);
+    observed.recorded.reconcile(&desired, &seen);
     let mut values = current.state;
     context.places.note(&id, &mut observed.recorded);
     state::set_seen(&mut values, kind, &desired, &observed);

@@ -146,7 +146,7 @@ impl<'a> ArtifactWork<'a> {
         if is_complete {
             observed.begun.clear();
         }
-        observed.recorded.settle(self.desired, &observed.clone());
+        observed.recorded.reconcile(self.desired, &observed.clone());
         let warnings = self.warnings.into_inner();
         (observed, warnings.unwrap_or_else(PoisonError::into_inner))
     }

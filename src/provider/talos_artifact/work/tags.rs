@@ -60,7 +60,7 @@ impl ArtifactWork<'_> {
         let progress = listener(Progress::new(format!("pushing {place}")));
         let overwrite = replaces || self.overwrites_tag();
         let to = reference(&place.to_string())?;
-        settled(registries.push(&image, &to, overwrite, &progress).await)
+        after_push(registries.push(&image, &to, overwrite, &progress).await)
     }
 
     fn overwrites_tag(&self) -> bool {
@@ -105,7 +105,7 @@ impl ArtifactWork<'_> {
         let pushed = registries
             .push_artifact(&artifact, &to, replaces, &progress)
             .await;
-        settled(pushed)
+        after_push(pushed)
     }
 
     pub(super) async fn restore_tag(&self, place: &Tagged, digest: &str) -> Result<Done, Fault> {
@@ -119,7 +119,7 @@ impl ArtifactWork<'_> {
 }
 
 /// What came of a push. Where another run was quicker, the next observation tells whether they match.
-fn settled(pushed: Result<Pushed, registry::Error>) -> Result<Done, Fault> {
+fn after_push(pushed: Result<Pushed, registry::Error>) -> Result<Done, Fault> {
     match pushed {
         Err(registry::Error::OtherContent { .. }) => Ok(Done::default()),
         pushed => Ok(done(&pushed?)),

@@ -16,9 +16,9 @@ const PAUSES: [Duration; 3] = [
 
 /// How often something is still tried again.
 #[derive(Debug)]
-pub(super) struct Patience(std::slice::Iter<'static, Duration>);
+pub(super) struct Retries(std::slice::Iter<'static, Duration>);
 
-impl Patience {
+impl Retries {
     /// For four attempts.
     pub(super) fn new() -> Self {
         Self(PAUSES.iter())
@@ -28,7 +28,7 @@ impl Patience {
     ///
     /// # Errors
     /// The one of the last attempt, if it is for good or was one too many.
-    pub(super) async fn bear(&mut self, error: Error) -> Result<(), Error> {
+    pub(super) async fn wait(&mut self, error: Error) -> Result<(), Error> {
         if !is_transient(&error) {
             return Err(error);
         }
