@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::{
     claim::{self, Turn},
-    job, report,
+    job,
     run::{BASE, Done, directory, of_store, open},
 };
 use crate::{ca, clock, failure::Failed, ledger::Ledger, proto::failure::Kind, root::Root};
@@ -63,22 +63,15 @@ pub(super) async fn attempt(
         let signs = !ca::stands_by(&Ledger::load(root)?, ca_directory);
         return Ok(done(text, before.object, signs));
     }
-    let mut held = None;
-    if let Some(bucket) = bucket.as_ref().filter(|_| !is_forced) {
-        let turn = claim::claim(bucket, &folder, job, taken_ms / 60_000 * 60, BASE).await;
-        match turn.map_err(of_store)? {
-            Turn::Ours(claim) => held = Some(claim),
-            Turn::Unclaimed => report::log(root, &job.name, claim::UNCLAIMED),
-            Turn::Taken(_) if job::must_prove(root, job) => {}
-            Turn::Taken(name) => {
-                let place = places.path(&name);
-                return Ok(done(
-                    format!("another host has saved it: {place}"),
-                    place,
-                    false,
-                ));
-            }
-        }
+    let asked = bucket.as_ref().filter(|_| !is_forced);
+    let turn = claim::turn(root, asked, &folder, job, taken_ms, BASE).await;
+    let turn = turn.map_err(of_store)?;
+    if let Turn::Taken(name) = &turn
+        && !job::must_prove(root, job)
+    {
+        let place = places.path(name);
+        let text = format!("another host has saved it: {place}");
+        return Ok(done(text, place, false));
     }
     let (sender, pieces) = mpsc::channel(2);
     let size = packed.expose().len() as u64;
@@ -109,7 +102,7 @@ pub(super) async fn attempt(
     let lost = written
         .as_ref()
         .map_or(true, |written| written.lost.is_some());
-    if let (true, Some(claim), Some(bucket)) = (lost, &held, &bucket) {
+    if let (true, Turn::Ours(claim), Some(bucket)) = (lost, &turn, &bucket) {
         claim::give_up(bucket, claim).await;
     }
     let written = written?;

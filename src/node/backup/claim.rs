@@ -9,6 +9,9 @@ use planner::backup::{BackupName, CLAIMS, Job, complete};
 use store::{Bucket, Created, Error};
 use tokio::time::{Instant, sleep};
 
+use super::report;
+use crate::root::Root;
+
 /// Between two reads of the list while another host works.
 const PAUSE: Duration = Duration::from_secs(5);
 
@@ -22,7 +25,7 @@ const TURN: Duration = Duration::from_secs(20);
 const FAILED: &str = "failed";
 
 /// What the log says of [`Turn::Unclaimed`].
-pub(super) const UNCLAIMED: &str =
+const UNCLAIMED: &str =
     "the store has no conditional writes: hosts take turns, and a slow backup may be taken twice";
 
 /// Which host takes it.
@@ -30,14 +33,33 @@ pub(super) const UNCLAIMED: &str =
 pub(super) enum Turn {
     /// This host does, by the claim of this path.
     Ours(String),
-    /// This host does: the store cannot pick one, and no host before this one has taken it.
+    /// This host does: no bucket was asked, or it cannot pick one and no host before this one has taken it.
     Unclaimed,
     /// Another host has taken it.
     Taken(BackupName),
 }
 
+/// Whose turn the backup of the moment `now_ms` is. Without a bucket to ask, every host takes its own.
+pub(super) async fn turn(
+    root: &Root,
+    bucket: Option<&Bucket>,
+    folder: &str,
+    job: &Job,
+    now_ms: i64,
+    limit: Duration,
+) -> Result<Turn, Error> {
+    let Some(bucket) = bucket else {
+        return Ok(Turn::Unclaimed);
+    };
+    let turn = claim(bucket, folder, job, now_ms / 60_000 * 60, limit).await?;
+    if turn == Turn::Unclaimed {
+        report::log(root, &job.name, UNCLAIMED);
+    }
+    Ok(turn)
+}
+
 /// Waits until a host is chosen for the backup of the minute `minute_s`. `limit` is how long a host may need for one.
-pub(super) async fn claim(
+async fn claim(
     bucket: &Bucket,
     folder: &str,
     job: &Job,

@@ -219,7 +219,7 @@ async fn attempt(
     let limit = BASE + Duration::from_secs(size / SLOWEST);
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
     let must_prove = job::must_prove(root, job);
-    let (mut held, mut warnings, mut job) = (None, Vec::new(), job.clone());
+    let (mut warnings, mut job) = (Vec::new(), job.clone());
     if let Err(failed) = check_room(root, &job, size) {
         if bucket.is_none() {
             return Err(failed);
@@ -231,41 +231,39 @@ async fn attempt(
         job.directory = None;
     }
     let job = &job;
-    if let Some(bucket) = bucket.as_ref().filter(|_| !is_forced) {
-        let minute_s = clock::now_ms() / 60_000 * 60;
-        // A holder ends itself after its limit, so no host takes over from one that still works.
-        let turn = claim::claim(bucket, &folder, job, minute_s, limit + BASE / 4).await;
-        match turn {
-            Ok(Turn::Ours(claim)) => held = Some(claim),
-            Ok(Turn::Unclaimed) => report::log(root, &job.name, claim::UNCLAIMED),
-            // A copy on this host is better than none.
-            Err(error) if job.directory.is_some() => {
-                let failed = of_store(error);
-                let take = take(root, job, secrets, None, &folder, &source);
-                let written = tokio::time::timeout(limit, Box::pin(take)).await;
-                let written = written.ok().and_then(Result::ok);
-                let place = written.map(|written| local(root, job, &written.name));
-                return Err(beside(failed, place.as_deref()));
-            }
-            Err(error) => return Err(of_store(error)),
-            Ok(Turn::Taken(_)) if must_prove => {}
-            Ok(Turn::Taken(name)) => {
-                let places = Places {
-                    bucket: Some(bucket),
-                    folder: &folder,
-                    directory: None,
-                };
-                let place = places.path(&name);
-                return Ok(Done {
-                    text: format!("another host has taken the backup of this moment: {place}"),
-                    taken_ms: name.taken_s * 1000,
-                    place,
-                    is_ours: false,
-                    content: String::new(),
-                    warnings,
-                });
-            }
+    let asked = bucket.as_ref().filter(|_| !is_forced);
+    // A holder ends itself after its limit, so no host takes over from one that still works.
+    let turn = claim::turn(root, asked, &folder, job, clock::now_ms(), limit + BASE / 4);
+    let turn = match turn.await {
+        Ok(turn) => turn,
+        // A copy on this host is better than none.
+        Err(error) if job.directory.is_some() => {
+            let failed = of_store(error);
+            let take = take(root, job, secrets, None, &folder, &source);
+            let written = tokio::time::timeout(limit, Box::pin(take)).await;
+            let written = written.ok().and_then(Result::ok);
+            let place = written.map(|written| local(root, job, &written.name));
+            return Err(beside(failed, place.as_deref()));
         }
+        Err(error) => return Err(of_store(error)),
+    };
+    if let Turn::Taken(name) = &turn
+        && !must_prove
+    {
+        let places = Places {
+            bucket: asked,
+            folder: &folder,
+            directory: None,
+        };
+        let place = places.path(name);
+        return Ok(Done {
+            text: format!("another host has taken the backup of this moment: {place}"),
+            taken_ms: name.taken_s * 1000,
+            place,
+            is_ours: false,
+            content: String::new(),
+            warnings,
+        });
     }
     let began = Instant::now();
     let take = take(root, job, secrets, bucket.as_ref(), &folder, &source);
@@ -275,7 +273,7 @@ async fn attempt(
         let message = format!("the backup was not done within {} s", limit.as_secs());
         Err(Failed::new(Kind::Deadline, job.cluster.as_str(), message))
     };
-    if let (Err(_), Some(claim), Some(bucket)) = (&taken, &held, &bucket) {
+    if let (Err(_), Turn::Ours(claim), Some(bucket)) = (&taken, &turn, &bucket) {
         claim::give_up(bucket, claim).await;
     }
     let written = taken?;
