@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
+    path::Path,
 };
 
 use host::proto::{self, ObserveResponse, file_fact::Kind};
@@ -261,6 +262,22 @@ fn port(fact: proto::PortFact) -> Option<(u16, PortFact)> {
 
 /// Facts by node key, from answers in any order.
 pub(crate) type Facts = BTreeMap<planner::name::NodeKey, planner::facts::Fact<HostFacts>>;
+
+/// A question about one file, with its `content` or without.
+pub(crate) fn file_request(path: &str, content: bool) -> proto::ObserveRequest {
+    let path = path.to_owned();
+    proto::ObserveRequest {
+        files: vec![proto::FileQuery { path, content }],
+        ..proto::ObserveRequest::default()
+    }
+}
+
+/// Where `path` leads, if `file` says that it is a link. The helper follows none, and etcd-ansible names one as the file
+/// of its CA.
+pub(crate) fn link_destination(path: &str, file: &proto::FileFact) -> Option<String> {
+    let destination = Path::new(path).with_file_name(&file.link_target);
+    (!file.link_target.is_empty()).then(|| destination.display().to_string())
+}
 
 #[cfg(test)]
 mod tests {

@@ -1,9 +1,9 @@
 //! What is asked of members that another tool runs, before they are taken over.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use futures::future::join_all;
-use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ObserveRequest};
+use host::proto::{CertificateQuery, EtcdQuery, ObserveRequest};
 use planner::{
     check::Stage,
     etcd_cluster::{Desired, Observed, Origin, Trust, View},
@@ -11,7 +11,12 @@ use planner::{
     name::NodeKey,
 };
 
-use crate::{facts::from_response, hosts::Hosts, on_hosts::Target, report::HostError};
+use crate::{
+    facts::{file_request, from_response, link_destination},
+    hosts::Hosts,
+    on_hosts::Target,
+    report::HostError,
+};
 
 /// Asks each by its own certificate how it is, and of which cluster.
 pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View) {
@@ -85,35 +90,20 @@ pub(super) async fn add_originals(hosts: &Hosts, observed: &mut Observed, limit:
     }
 }
 
-/// Path and text of a file with roots that such a member trusts. The helper follows no link, and etcd-ansible names one.
+/// Path and text of a file with roots that such a member trusts, behind one link at most.
 pub(super) async fn read_roots(
     hosts: &Hosts,
     key: &NodeKey,
     mut path: String,
 ) -> Result<(String, String), HostError> {
     for _ in 0..2 {
-        let files = vec![FileQuery {
-            path: path.clone(),
-            content: true,
-        }];
-        let request = ObserveRequest {
-            files,
-            ..ObserveRequest::default()
-        };
-        let file = hosts
-            .observe(key, request)
-            .await?
-            .files
-            .pop()
-            .unwrap_or_default();
-        if file.link_target.is_empty() {
-            let Some(text) = file.content else { break };
-            return Ok((path, text));
+        let mut answer = hosts.observe(key, file_request(&path, true)).await?;
+        let file = answer.files.pop().unwrap_or_default();
+        match (link_destination(&path, &file), file.content) {
+            (Some(destination), _) => path = destination,
+            (None, Some(text)) => return Ok((path, text)),
+            (None, None) => break,
         }
-        path = Path::new(&path)
-            .with_file_name(file.link_target)
-            .display()
-            .to_string();
     }
     Err(HostError::Refused {
         why: format!("{path}, which its member trusts, is no file that can be read"),

@@ -1,11 +1,11 @@
 //! What hosts have, made by any tool.
 
-use std::{collections::BTreeSet, path::Path};
+use std::collections::BTreeSet;
 
 use futures::future::join_all;
 use host::{
     Target,
-    proto::{EtcdQuery, FileQuery, ObserveRequest, ObserveResponse},
+    proto::{EtcdQuery, ObserveRequest, ObserveResponse},
 };
 use planner::{
     etcd_cluster::Manifest, etcd_discovery::Stranger, etcd_status::Problem, facts::EtcdFact,
@@ -83,29 +83,10 @@ fn own_units(host: &ObserveResponse) -> BTreeSet<String> {
 /// Asks a member with its own certificate, on its host.
 async fn ask(reach: &Reach, target: &Target, stranger: &Stranger) -> Option<EtcdFact> {
     let endpoint = stranger.client_url()?.to_owned();
-    let [mut ca_path, certificate_path, key_path] = stranger.tls.clone()?;
-    // The helper follows no link, and etcd-ansible names one.
-    let files = vec![FileQuery {
-        path: ca_path.clone(),
-        content: false,
-    }];
-    let request = ObserveRequest {
-        files,
-        ..ObserveRequest::default()
-    };
-    let link = reach
-        .ask(target, request)
-        .await
-        .ok()?
-        .files
-        .pop()?
-        .link_target;
-    if !link.is_empty() {
-        ca_path = Path::new(&ca_path)
-            .with_file_name(link)
-            .display()
-            .to_string();
-    }
+    let [ca_path, certificate_path, key_path] = stranger.tls.clone()?;
+    let request = facts::file_request(&ca_path, false);
+    let file = reach.ask(target, request).await.ok()?.files.pop()?;
+    let ca_path = facts::link_destination(&ca_path, &file).unwrap_or(ca_path);
     let etcd = vec![EtcdQuery {
         endpoint,
         ca_path,
