@@ -501,7 +501,7 @@ impl NodeError {
             NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. } => {
                 "Whether the host carried it out is not known; doing it again is safe."
             }
-            NodeErrorKind::Archive(_) => "Nothing of it was laid down on the host.",
+            NodeErrorKind::Archive(_) => "Nothing of it was installed on the host.",
             NodeErrorKind::Failed(ref failure)
                 if matches!(failure.kind(), Kind::UnitFailed | Kind::Deadline) =>
             {

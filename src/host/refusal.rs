@@ -244,7 +244,7 @@ impl Refusal {
             ),
             Self::SudoMissing => format!("install sudo on {host}, or log in as root."),
             Self::SudoBroken => format!(
-                "mend sudo on {host}: it must be owned by root with the setuid bit, on a file system without nosuid, and its sudoers files must be valid (visudo -c)."
+                "repair sudo on {host}: it must be owned by root with the setuid bit, on a file system without nosuid, and its sudoers files must be valid (visudo -c)."
             ),
             Self::Noexec => format!(
                 "mount the file system of /opt on {host} without noexec; if it is not noexec, take the NOEXEC tag from the sudoers line of {user}, and see that no security module forbids it."

@@ -472,7 +472,7 @@ fn path_of(root: &Root, ca: &str, kind: &str) -> PathBuf {
         .join(format!("{name}.{kind}"))
 }
 
-/// What is remembered saves a moment next time; that it could not be is no trouble.
+/// What is remembered saves a moment next time; a failure to write it is harmless.
 fn remember(root: &Root, ca: &str, url: &str) {
     if root.at(ledger::HOME).is_dir() {
         let memory = Memory {

@@ -439,7 +439,7 @@ fn linked(path: &Path, target: &Path) -> Failed {
     let (shown, target) = (path.display(), target.display());
     let message = format!("{shown} is a link to {target}, and a link is not followed");
     Failed::new(Kind::Conflict, shown.to_string(), message).hint(format!(
-        "Run `rm {shown}` on this host, then do this again. What lies in {target} stays."
+        "Run `rm {shown}` on this host, then do this again. What is in {target} stays."
     ))
 }
 

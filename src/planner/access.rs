@@ -24,7 +24,7 @@ pub(crate) fn exposed(
 }
 
 /// The same of root's directory that services pass. One that was there before us keeps its group, and the mode that
-/// others gave it, as long as every service can pass and only root can replace what lies in it.
+/// others gave it, as long as every service can pass and only root can replace its contents.
 pub(crate) fn shut(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
     if fact.made {
         return exposed(path, fact, mode, "root", "root");
@@ -32,7 +32,7 @@ pub(crate) fn shut(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
     let is_open_to_group = fact.mode & 0o020 != 0 && fact.group != "root";
     if fact.user != "root" || is_open_to_group || fact.mode & 0o002 != 0 {
         return Some(format!(
-            "{path} has mode {:04o} and owner {}:{}: not only root can replace what lies in it",
+            "{path} has mode {:04o} and owner {}:{}: not only root can replace its contents",
             fact.mode, fact.user, fact.group
         ));
     }

@@ -59,7 +59,7 @@ pub fn resolve(
                     &["nodes", key],
                     "Invalid node key",
                     format!(
-                        "{error}. The key stands in the names of units and paths for life, after that of the \
+                        "{error}. The key is part of the names of units and paths for life, after that of the \
                          cluster.{}",
                         NodeKey::near(key)
                             .map_or_else(String::new, |near| format!(" Write \"{near}\"."))

@@ -44,7 +44,7 @@ pub(crate) fn check(
             problems.error(
                 place,
                 format!("{path} on {name} is mounted noexec"),
-                "The programs lie there. Mount it without noexec. Nothing was changed.",
+                "The programs are installed there. Mount it without noexec. Nothing was changed.",
             );
         }
     }

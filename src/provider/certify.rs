@@ -113,7 +113,7 @@ pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<S
     }))
 }
 
-/// A trouble with a node of the CA, which is none with the node of the same key here.
+/// A failure of a node of the CA, not to be taken for one of the node of the same key here.
 pub(crate) fn of_ca(ca: &Hosts, key: &NodeKey, name: &Name, error: HostError) -> HostError {
     let retry = ca.retry(&error);
     HostError::Ca {

@@ -1,4 +1,4 @@
-//! Small pieces that both resources share: items for hosts, outcomes, deletion.
+//! Small pieces that resources share: items for hosts, outcomes, deletion.
 
 use std::{
     collections::BTreeMap,
@@ -177,7 +177,7 @@ pub(crate) async fn control_within(
     Ok(ensured(response.outcome()))
 }
 
-/// Attributes about deletion that both resources have.
+/// Attributes about deletion that several resources have.
 pub(crate) fn deletion_attributes(what: &str) -> Vec<Attribute> {
     let flag = |name, description: String| Attribute::optional(name, Type::Bool, &description);
     vec![
@@ -203,7 +203,7 @@ pub(crate) fn deletion_attributes(what: &str) -> Vec<Attribute> {
     ]
 }
 
-/// Computed attributes that both resources have.
+/// Computed attributes that several resources have.
 pub(crate) fn account_attributes() -> Vec<Attribute> {
     let texts = || Type::list(Type::String);
     vec![

@@ -203,7 +203,7 @@ impl Resource for EtcdBackupKey {
             }
             Ok(None) => gone(Diagnostics::new()),
             Err(error) => {
-                let diagnostics = failed("The backup key cannot be looked at", &error);
+                let diagnostics = failed("The backup key cannot be read", &error);
                 Outcome::unchanged(current, diagnostics)
             }
         }
@@ -278,7 +278,7 @@ impl Resource for EtcdBackupKey {
                 format!("There is no key alias/{alias}"),
                 "Say its alias, in the region of AWS_REGION.",
             )),
-            Err(error) => Outcome::failed(failed("The backup key cannot be looked at", &error)),
+            Err(error) => Outcome::failed(failed("The backup key cannot be read", &error)),
         }
     }
 }

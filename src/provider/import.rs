@@ -27,7 +27,7 @@ const LOGIN: [&str; 3] = ["user", "ssh_profile", "host_key"];
 /// Limit for looking at the hosts.
 const LOOK: Duration = Duration::from_secs(30);
 
-/// What identifies both resources across states.
+/// What identifies a resource on hosts across states.
 pub(crate) fn identity() -> Identity {
     Identity {
         version: 0,
@@ -89,7 +89,7 @@ pub(crate) async fn import(setup: &Setup, kind: &str, schema: &Schema, wanted: &
     }
 }
 
-/// Finds an object by what its hosts wrote down. `kind` is `etcd_cluster` or `etcd_step_ca`.
+/// Finds an object by what its hosts recorded. `kind` is the type of a resource on hosts.
 ///
 /// # Errors
 /// Diagnostics: it is nowhere, or the hosts cannot be asked.
@@ -158,7 +158,7 @@ async fn find(
     recorded(schema, id, manifest).ok_or_else(|| {
         Diagnostic::error(
             format!("{owner} cannot be imported"),
-            "What its hosts wrote down about it cannot be read by this version of the provider.",
+            "What its hosts recorded about it cannot be read by this version of the provider.",
         )
         .into()
     })

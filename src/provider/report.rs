@@ -88,7 +88,7 @@ impl HostError {
             Self::Connect { source, .. } => source.holds(),
             Self::Call { source, .. } => source.holds().to_owned(),
             Self::Ca { source, .. } => source.holds(),
-            Self::Download(_) => "Nothing was laid down on the hosts.".to_owned(),
+            Self::Download(_) => "Nothing was installed on the hosts.".to_owned(),
             Self::NotYet(_) | Self::Refused { .. } => String::new(),
         }
     }

@@ -78,7 +78,7 @@ fn identity() -> Vec<Attribute> {
         text("password", "Password to log in with.").sensitive(),
         text(
             "known_hosts_file",
-            "Where the keys of the hosts are written down. Default: `~/.ssh/known_hosts`. A host whose \
+            "The file with the known host keys. Default: `~/.ssh/known_hosts`. A host whose \
              key is not there is refused.",
         ),
         text(

@@ -281,7 +281,8 @@ impl Error {
                 "grant {missing}; a token with privilege separation needs it as well as its user."
             ),
             Kind::StorageOff { .. } => {
-                "enable the storage for this node, or bring back what it lies on.".to_owned()
+                "enable the storage for this node, or bring back the disk or share behind it."
+                    .to_owned()
             }
             Kind::ContentType { content, .. } => format!(
                 "add {content} to the content types of the storage, or take a storage of files (directory, NFS, CIFS, CephFS, Btrfs)."

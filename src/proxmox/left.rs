@@ -22,7 +22,7 @@ impl fmt::Display for Left {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Nothing => Ok(()),
-            Self::Removed(volume) => write!(f, "; the part that lay at {volume} is removed"),
+            Self::Removed(volume) => write!(f, "; the partial file at {volume} is removed"),
             Self::Remains(volume) => write!(f, "; an incomplete file stays at {volume}"),
             Self::Lost(volume) => write!(f, "; the file that was at {volume} before is gone"),
             Self::Unknown(volume) => {

@@ -32,7 +32,7 @@ pub async fn open_envelope(mut file: Vec<u8>, kms: &Kms) -> Result<Vec<u8>, Erro
 /// `message` begins with its nonce.
 fn open(key: &[u8], mut message: Vec<u8>) -> Result<Vec<u8>, Error> {
     let key = UnboundKey::new(&AES_256_GCM, key)
-        .map_err(|_| damaged("its data key is none of AES-256"))?;
+        .map_err(|_| damaged("its data key is not an AES-256 key"))?;
     let nonce = message.first_chunk::<NONCE_LEN>().copied();
     let nonce = nonce.ok_or_else(|| damaged("it is cut off"))?;
     message.drain(..NONCE_LEN);

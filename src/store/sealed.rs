@@ -25,7 +25,7 @@ fn recipients(texts: &[String]) -> Result<Vec<Box<dyn Recipient>>, InvalidRecipi
         if text.to_uppercase().starts_with("AGE-SECRET-KEY-") {
             // Not shown: it opens all backups.
             let why = "an entry is an identity (AGE-SECRET-KEY-…), which is secret. Give its recipient, which \
-                       `age-keygen -y` prints, and make a new identity: this one stands in a configuration";
+                       `age-keygen -y` prints, and make a new identity: this one is exposed in a configuration";
             return Err(InvalidRecipient(why.to_owned()));
         }
         #[expect(deprecated, reason = "the age of Debian 12 has no other recipients")]

@@ -63,7 +63,7 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
     assert_eq!(watched.text.matches("CLUSTER").count(), 2, "{watched}");
     watched.expect_says("etcd_cluster/k8s: ");
 
-    // What needs somebody is said, and scripts hear it.
+    // What needs attention is said, and scripts hear it.
     let host = &site.hosts()[1];
     host.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
     let stopped = follow(&newcomer, &commands("## 2.")?[0])?;

@@ -195,7 +195,7 @@ pub struct ObserveRequest {
     /// Issuer files (/etc/etcd/issuers/<ca>.json) whose CA is tried from here, as a renewal would.
     #[prost(string, repeated, tag = "14")]
     pub issuers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Every etcd that runs here, whoever started it, and what other tools run for it by the clock.
+    /// Every etcd that runs here, whatever started it, and what other tools run for it by the clock.
     #[prost(bool, tag = "15")]
     pub strangers: bool,
     /// How many lines of the log of what was done here are wanted, at most 100.
@@ -304,7 +304,7 @@ pub struct ObserveResponse {
     /// Own addresses from which the host calls the peers of the request, sorted.
     #[prost(string, repeated, tag = "13")]
     pub sources: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Those of the dials from which no answer comes, each with the reason. A host that answers that nobody
+    /// Those of the dials from which no answer comes, each with the reason. A host that answers that nothing
     /// listens is reached.
     #[prost(map = "string, string", tag = "14")]
     pub cut_off: ::std::collections::HashMap<
@@ -610,7 +610,7 @@ pub struct CertificateFact {
     pub renewal_error: ::prost::alloc::string::String,
     #[prost(int64, tag = "21")]
     pub renewal_fails_since_ms: i64,
-    /// When the first of the certificates ends that its file holds beside it; 0 if there is none. Nobody trusts it after that.
+    /// When the first of the certificates ends that its file holds beside it; 0 if there is none. It is not valid after that.
     #[prost(int64, tag = "22")]
     pub chain_not_after_ms: i64,
 }
@@ -1010,7 +1010,7 @@ pub struct Link {
     pub path: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub target: ::prost::alloc::string::String,
-    /// Leave it alone if somebody else owns the path (for example /opt/bin/etcdctl).
+    /// Leave it alone if the ledger does not own the path (for example /opt/bin/etcdctl).
     #[prost(bool, tag = "3")]
     pub unless_foreign: bool,
     #[prost(bool, tag = "4")]
@@ -1336,7 +1336,7 @@ pub struct InitialiseCaRequest {
     /// The keys came from another node: only their configuration is written, and none is made.
     #[prost(bool, tag = "14")]
     pub is_copy: bool,
-    /// A directory that the ledger does not know is taken over if its root has this SHA-256: somebody put it back.
+    /// A directory that the ledger does not know is taken over if its root has this SHA-256: it was restored from a backup.
     #[prost(string, tag = "15")]
     pub root_fingerprint: ::prost::alloc::string::String,
     /// The intermediate gets a successor with a key of its own, which the root signs.
@@ -1567,7 +1567,7 @@ pub mod maintain_request {
     )]
     #[repr(i32)]
     pub enum Work {
-        /// Gives free space of the database back to the disk. The member answers nobody meanwhile.
+        /// Gives free space of the database back to the disk. The member answers no request meanwhile.
         Defragment = 0,
         /// Takes the alarm back that the database is full.
         Disarm = 1,
@@ -2386,7 +2386,7 @@ pub mod node_client {
             self.inner.unary(req, path, codec).await
         }
         /// The keys of a CA on their way to another host. The helper there offers a key that exists in its memory alone; the
-        /// one here seals everything for that key; and the one there puts it in place. Whoever carries it can read nothing.
+        /// one here seals everything for that key; and the one there puts it in place. The provider carries it and can read nothing.
         pub async fn offer_key(
             &mut self,
             request: impl tonic::IntoRequest<super::OfferKeyRequest>,

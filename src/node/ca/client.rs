@@ -68,9 +68,9 @@ impl ServerCertVerifier for Named {
 
 /// Takes any server. What it answers must be checked by a hash that is known.
 #[derive(Debug)]
-struct Anybody(Arc<CryptoProvider>);
+struct AnyServer(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for Anybody {
+impl ServerCertVerifier for AnyServer {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -108,7 +108,7 @@ impl ServerCertVerifier for Anybody {
 }
 
 /// A client that accepts any server unverified, for the root of a CA whose fingerprint is known.
-pub(super) fn of_anybody() -> Result<reqwest::Client, Failed> {
+pub(super) fn unverified() -> Result<reqwest::Client, Failed> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let failed = |error: &dyn std::error::Error| {
         Failed::internal("TLS", format!("TLS cannot be used: {}", chain(error)))
@@ -117,7 +117,7 @@ pub(super) fn of_anybody() -> Result<reqwest::Client, Failed> {
         .with_safe_default_protocol_versions()
         .map_err(|error| failed(&error))?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Anybody(provider)))
+        .with_custom_certificate_verifier(Arc::new(AnyServer(provider)))
         .with_no_client_auth();
     reqwest::Client::builder()
         .tls_backend_preconfigured(config)

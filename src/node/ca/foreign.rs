@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    client::{client, of_anybody, text},
+    client::{client, text, unverified},
     password, request,
     sign::{Signed, reason},
     token::{self, Grant, Signer},
@@ -42,9 +42,9 @@ struct Root {
 
 /// The root with a fingerprint that is known, and the first URL that has it.
 async fn find(urls: &[String], fingerprint: &str) -> Result<(String, String), Failed> {
-    let (anybody, mut whys) = (of_anybody()?, Vec::new());
+    let (untrusted, mut whys) = (unverified()?, Vec::new());
     for url in urls.iter().map(|url| url.trim_end_matches('/')) {
-        let why = match get(&anybody, &format!("{url}/root/{fingerprint}")).await {
+        let why = match get(&untrusted, &format!("{url}/root/{fingerprint}")).await {
             Ok(answer) => match serde_json::from_str::<Root>(&answer) {
                 Ok(root) if x509::fingerprint(&root.ca) == fingerprint => {
                     return Ok((url.to_owned(), root.ca));
@@ -124,7 +124,7 @@ async fn signer(client: &Client, url: &str, ca: &ForeignCa) -> Result<Signer, Fa
     // Half a million rounds of SHA-256.
     let opened = tokio::task::spawn_blocking(move || {
         let key = password::open(&own.encrypted_key, password.expose())?;
-        Signer::read(&key).ok_or("its key is none on the curve P-256")
+        Signer::read(&key).ok_or("its key is not on the curve P-256")
     });
     let opened = opened.await;
     let opened = opened.map_err(|error| Failed::internal("Sign", error))?;

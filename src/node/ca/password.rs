@@ -44,7 +44,7 @@ pub(super) fn open(text: &str, password: &[u8]) -> Result<Secret, &'static str> 
     let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| TORN);
     let header: Header = serde_json::from_slice(&decode(protected)?).map_err(|_| TORN)?;
     if (header.alg.as_str(), header.enc.as_str()) != ALGORITHMS {
-        return Err("it is encrypted otherwise than the step CLI does it");
+        return Err("it is not encrypted the way the step CLI does it");
     }
     let rounds = NonZeroU32::new(header.rounds).filter(|rounds| rounds.get() <= MOST_ROUNDS);
     let salt = [header.alg.as_bytes(), &[0], &decode(&header.salt)?].concat();

@@ -119,7 +119,7 @@ pub(crate) fn refuse_data_of_others(
 }
 
 /// A directory that others made, and use too, keeps its group and mode, as far as services pass it and root alone can
-/// replace what lies in it: another user able to runs programs as root, or gets keys and data of others.
+/// replace its contents: another user able to runs programs as root, or gets keys and data of others.
 pub(crate) fn open_to_services(path: &Path, found: &Metadata) -> Result<Outcome, Failed> {
     let (root, before) = (record::root_ids(), found.mode() & 0o7777);
     let others = if found.gid() == root.gid {

@@ -36,9 +36,12 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
             )
         }
     });
-    (fact.exposed, fact.closed) = access
-        .await
-        .map_err(|error| Failed::internal(directory, format!("looking ended early: {error}")))?;
+    (fact.exposed, fact.closed) = access.await.map_err(|error| {
+        Failed::internal(
+            directory,
+            format!("checking its permissions ended early: {error}"),
+        )
+    })?;
     fact.lost = ca::lost(root, directory);
     fact.parts = ca::parts(&place);
     if fact.lost.is_empty() {

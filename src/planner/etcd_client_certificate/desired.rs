@@ -68,7 +68,7 @@ pub struct Desired {
     pub id: String,
     /// Its hosts.
     pub nodes: BTreeMap<NodeKey, Node>,
-    /// The cluster that lets it in.
+    /// The cluster that accepts it.
     pub cluster: Cluster,
     /// The CA of that cluster.
     pub issuer: Issuer,

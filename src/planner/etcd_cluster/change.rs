@@ -10,7 +10,7 @@ pub(super) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
             &["name"],
             "The name cannot change",
             format!(
-                "The name stands in every unit, path and certificate of {}. Make a new cluster \
+                "The name is part of every unit, path and certificate of {}. Make a new cluster \
                  beside it and move the data, or set name = \"{}\" again.",
                 prior.name, prior.name
             ),

@@ -169,7 +169,7 @@ impl Desired {
                 problems.error(
                     &["name"],
                     "Invalid name",
-                    format!("{error}. The name stands in units, paths and certificates for life."),
+                    format!("{error}. The name is part of units, paths and certificates for life."),
                 );
             })
             .ok();

@@ -134,7 +134,7 @@ fn value(desired: &Desired, left: &Leftover, look: Option<&Fact<HostFacts>>) -> 
     let manifest = left.manifest.as_ref()?;
     let called = desired.called(&left.key);
     if manifest.bootstrapped {
-        return Some(format!("{called} wrote down that it had its quorum"));
+        return Some(format!("{called} recorded that it had its quorum"));
     }
     let reach = left.reach(&desired.name)?;
     let host = match look {

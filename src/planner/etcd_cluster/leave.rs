@@ -282,7 +282,7 @@ pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
                 &["nodes", key.as_str()],
                 format!("Node \"{}\" cannot be renamed", former.key),
                 format!(
-                    "Its key stands in names and paths on {} for life. Call it \"{}\" again. Nothing was changed.",
+                    "Its key is part of names and paths on {} for life. Call it \"{}\" again. Nothing was changed.",
                     node.host, former.key
                 ),
             );

@@ -135,7 +135,7 @@ mod tests {
         silence(&mut seen, "1");
         etcd_mut(&mut seen, "1").denied = "etcdserver: user name not found".to_owned();
         expect![].assert_eq(&planned(&desired, &seen));
-        expect!["0 of 1 members healthy; 1 (10.0.1.11) does not tell its state (etcdserver: user name not found)"].assert_eq(&super::super::status(&desired, &seen));
+        expect!["0 of 1 members healthy; 1 (10.0.1.11) does not report its state (etcdserver: user name not found)"].assert_eq(&super::super::status(&desired, &seen));
         let mut wanted = desired.clone();
         wanted.options.set("snapshot-count", "20000");
         expect![[r#"

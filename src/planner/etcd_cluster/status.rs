@@ -82,7 +82,7 @@ pub(crate) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &Node
             }
             Some(etcd) if etcd.reachable => format!("{called} sees no quorum"),
             Some(etcd) if !etcd.denied.is_empty() => {
-                format!("{called} does not tell its state ({})", etcd.denied)
+                format!("{called} does not report its state ({})", etcd.denied)
             }
             Some(_) | None => {
                 let unit = host.units.get(&names::unit(&desired.name, key));

@@ -116,7 +116,7 @@ impl Foreign<'_> {
             .collect();
         if answer.members.is_empty() {
             return Err(refusal(
-                "it does not tell its members. Bring a majority of them back",
+                "it does not list its members. Bring a majority of them back",
             ));
         }
         if !missing.is_empty() {

@@ -247,7 +247,7 @@ fn quorum_lost(desired: &Desired, seen: &Observed, healthy: usize) -> Option<Pro
     if etcd.any(is_denied) {
         return Some(Problem::new(
             Health::Unknown,
-            "its members do not tell how they are",
+            "its members do not report their health",
         ));
     }
     if unseen >= quorum(all) && !is_told {

@@ -20,7 +20,7 @@ pub fn page(fleet: &Fleet) -> String {
     let mut body = head(fleet);
     let told = fleet.named_problems();
     if !told.is_empty() {
-        body += "<h2>What needs somebody</h2>\n<ul class=\"problems\">\n";
+        body += "<h2>What needs attention</h2>\n<ul class=\"problems\">\n";
         for problem in &told {
             let _ = writeln!(
                 body,

@@ -76,7 +76,7 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
 /// What is done on a host that was not looked at.
 pub(super) fn announce_standby(desired: &Desired, key: &NodeKey) -> String {
     format!(
-        "install the same on {} and copy the keys there, readable by nobody between",
+        "install the same on {} and copy the keys there, encrypted end to end",
         desired.called(key)
     )
 }

@@ -100,9 +100,7 @@ impl Step {
             ),
             Self::CopyKeys { node, from } => (
                 node,
-                format!(
-                    "copy the keys of the CA from {from} to {node}, readable by nobody between"
-                ),
+                format!("copy the keys of the CA from {from} to {node}, encrypted end to end"),
             ),
             Self::RenewIntermediate { node } => (
                 node,

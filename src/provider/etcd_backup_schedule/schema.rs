@@ -37,7 +37,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         Attribute::optional(
             "issuer",
             issuer::ty(),
-            "A CA instead of a cluster: `etcd_step_ca.NAME.issuer`. Its keys are looked at every 5 minutes, saved when they \
+            "A CA instead of a cluster: `etcd_step_ca.NAME.issuer`. Its keys are checked every 5 minutes, saved when they \
              have changed, and kept for a year. Anyone who can decrypt them can access everything that trusts the CA: give them \
              recipients of their own.",
         ),
@@ -63,7 +63,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         text(
             "directory",
             "Directory on each host for its own copies, beside the bucket or instead of one. Only root may write above \
-             it. A copy that lies on the hosts alone is lost with them.",
+             it. A copy that is only on the hosts is lost with them.",
         ),
         Attribute::optional(
             "secrets_version",
@@ -77,7 +77,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
     attributes.push(Attribute::computed(
         "location",
         Type::String,
-        "Where the backups lie.",
+        "Where the backups are stored.",
     ));
     attributes.extend(common::account_attributes());
     attributes

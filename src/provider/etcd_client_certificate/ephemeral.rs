@@ -38,7 +38,7 @@ impl DataSource for EphemeralCertificate {
             Attribute::required(
                 "cluster",
                 handle_type(),
-                "The cluster that lets it in: `etcd_cluster.NAME.cluster`.",
+                "The cluster that accepts it: `etcd_cluster.NAME.cluster`.",
             ),
             Attribute::optional(
                 "lifetime",

@@ -37,7 +37,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         Attribute::required(
             "cluster",
             handle_type(),
-            "The cluster that lets it in: `etcd_cluster.NAME.cluster`.",
+            "The cluster that accepts it: `etcd_cluster.NAME.cluster`.",
         ),
         Attribute::required("nodes", Type::Dynamic, nodes::DESCRIPTION),
         text(

@@ -95,7 +95,10 @@ impl CaWork<'_> {
             facts.insert(key.clone(), fact);
         }
         for key in &self.away {
-            facts.insert(key.clone(), Fact::Unknown("it was away before".to_owned()));
+            facts.insert(
+                key.clone(),
+                Fact::Unknown("it was unreachable when the change began".to_owned()),
+            );
         }
         Ok(Observed::of(facts))
     }

@@ -227,7 +227,7 @@ fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Op
     Some(Path::attribute("installer").member(member))
 }
 
-/// The attribute that decides about a trouble on the build host: which host it is, or what runs there.
+/// The attribute that decides about a failure on the build host: which host it is, or what runs there.
 fn builder_place(error: &HostError) -> Path {
     let builder = Path::attribute("builder");
     let is_host = match error {

@@ -164,7 +164,7 @@ async fn a_copy_that_fails_halfway_is_removed_on_older_versions() -> Outcome {
         .await
         .expect_err("it fails");
     assert_eq!(*error.left(), Left::Removed("local:iso/x.iso".to_owned()));
-    assert!(told(&error).contains("the part that lay at local:iso/x.iso is removed"));
+    assert!(told(&error).contains("the partial file at local:iso/x.iso is removed"));
     assert!(server.files().is_empty());
 
     // What replaced an older file cannot be taken back.

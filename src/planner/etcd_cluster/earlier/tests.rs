@@ -66,7 +66,7 @@ fn one_host_that_saw_the_quorum_saves_all() {
         "{said}"
     );
     assert!(
-        said.contains("3 (10.0.1.13) wrote down that it had its quorum"),
+        said.contains("3 (10.0.1.13) recorded that it had its quorum"),
         "{said}"
     );
     assert!(said.contains("client_port 2379, peer_port 2380"), "{said}");

@@ -44,7 +44,7 @@ fn a_new_standby_gets_the_keys_after_the_programs() {
         drift: 2 (10.0.1.20): it has no copy of the keys on 1 (10.0.1.10)
         prepare the host of 2
         install step-ca and step on 2
-        copy the keys of the CA from 1 to 2, readable by nobody between
+        copy the keys of the CA from 1 to 2, encrypted end to end
         write the configuration of the CA on 2
         write the unit on 2
         let the CA on 2 stand by"#]],
@@ -64,7 +64,7 @@ fn keys_that_are_not_those_of_the_active_node_are_copied_again() {
         &expect![[r#"
         drift: 2 (10.0.1.20): its intermediate is not the one on 1 (10.0.1.10)
         prepare the host of 2
-        copy the keys of the CA from 1 to 2, readable by nobody between
+        copy the keys of the CA from 1 to 2, encrypted end to end
         write the configuration of the CA on 2
         let the CA on 2 stand by"#]],
     );
@@ -78,7 +78,7 @@ fn keys_that_are_not_those_of_the_active_node_are_copied_again() {
         &expect![[r#"
         drift: 2 (10.0.1.20): it could not sign: the password does not open the key
         prepare the host of 2
-        copy the keys of the CA from 1 to 2, readable by nobody between
+        copy the keys of the CA from 1 to 2, encrypted end to end
         write the configuration of the CA on 2
         let the CA on 2 stand by"#]],
     );
@@ -92,7 +92,7 @@ fn keys_that_are_not_those_of_the_active_node_are_copied_again() {
         &expect![[r#"
         drift: 2 (10.0.1.20): its register of clusters and clients is not the one on 1 (10.0.1.10)
         prepare the host of 2
-        copy the keys of the CA from 1 to 2, readable by nobody between
+        copy the keys of the CA from 1 to 2, encrypted end to end
         write the configuration of the CA on 2
         let the CA on 2 stand by"#]],
     );
@@ -180,7 +180,7 @@ fn an_active_node_without_keys_gets_them_from_a_standby() {
         drift: 1 (10.0.1.10): unit step-ca.service is stopped
         prepare the host of 1
         install step-ca and step on 1
-        copy the keys of the CA from 2 to 1, readable by nobody between
+        copy the keys of the CA from 2 to 1, encrypted end to end
         write the configuration of the CA on 1
         write the unit on 1
         enable the unit on 1
@@ -199,7 +199,7 @@ fn an_active_node_without_keys_gets_them_from_a_standby() {
         drift: 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing
         drift: 1 (10.0.1.10): unit step-ca.service is stopped
         prepare the host of 1
-        copy the keys of the CA from 2 to 1, readable by nobody between
+        copy the keys of the CA from 2 to 1, encrypted end to end
         write the configuration of the CA on 1
         start step-ca on 1
         wait until step-ca on 1 answers"#]],

@@ -70,7 +70,7 @@ async fn asked_id(
     };
     asked.await.map(Some).map_err(|error| {
         Fault::from(error)
-            .diagnostic("The factory did not tell the schematic's id")
+            .diagnostic("The factory did not return the schematic's id")
             .into()
     })
 }
@@ -210,7 +210,7 @@ pub(in crate::talos_artifact) async fn update(
         diagnostics.error(
             format!("{}: the facts changed since the plan", called(&desired)),
             format!(
-                "{name} came out other than the plan said. What was done is remembered.\nHint: Run plan \
+                "{name} differs from the plan. What was done is remembered.\nHint: Run plan \
                  again, read what it says now, and apply that."
             ),
         );
