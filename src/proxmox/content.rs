@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::{Client, ContentKind, Error, Kind, call::Call, refusal, refusal::About, storage};
+use crate::{Client, ContentKind, Error, Kind, call::Call, refusal::About, storage};
 
 /// A file on a storage.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -17,9 +17,6 @@ pub struct Volume {
     /// `iso`, `qcow2`, `raw`, …
     #[serde(default)]
     pub format: String,
-    /// Seconds since 1970; a copy sets it anew.
-    #[serde(default, rename = "ctime")]
-    pub created_s: Option<i64>,
 }
 
 impl Client {
@@ -62,50 +59,6 @@ impl Client {
         let wanted = content.volume_id(storage, file_name);
         let listed = self.list(node, storage, Some(content)).await?;
         Ok(listed.into_iter().find(|volume| volume.volume_id == wanted))
-    }
-
-    /// The path of a file on the node, or `None` if the file is not there.
-    ///
-    /// # Errors
-    /// It cannot be told.
-    pub async fn path(
-        &self,
-        node: &str,
-        storage: &str,
-        content: ContentKind,
-        file_name: &str,
-    ) -> Result<Option<String>, Error> {
-        #[derive(Deserialize)]
-        struct Attributes {
-            path: String,
-        }
-        let volume_id = content.volume_id(storage, file_name);
-        let call = Call::get(
-            format!("look at {volume_id} of node {node}"),
-            &["nodes", node, "storage", storage, "content", &volume_id],
-        )
-        .about(About {
-            node,
-            storage,
-            content: None,
-        });
-        match self.read(&call).await {
-            Ok(answer) => answer
-                .read::<Attributes>()
-                .map(|attributes| Some(attributes.path))
-                .map_err(|kind| self.error(call.doing, Some(node), kind)),
-            // A file that is missing and one that cannot be read are told in the same words: the
-            // listing knows which.
-            Err(error) => match error.kind() {
-                Kind::Server { said, .. } if refusal::may_be_missing(said) => {
-                    match self.find(node, storage, content, file_name).await? {
-                        Some(_) => Err(error),
-                        None => Ok(None),
-                    }
-                }
-                _ => Err(error),
-            },
-        }
     }
 
     /// Waits until the storage lists the file with this size; any size for `None`.

@@ -98,12 +98,6 @@ pub(crate) fn of_task(status: &str, log: &[String], about: About<'_>) -> Option<
         .find_map(|said| thrown(said, about))
 }
 
-/// Whether the size of a volume could not be read, which is what Proxmox says of a file that is not
-/// there, and of one that it cannot read.
-pub(crate) fn may_be_missing(said: &str) -> bool {
-    said.contains("volume_size_info on") || said.contains("does not exist")
-}
-
 /// Whether a 400 says that a task is not known (yet).
 pub(crate) fn is_unknown_task(fields: &BTreeMap<String, String>) -> bool {
     fields

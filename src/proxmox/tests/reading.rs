@@ -56,21 +56,13 @@ async fn lists_files_of_one_kind_or_all() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_missing_file_is_none_and_its_path_too() -> Outcome {
+async fn a_missing_file_is_none() -> Outcome {
     let server = server();
-    let path = server.put("pve01", "local", "iso", "a.iso", b"iso")?;
+    server.put("pve01", "local", "iso", "a.iso", b"iso")?;
     let client = client(&server);
     let iso = ContentKind::Iso;
     assert!(client.find("pve01", "local", iso, "a.iso").await?.is_some());
-    assert_eq!(
-        client
-            .path("pve01", "local", iso, "a.iso")
-            .await?
-            .as_deref(),
-        path.to_str()
-    );
     assert_eq!(client.find("pve01", "local", iso, "x.iso").await?, None);
-    assert_eq!(client.path("pve01", "local", iso, "x.iso").await?, None);
     Ok(())
 }
 
