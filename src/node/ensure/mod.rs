@@ -15,9 +15,9 @@ mod timer_helper;
 use crate::{
     account,
     failure::Failed,
-    ledger::{ItemKind, Ledger, Standing},
+    ledger::{Ledger, Standing},
     lock,
-    proto::{Adopt, EnsureRequest, EnsureResponse, Item, Outcome, item::Item as Desired},
+    proto::{EnsureRequest, EnsureResponse, Item, Outcome, item::Item as Desired},
     root::Root,
     unit,
 };
@@ -76,7 +76,6 @@ pub(crate) fn label(item: &Item) -> &str {
         Some(Desired::File(file)) => &file.path,
         Some(Desired::Link(link)) => &link.path,
         Some(Desired::Absent(absent)) => &absent.path,
-        Some(Desired::Adopt(adopt)) => &adopt.path,
         Some(Desired::Owned(owned)) => &owned.path,
         Some(Desired::TimerHelper(_)) => CURRENT,
         Some(Desired::Reload(_)) => "systemd",
@@ -133,7 +132,6 @@ fn enter(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<(
         Some(Desired::File(desired)) => file::enter(root, ledger, owner, &desired.into()),
         Some(Desired::Link(desired)) => link::enter(root, ledger, owner, desired).map(|_| ()),
         Some(Desired::Absent(desired)) => absent::check(root, ledger, owner, &desired.path),
-        Some(Desired::Adopt(desired)) => check_adoption(root, ledger, owner, desired),
         Some(Desired::Owned(desired)) => owned::check(root, ledger, owner, desired),
         Some(Desired::TimerHelper(_) | Desired::Reload(_)) => Ok(()),
         None => Err(Failed::invalid(owner, "an item is empty")),
@@ -158,7 +156,6 @@ fn apply(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<O
         }
         Some(Desired::TimerHelper(_)) => timer_helper::point(root),
         Some(Desired::Absent(desired)) => absent::remove(root, ledger, owner, &desired.path),
-        Some(Desired::Adopt(desired)) => adopt(root, ledger, owner, desired),
         Some(Desired::Owned(desired)) => owned::give(root, desired),
         Some(Desired::Reload(_)) | None => Ok(Outcome::NotNeeded),
     }
@@ -174,62 +171,6 @@ fn reload(ledger: &Ledger, owner: &str, units_changed: bool) -> Result<Outcome, 
     }
     unit::reload()?;
     Ok(Outcome::Updated)
-}
-
-fn check_adoption(
-    root: &Root,
-    ledger: &Ledger,
-    owner: &str,
-    desired: &Adopt,
-) -> Result<(), Failed> {
-    let path = root.wanted(&desired.path)?;
-    match ledger.standing(&desired.path, owner) {
-        Standing::Other(other) => Err(Failed::conflict(&desired.path, other)),
-        Standing::Shared => Err(Failed::conflict(&desired.path, "several others")),
-        Standing::Own | Standing::Unknown => std::fs::symlink_metadata(&path)
-            .map(|_| ())
-            .map_err(|error| Failed::io("looking at", &path, &error)),
-    }
-}
-
-/// Takes over what another tool made, as it is now.
-fn adopt(
-    root: &Root,
-    ledger: &mut Ledger,
-    owner: &str,
-    desired: &Adopt,
-) -> Result<Outcome, Failed> {
-    if ledger.standing(&desired.path, owner) == Standing::Own {
-        return Ok(Outcome::NotNeeded);
-    }
-    let path = root.at(&desired.path);
-    let failed = |error: &std::io::Error| Failed::io("reading", &path, error);
-    let found = std::fs::symlink_metadata(&path).map_err(|error| failed(&error))?;
-    let kind = match (found.is_dir(), found.is_symlink()) {
-        (true, _) if desired.data => ItemKind::Data,
-        (true, _) => ItemKind::Directory,
-        (_, true) => ItemKind::Link,
-        _ if desired.unit => ItemKind::Unit,
-        _ if desired.key => ItemKind::Key,
-        _ => ItemKind::File,
-    };
-    let content = match kind {
-        ItemKind::File | ItemKind::Unit => {
-            Some(std::fs::read(&path).map_err(|error| failed(&error))?)
-        }
-        ItemKind::Key | ItemKind::Directory | ItemKind::Data | ItemKind::Link => None,
-    };
-    let sha256 = content.map(|content| ledger.fingerprint(&desired.path, &content));
-    ledger.enter(root, owner, &desired.path, kind, sha256);
-    ledger.confirm(owner, &desired.path);
-    if let Some(item) = ledger
-        .owners
-        .get_mut(owner)
-        .and_then(|entry| entry.items.get_mut(&desired.path))
-    {
-        item.made = true;
-    }
-    Ok(Outcome::Added)
 }
 
 #[cfg(test)]

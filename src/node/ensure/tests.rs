@@ -74,15 +74,6 @@ fn absent(path: &str) -> Item {
     }
 }
 
-fn adopted(path: &str) -> Item {
-    Item {
-        item: Some(Desired::Adopt(Adopt {
-            path: path.to_owned(),
-            ..Adopt::default()
-        })),
-    }
-}
-
 pub(crate) fn request(owner: &str, items: Vec<Item>) -> EnsureRequest {
     EnsureRequest {
         owner: owner.to_owned(),
@@ -317,7 +308,6 @@ fn owners_exclude_each_other() {
         kind(put(&host, B, vec![directory("/srv/a", false, false)])),
         Kind::Conflict
     );
-    assert_eq!(kind(put(&host, B, vec![adopted(CONF)])), Kind::Conflict);
     let twin = EnsureRequest {
         id: "another".to_owned(),
         ..request(A, Vec::new())
@@ -435,31 +425,6 @@ fn what_a_killed_run_wrote_is_ours() {
     );
     fs::write(host.root().at(CONF), "edited").expect("somebody edits it");
     assert_ne!(self::recorded(&host, CONF).0, self::recorded(&host, CONF).1);
-}
-
-#[test]
-fn a_file_of_another_tool_is_adopted_as_it_is() {
-    let host = TestHost::new();
-    host.write(CONF, "theirs");
-    assert_eq!(
-        put(&host, A, vec![adopted(CONF)]).expect("taken over"),
-        [Outcome::Added]
-    );
-    assert_eq!(host.read(CONF), "theirs");
-    let (sha256, recorded) = recorded(&host, CONF);
-    assert_eq!(sha256, recorded);
-    assert_eq!(
-        put(&host, A, vec![adopted(CONF)]).expect("ours"),
-        [Outcome::NotNeeded]
-    );
-    assert_eq!(
-        put(&host, A, vec![file(CONF, "ours")]).expect("ours"),
-        [Outcome::Updated]
-    );
-    assert_eq!(
-        kind(put(&host, A, vec![adopted("/etc/etcd/none")])),
-        Kind::NotFound
-    );
 }
 
 #[test]

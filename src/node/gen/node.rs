@@ -905,7 +905,7 @@ pub struct EnsureRequest {
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Item {
-    #[prost(oneof = "item::Item", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "item::Item", tags = "1, 2, 3, 4, 5, 6, 7, 9")]
     pub item: ::core::option::Option<item::Item>,
 }
 /// Nested message and enum types in `Item`.
@@ -929,8 +929,6 @@ pub mod item {
         Reload(super::Reload),
         #[prost(message, tag = "7")]
         Absent(super::Absent),
-        #[prost(message, tag = "8")]
-        Adopt(super::Adopt),
         #[prost(message, tag = "9")]
         Owned(super::Owned),
     }
@@ -1029,23 +1027,6 @@ pub struct Reload {}
 pub struct Absent {
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
-}
-/// Takes over a file, link or directory that another tool made, as it is: import. From then on it
-/// may be replaced, and goes with its owner. NOT_FOUND if it is not there.
-#[allow(clippy::all)]
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Adopt {
-    #[prost(string, tag = "1")]
-    pub path: ::prost::alloc::string::String,
-    /// A systemd unit.
-    #[prost(bool, tag = "2")]
-    pub unit: bool,
-    /// A directory with the user's data.
-    #[prost(bool, tag = "3")]
-    pub data: bool,
-    /// A private key.
-    #[prost(bool, tag = "4")]
-    pub key: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -76,7 +76,7 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> Done<
         }
         Item::Link(link) => host.write(&link.path, leading(link.target)),
         Item::TimerHelper(_) => !std::mem::replace(&mut host.has_timer_helper, true),
-        Item::Reload(_) | Item::Adopt(_) => false,
+        Item::Reload(_) => false,
         Item::Absent(absent) => host.files.remove(&absent.path).is_some(),
         Item::Owned(owned) => {
             needs(host, &owned.user)?;
