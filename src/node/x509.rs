@@ -4,10 +4,7 @@ use std::{io, net::IpAddr, os::unix::fs::MetadataExt};
 
 use rcgen::{KeyPair, PublicKeyData};
 use x509_parser::{
-    certificate::X509Certificate,
-    extensions::{GeneralName, ParsedExtension},
-    pem::Pem,
-    prelude::FromDer,
+    certificate::X509Certificate, extensions::GeneralName, pem::Pem, prelude::FromDer,
     x509::X509Name,
 };
 
@@ -125,8 +122,6 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
     });
     fact.chain_not_after_ms = above.min().unwrap_or_default();
     fact.common_name = common_name(leaf.subject());
-    fact.issuer_common_name = common_name(leaf.issuer());
-    fact.authority_key_id = authority_key_id(&leaf);
     if let Ok(Some(names)) = leaf.subject_alternative_name() {
         (fact.dns_names, fact.ip_addresses, _) = names_of(&names.value.general_names);
     }
@@ -149,19 +144,6 @@ fn common_name(name: &X509Name<'_>) -> String {
         .and_then(|name| name.as_str().ok())
         .unwrap_or_default()
         .to_owned()
-}
-
-fn authority_key_id(certificate: &X509Certificate<'_>) -> String {
-    certificate
-        .iter_extensions()
-        .find_map(|extension| match extension.parsed_extension() {
-            ParsedExtension::AuthorityKeyIdentifier(identifier) => identifier
-                .key_identifier
-                .as_ref()
-                .map(|identifier| hex::encode(identifier.0)),
-            _ => None,
-        })
-        .unwrap_or_default()
 }
 
 /// DNS names and addresses of a list of names, and whether it holds anything else.

@@ -57,8 +57,6 @@ impl Sent for proto::Host {
         self.os_id.make_printable();
         self.os_version.make_printable();
         self.init.make_printable();
-        self.boot_id.make_printable();
-        self.helper_version.make_printable();
         self.addresses.make_printable();
         self.loopback_names.make_printable();
     }
@@ -101,8 +99,6 @@ impl Sent for proto::CertificateFact {
         self.dns_names.make_printable();
         self.ip_addresses.make_printable();
         self.fingerprint.make_printable();
-        self.issuer_common_name.make_printable();
-        self.authority_key_id.make_printable();
         self.key_user.make_printable();
         self.chain_fingerprint.make_printable();
         self.chain_error.make_printable();
@@ -141,7 +137,6 @@ impl Sent for proto::CaFact {
     fn make_printable(&mut self) {
         self.directory.make_printable();
         self.root_fingerprint.make_printable();
-        self.intermediate_fingerprint.make_printable();
         self.error.make_printable();
         self.provisioners.make_printable();
         self.consumers.make_printable();

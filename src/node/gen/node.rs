@@ -398,13 +398,9 @@ pub struct Host {
     /// Major version of systemd; 0 if it cannot be told.
     #[prost(uint32, tag = "7")]
     pub systemd_version: u32,
-    #[prost(string, tag = "8")]
-    pub boot_id: ::prost::alloc::string::String,
     /// The host's clock, milliseconds since 1970.
     #[prost(int64, tag = "9")]
     pub now_ms: i64,
-    #[prost(string, tag = "10")]
-    pub helper_version: ::prost::alloc::string::String,
     /// IP addresses of the host's interfaces, without link-local ones.
     #[prost(string, repeated, tag = "11")]
     pub addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
@@ -580,11 +576,6 @@ pub struct CertificateFact {
     /// SHA-256 of the leaf in DER, hex.
     #[prost(string, tag = "9")]
     pub fingerprint: ::prost::alloc::string::String,
-    #[prost(string, tag = "10")]
-    pub issuer_common_name: ::prost::alloc::string::String,
-    /// Subject key id of the issuing certificate, hex.
-    #[prost(string, tag = "11")]
-    pub authority_key_id: ::prost::alloc::string::String,
     #[prost(bool, tag = "12")]
     pub key_present: bool,
     #[prost(bool, tag = "13")]
@@ -631,12 +622,6 @@ pub struct EtcdFact {
     pub member_id: u64,
     #[prost(uint64, tag = "6")]
     pub leader_id: u64,
-    #[prost(uint64, tag = "7")]
-    pub raft_term: u64,
-    #[prost(uint64, tag = "8")]
-    pub raft_index: u64,
-    #[prost(uint64, tag = "9")]
-    pub raft_applied_index: u64,
     #[prost(int64, tag = "10")]
     pub revision: i64,
     #[prost(int64, tag = "11")]
@@ -658,8 +643,6 @@ pub struct EtcdFact {
     pub linearizable: bool,
     #[prost(string, tag = "19")]
     pub linearizable_error: ::prost::alloc::string::String,
-    #[prost(uint32, tag = "20")]
-    pub linearizable_ms: u32,
     /// Why etcd's own authentication does not let the user of the certificate change members or the
     /// leader; empty if it does.
     #[prost(string, tag = "21")]
@@ -715,8 +698,6 @@ pub struct CaFact {
     pub root_pem: ::prost::alloc::string::String,
     #[prost(int64, tag = "5")]
     pub root_not_after_ms: i64,
-    #[prost(string, tag = "6")]
-    pub intermediate_fingerprint: ::prost::alloc::string::String,
     #[prost(int64, tag = "7")]
     pub intermediate_not_after_ms: i64,
     /// GET /health says ok.

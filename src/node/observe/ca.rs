@@ -51,10 +51,7 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     fact.present = place.join(ca::CONFIGURATION).exists();
     (fact.root_fingerprint, fact.root_not_after_ms) = x509::summary(&root_pem);
     if let Ok(pem) = fs::read_to_string(place.join(ca::INTERMEDIATE)) {
-        (
-            fact.intermediate_fingerprint,
-            fact.intermediate_not_after_ms,
-        ) = x509::summary(&pem);
+        (_, fact.intermediate_not_after_ms) = x509::summary(&pem);
     }
     fact.consumers = Register::load(&place)?.all();
     match Configuration::load(&place) {

@@ -1,9 +1,6 @@
 //! What the local member answers.
 
-use std::{
-    io,
-    time::{Duration, Instant},
-};
+use std::{io, time::Duration};
 
 use etcd_client::{
     AlarmAction, AlarmType, Certificate, ConnectOptions, GetOptions, Identity, TlsOptions,
@@ -210,13 +207,9 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
         .0;
     let (mut lister, mut alarmer, mut reader) = (client.clone(), client.clone(), client.clone());
     let mut hasher = client.clone();
-    let read = async {
-        let started = Instant::now();
-        let options = GetOptions::new().with_limit(1).with_count_only();
-        let result = reader.get(PROBE, Some(options)).await;
-        (result, started.elapsed())
-    };
-    let (status, members, alarms, (read, took), hash) = tokio::join!(
+    let options = GetOptions::new().with_limit(1).with_count_only();
+    let read = reader.get(PROBE, Some(options));
+    let (status, members, alarms, read, hash) = tokio::join!(
         client.status(),
         lister.member_list(),
         alarmer.alarm(AlarmAction::Get, AlarmType::None, None),
@@ -238,16 +231,12 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
         fact.revision = header.revision();
     }
     fact.leader_id = status.leader();
-    fact.raft_term = status.raft_term();
-    fact.raft_index = status.raft_index();
-    fact.raft_applied_index = status.raft_applied_index();
     fact.database_size_bytes = status.db_size();
     fact.database_size_in_use_bytes = status.raft_used_db_size();
     fact.is_learner = status.is_learner();
     let downgrade = status.downgrade_info().filter(|info| info.enabled());
     fact.downgrade_target =
         downgrade.map_or_else(String::new, |info| info.target_version().to_owned());
-    fact.linearizable_ms = u32::try_from(took.as_millis()).unwrap_or(u32::MAX);
     match read {
         Ok(_) => fact.linearizable = true,
         Err(error) if is_denied(&error) => fact.linearizable = true,

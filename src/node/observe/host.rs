@@ -7,7 +7,7 @@ use std::{
     sync::LazyLock,
 };
 
-use crate::{clock, program, proto::Host, record, root::Root};
+use crate::{clock, program, proto::Host, root::Root};
 
 /// Asked once for all resources of a run; 0 without systemd.
 static SYSTEMD_VERSION: LazyLock<u32> = LazyLock::new(|| {
@@ -35,9 +35,7 @@ pub(super) fn fact(root: &Root) -> Host {
         os_version: field(&release, "VERSION_ID"),
         init: proc("/proc/1/comm").trim().to_owned(),
         systemd_version: *SYSTEMD_VERSION,
-        boot_id: proc("/proc/sys/kernel/random/boot_id").trim().to_owned(),
         now_ms: clock::now_ms(),
-        helper_version: record::VERSION.to_owned(),
         addresses: addresses(&proc("/proc/net/fib_trie"), &proc("/proc/net/if_inet6")),
         loopback_names: loopback_names(&read("/etc/hosts")),
     }
