@@ -537,14 +537,22 @@ impl Node for Service {
     ) -> Answer<wire::TakeOverResponse> {
         let about = About::new("TakeOver", &request);
         let request = request.into_inner();
-        let subject = if request.retired_job.is_empty() {
-            &request.unit
-        } else {
-            &request.retired_job
-        };
-        let about = about.of(&request.owner, subject);
+        let about = about.of(&request.owner, &request.unit);
         self.change(about, move |root, by| {
             takeover::take_over(root, &request, by)
+        })
+        .await
+    }
+
+    async fn retire_job(
+        &self,
+        request: Request<wire::RetireJobRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        let about = About::new("RetireJob", &request);
+        let request = request.into_inner();
+        let about = about.of(&request.owner, &request.job);
+        self.change(about, move |root, by| {
+            takeover::retire_job(root, &request.job, by)
         })
         .await
     }

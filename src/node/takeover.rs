@@ -36,12 +36,6 @@ pub(crate) fn take_over(
     request: &TakeOverRequest,
     operator: &str,
 ) -> Result<TakeOverResponse, Failed> {
-    if !request.retired_job.is_empty() {
-        // Jobs of two clusters may stand in one table.
-        let _lock = lock::host(root, operator)?;
-        let outcome = other_jobs::retire(root, &request.retired_job)?.into();
-        return Ok(TakeOverResponse { outcome });
-    }
     let mut outcome = Outcome::NotNeeded;
     let mut copies = request.copies.iter();
     // The tool may renew them until it is stopped; afterwards there may be none.
@@ -64,6 +58,18 @@ pub(crate) fn take_over(
     Ok(TakeOverResponse {
         outcome: outcome.into(),
     })
+}
+
+/// Switches off a job that another tool runs for etcd.
+pub(crate) fn retire_job(
+    root: &Root,
+    job: &str,
+    operator: &str,
+) -> Result<TakeOverResponse, Failed> {
+    // Jobs of two clusters may stand in one table.
+    let _lock = lock::host(root, operator)?;
+    let outcome = other_jobs::retire(root, job)?.into();
+    Ok(TakeOverResponse { outcome })
 }
 
 fn copy(

@@ -1632,9 +1632,6 @@ pub struct TakeOverRequest {
     /// Without it nothing but the copies is made, and the rest is checked.
     #[prost(bool, tag = "8")]
     pub stops: bool,
-    /// One of the jobs that Observe tells. With it, that job is switched off and nothing else is done.
-    #[prost(string, tag = "9")]
-    pub retired_job: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1649,6 +1646,15 @@ pub struct CopiedFile {
     pub group: ::prost::alloc::string::String,
     #[prost(uint32, tag = "5")]
     pub mode: u32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RetireJobRequest {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    /// One of the jobs that Observe reports.
+    #[prost(string, tag = "2")]
+    pub job: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2718,6 +2724,31 @@ pub mod node_client {
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "TakeOver"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Switches off a job that another tool runs for etcd.
+        pub async fn retire_job(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RetireJobRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TakeOverResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/RetireJob",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("etcd_node.v1.Node", "RetireJob"));
             self.inner.unary(req, path, codec).await
         }
         /// Reads a snapshot from a healthy member, a follower if there is one. What it is comes first, then its bytes, which

@@ -1632,9 +1632,6 @@ pub struct TakeOverRequest {
     /// Without it nothing but the copies is made, and the rest is checked.
     #[prost(bool, tag = "8")]
     pub stops: bool,
-    /// One of the jobs that Observe tells. With it, that job is switched off and nothing else is done.
-    #[prost(string, tag = "9")]
-    pub retired_job: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1649,6 +1646,15 @@ pub struct CopiedFile {
     pub group: ::prost::alloc::string::String,
     #[prost(uint32, tag = "5")]
     pub mode: u32,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RetireJobRequest {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    /// One of the jobs that Observe reports.
+    #[prost(string, tag = "2")]
+    pub job: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2172,6 +2178,14 @@ pub mod node_server {
         async fn take_over(
             &self,
             request: tonic::Request<super::TakeOverRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TakeOverResponse>,
+            tonic::Status,
+        >;
+        /// Switches off a job that another tool runs for etcd.
+        async fn retire_job(
+            &self,
+            request: tonic::Request<super::RetireJobRequest>,
         ) -> std::result::Result<
             tonic::Response<super::TakeOverResponse>,
             tonic::Status,
@@ -3526,6 +3540,49 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TakeOverSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/RetireJob" => {
+                    #[allow(non_camel_case_types)]
+                    struct RetireJobSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<super::RetireJobRequest>
+                    for RetireJobSvc<T> {
+                        type Response = super::TakeOverResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RetireJobRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::retire_job(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RetireJobSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

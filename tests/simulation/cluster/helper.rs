@@ -587,6 +587,13 @@ impl Node for Helper {
         Err(Status::unimplemented("no other tool runs members"))
     }
 
+    async fn retire_job(
+        &self,
+        _: Request<wire::RetireJobRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        Err(Status::unimplemented("no other tool runs jobs"))
+    }
+
     async fn renew_certificate(
         &self,
         _: Request<wire::RenewCertificateRequest>,

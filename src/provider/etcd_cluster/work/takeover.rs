@@ -1,6 +1,6 @@
 //! Taking over members that another tool runs.
 
-use host::proto::{CopiedFile, TakeOverRequest};
+use host::proto::{CopiedFile, RetireJobRequest, TakeOverRequest};
 use planner::{
     etcd_cluster::{self as cluster, Note, Origin, Phase, names},
     item::Item,
@@ -44,12 +44,14 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn retire_job(&self, key: &NodeKey, job: &str) -> Result<Ensure, HostError> {
-        let request = TakeOverRequest {
+        let request = RetireJobRequest {
             owner: self.owner(),
-            retired_job: job.to_owned(),
-            ..TakeOverRequest::default()
+            job: job.to_owned(),
         };
-        self.call_take_over(key, request).await
+        let retired = self.hosts.call(key, "RetireJob", |mut client| async move {
+            client.retire_job(request).await
+        });
+        Ok(ensured(retired.await?.outcome()))
     }
 
     /// Stops a member where another tool runs it, and starts it here. If this is cut off, it is done again from its
@@ -106,16 +108,7 @@ impl ClusterWork<'_> {
             copies: copies.collect(),
             replaced: files.into_iter().map(|file| file.path).collect(),
             stops,
-            retired_job: String::new(),
         };
-        self.call_take_over(key, request).await
-    }
-
-    async fn call_take_over(
-        &self,
-        key: &NodeKey,
-        request: TakeOverRequest,
-    ) -> Result<Ensure, HostError> {
         let response = self
             .hosts
             .call(key, "TakeOver", |mut client| async move {
