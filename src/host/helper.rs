@@ -124,11 +124,6 @@ impl Helper {
         }
     }
 
-    /// What it runs on.
-    pub fn architecture(&self) -> Architecture {
-        self.architecture
-    }
-
     /// SHA-256 of the program, hex.
     pub fn sha256(&self) -> &str {
         &self.sha256
@@ -174,11 +169,6 @@ impl HelperSource {
         self.helpers
             .iter()
             .find(|helper| helper.architecture == architecture)
-    }
-
-    /// Whether there is none at all.
-    pub fn is_empty(&self) -> bool {
-        self.helpers.is_empty()
     }
 
     #[cfg(test)]

@@ -194,11 +194,6 @@ impl Node {
         })
     }
 
-    /// The host as its target names it.
-    pub fn host(&self) -> &str {
-        &self.connection.host
-    }
-
     /// Version of the helper, as it said when it started.
     pub fn version(&self) -> &str {
         &self.connection.version

@@ -25,11 +25,6 @@ impl Digest {
         hasher.finish()
     }
 
-    /// The digest with these bytes.
-    pub fn from_bytes(bytes: [u8; 32]) -> Self {
-        Self(bytes)
-    }
-
     /// The 64 hex digits without `sha256:`, as checksum files have them.
     pub fn hex(&self) -> String {
         hex::encode(self.0)
