@@ -45,7 +45,7 @@ pub use host_key::{HostKey, ParseHostKeyError};
 pub use known_hosts::{Place, ReadError};
 pub use node::{Client, Node, NodeError, NodeErrorKind, Operator, failure};
 pub use pipe::Ending;
-pub use pool::{Lease, Pool};
+pub use pool::Pool;
 pub use profile::{Bastion, Identity, KnownHosts, Profile, Target, Timing};
 pub use proto::Failure;
 pub use refusal::Refusal;

@@ -12,7 +12,7 @@ use std::{
 use aws_lc_rs::rand;
 use futures::future::{BoxFuture, join_all};
 use tokio::{
-    sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch},
+    sync::{Mutex as AsyncMutex, watch},
     time::{Instant, sleep},
 };
 use tracing::{debug, info};
@@ -45,7 +45,6 @@ pub struct Pool(Arc<dyn Connect>);
 /// What a pool does. Behind a trait object for the same reason as [`Carrier`](crate::carrier::Carrier).
 trait Connect: Send + Sync {
     fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>>;
-    fn lease(&self, target: &Target) -> BoxFuture<'_, Lease>;
     fn stop(&self);
     fn close(&self) -> BoxFuture<'_, ()>;
 }
@@ -57,17 +56,11 @@ struct Connections {
     cache: String,
     /// In the place of SSH.
     dial: Option<Arc<dyn Dial>>,
-    slots: Mutex<HashMap<Target, Arc<Known>>>,
+    slots: Mutex<HashMap<Target, Arc<AsyncMutex<State>>>>,
     stop: watch::Sender<bool>,
 }
 
 /// What is known of one host.
-#[derive(Default)]
-struct Known {
-    state: AsyncMutex<State>,
-    lease: Arc<AsyncMutex<()>>,
-}
-
 #[derive(Default)]
 struct State {
     node: Option<Node>,
@@ -81,12 +74,6 @@ impl State {
             matches!(error, Error::Timeout { .. }) && when.elapsed() < REMEMBERED
         })
     }
-}
-
-/// The right to change a host, among those in this process. Dropping it gives it back.
-#[derive(Debug)]
-pub struct Lease {
-    _guard: OwnedMutexGuard<()>,
 }
 
 impl Pool {
@@ -129,12 +116,6 @@ impl Pool {
         self.0.node(target).await
     }
 
-    /// Waits for the right to change the host, to be held for one step. Guards against others in
-    /// this process only; the locks of the helper guard against the rest.
-    pub async fn lease(&self, target: &Target) -> Lease {
-        self.0.lease(target).await
-    }
-
     /// Ends what is connecting and refuses new connections. Calls under way are not disturbed.
     pub fn stop(&self) {
         self.0.stop();
@@ -151,7 +132,7 @@ impl Connect for Connections {
         Box::pin(async move {
             let asked = Instant::now();
             let slot = self.slot(target);
-            let mut state = slot.state.lock().await;
+            let mut state = slot.lock().await;
             if let Some((when, error)) = &state.failed
                 && *when >= asked
             {
@@ -179,15 +160,6 @@ impl Connect for Connections {
         })
     }
 
-    fn lease(&self, target: &Target) -> BoxFuture<'_, Lease> {
-        let lease = Arc::clone(&self.slot(target).lease);
-        Box::pin(async {
-            Lease {
-                _guard: lease.lock_owned().await,
-            }
-        })
-    }
-
     fn stop(&self) {
         self.stop.send_replace(true);
     }
@@ -199,7 +171,7 @@ impl Connect for Connections {
                 slots.drain().map(|(_, slot)| slot).collect()
             };
             let closing = slots.iter().map(|slot| async {
-                if let Some(node) = slot.state.lock().await.node.take() {
+                if let Some(node) = slot.lock().await.node.take() {
                     node.close().await;
                 }
             });
@@ -209,7 +181,7 @@ impl Connect for Connections {
 }
 
 impl Connections {
-    fn slot(&self, target: &Target) -> Arc<Known> {
+    fn slot(&self, target: &Target) -> Arc<AsyncMutex<State>> {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(slots.entry(target.clone()).or_default())
     }
