@@ -119,7 +119,13 @@ fn is_exposed(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
 }
 
 fn is_closed(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
-    is_for_service(mode) && (Some(found.gid()) != service || mode & 0o070 & !found.mode() != 0)
+    let is_in_group = Some(found.gid()) == service;
+    let granted = if is_in_group {
+        found.mode() >> 3
+    } else {
+        found.mode()
+    };
+    (is_for_service(mode) && !is_in_group) || (mode >> 3) & 0o7 & !granted != 0
 }
 
 #[cfg(test)]
@@ -197,5 +203,14 @@ mod tests {
         // A user that is gone reads nothing.
         host.write("/etc/passwd", "");
         assert_eq!(found().len(), 4);
+    }
+
+    #[test]
+    fn public_files_that_were_closed_are_opened_again() {
+        let host = host();
+        set(&host, "certs", 0o700);
+        set(&host, ROOT, 0o400);
+        assert_eq!(closed(host.root(), PLACE), below(&["certs", ROOT]));
+        mend(&host);
     }
 }

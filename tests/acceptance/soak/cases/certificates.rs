@@ -53,9 +53,6 @@ fn the_ca_cannot_read_its_own_files(scene: &Scene) -> Outcome {
         "chown -R root:root /etc/step-ca; chmod -R go= /etc/step-ca",
     )?;
     scene.on(1, "systemctl restart --no-block step-ca")?;
-    // Open: the apply repairs the modes of the secrets, and not those of the certificates.
-    scene.refuses("", &["step-ca on 1", "does not answer"])?;
-    scene.on(1, "cd /etc/step-ca; chmod go+rX . config certs certs/*")?;
     scene.converges("renew_trigger = \"again\"")
 }
 
