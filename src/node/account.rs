@@ -184,7 +184,11 @@ pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Fail
             return keep_group(root, name, gid);
         }
     }
-    if own_row(root, "group", 0, name).is_some() {
+    // `groupdel` refuses the first group of a user, whom somebody else has then made.
+    let is_first = group(root, name)
+        .and_then(|gid| own_row(root, "passwd", 3, &gid.to_string()))
+        .is_some();
+    if own_row(root, "group", 0, name).is_some() && !is_first {
         change(root, "groupdel", &["--", name])?;
     }
     Ok(())

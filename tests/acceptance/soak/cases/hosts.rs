@@ -28,8 +28,9 @@ fn a_hardening_script_took_the_data_directory(scene: &Scene) -> Outcome {
         "chmod 700 /var/lib/etcd; systemctl restart --no-block $unit",
     )?;
     scene.converges("")?;
-    // Open: a destroy fails while a user of others has our group.
-    scene.on(1, "usermod -g users etcd")
+    scene.site.destroy()?.expect_ok();
+    scene.on(1, "id -gn etcd | grep etcd")?;
+    scene.create("")
 }
 
 fn the_unit_is_masked(scene: &Scene) -> Outcome {
