@@ -45,7 +45,13 @@ impl Path {
 
     pub(crate) fn to_wire(&self) -> AttributePath {
         use attribute_path::{Step, step::Selector};
-        let steps = self.0.iter().map(|segment| Step {
+        // Core looks a last key up in the source, and crashes where that has a number without quotes
+        // (`tfdiags.hclRangeFromIndexStepAndAttribute`, OpenTofu 1.12). The whole map is shown instead.
+        let segments = match &self.0[..] {
+            [map @ .., Segment::Key(key)] if key.parse::<f64>().is_ok() => map,
+            all => all,
+        };
+        let steps = segments.iter().map(|segment| Step {
             selector: Some(match segment {
                 Segment::Attribute(name) => Selector::AttributeName(name.clone()),
                 Segment::Key(key) => Selector::ElementKeyString(key.clone()),

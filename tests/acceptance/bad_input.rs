@@ -42,7 +42,13 @@ const fn case(
     Case { from, to, says, at }
 }
 
-const ERRORS: [Case; 19] = [
+const ERRORS: [Case; 20] = [
+    case(
+        "\"a\" = {",
+        "1 = { prot = 22,",
+        &["in node \"1\""],
+        "nodes ",
+    ),
     case(
         "name = \"k8s\"",
         "name = \"K8s\"",

@@ -52,10 +52,18 @@ async fn validation_needs_no_configured_provider_and_names_the_users_attribute()
     let node = |member| nodes([(member, Value::string("10.0.1.10"))]);
     for (name, nodes, place) in [
         ("Not a name", node("host"), ".name:"),
-        ("main", node("hots"), ".nodes[1]"),
+        (
+            "main",
+            node("hots"),
+            ".nodes: Unknown member \"hots\" in node \"1\"",
+        ),
         // One mistake hides no other.
         ("Not a name", node("hots"), ".name:"),
-        ("Not a name", node("hots"), ".nodes[1]"),
+        (
+            "Not a name",
+            node("hots"),
+            ".nodes: Unknown member \"hots\" in node \"1\"",
+        ),
     ] {
         let config = life.config([
             ("name", Value::string(name)),
