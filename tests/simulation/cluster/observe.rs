@@ -246,7 +246,9 @@ impl World {
                 !query.former_endpoint.is_empty() && listens.contains(&query.former_endpoint);
             process.since_ms != 0 && (listens.contains(endpoint) || is_written || is_former)
         });
-        let Some(process) = process.filter(|_| asks) else {
+        // In some lives every answer takes a second.
+        let is_too_slow = self.seed % 32 == 31 && (1..1000).contains(&query.timeout_ms);
+        let Some(process) = process.filter(|_| asks && !is_too_slow) else {
             return EtcdFact {
                 endpoint: endpoint.to_owned(),
                 error: "connection refused".to_owned(),

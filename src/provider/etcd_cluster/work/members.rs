@@ -40,6 +40,9 @@ const APART: Duration = Duration::from_secs(1);
 /// Limit for one question to a member that is being waited for, in milliseconds.
 const BRIEF_MS: u32 = 400;
 
+/// The same once it is late: on a busy host or a slow disk no answer is that quick.
+const PATIENT_MS: u32 = 2000;
+
 /// A member that systemd had to start again so often does not come up by itself.
 const CRASHES: u32 = 3;
 
@@ -73,9 +76,10 @@ impl ClusterWork<'_> {
 
     pub(super) async fn healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         // The members alone, and not for long: a read that waits for a leader would be waited for.
+        let is_late = held(&self.waiting).is_some_and(|waiting| waiting.is_doubted);
         let queries = join_all(nodes.iter().map(|key| async move {
             let query = EtcdQuery {
-                timeout_ms: BRIEF_MS,
+                timeout_ms: if is_late { PATIENT_MS } else { BRIEF_MS },
                 ..observe::member(self.desired, key)
             };
             let request = ObserveRequest {
