@@ -1,4 +1,4 @@
-//! Random lives of clusters and CAs, on models of hosts: what the planner says is done there, while
+//! Random lives of clusters, on models of hosts: what the planner says is done there, while
 //! hosts vanish, people edit, applies are killed. At every step the plan linter is asked and the
 //! rules of safety hold; at the end one apply mends everything.
 //!

@@ -136,7 +136,10 @@ impl Node for Helper {
         let place = self.place.clone();
         self.perform(move |world| {
             Ok(match place {
-                Place::Member(key) => world.observe(&key, &request),
+                Place::Member(key) => {
+                    let answer = world.observe(&key, &request);
+                    world.with_own_clock(&key, answer)
+                }
                 Place::Ca => world.observe_ca(&request),
             })
         })

@@ -17,6 +17,32 @@ use super::world::{Host, Kind, Member, ROOT, World, addresses};
 const NOBODY: &str = "998";
 
 impl World {
+    /// Turns an answer into that of a host whose clock is ahead: by up to an hour, in every fourth life.
+    pub(crate) fn with_own_clock(
+        &self,
+        key: &NodeKey,
+        mut answer: ObserveResponse,
+    ) -> ObserveResponse {
+        if self.seed % 4 != 3 {
+            return answer;
+        }
+        let number: usize = self.nodes[key].host.bytes().map(usize::from).sum();
+        let ahead_ms = [0, 3_600_000, 30_000][number % 3];
+        let times = (answer.host.iter_mut().map(|host| &mut host.now_ms))
+            .chain(answer.files.iter_mut().map(|file| &mut file.modified_ms))
+            .chain(
+                answer
+                    .units
+                    .iter_mut()
+                    .map(|unit| &mut unit.active_since_ms),
+            )
+            .chain(answer.journal.iter_mut().map(|entry| &mut entry.started_ms));
+        for time in times.filter(|time| **time != 0) {
+            *time += ahead_ms;
+        }
+        answer
+    }
+
     /// Answers what is asked of a member's host.
     pub(crate) fn observe(&mut self, key: &NodeKey, request: &ObserveRequest) -> ObserveResponse {
         if !request.files.is_empty() {
