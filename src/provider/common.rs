@@ -284,9 +284,9 @@ pub(crate) async fn remove(
                 format!("Host {host} was forgotten"),
                 format!(
                     "It could not be reached ({}), so everything on it stays, and runs when it comes \
-                     back.\nHint: If it comes back, take it off there:\n  sudo {} leave {owner} {id}",
+                     back.\nHint: If it comes back, take it off there:\n  {}",
                     error.line(),
-                    names::TIMER_HELPER
+                    names::leave_command(owner, id)
                 ),
             ),
             Ok(Err(error)) => {

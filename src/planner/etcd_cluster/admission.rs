@@ -254,10 +254,8 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
                 format!(
                     "Most hosts of that cluster know nothing of it any more, as after a deletion that did not \
                      reach this one. Nothing was changed.\nHint: Take it off {host}, and apply. Its data is \
-                     kept aside there.\n  sudo {} leave {} {}",
-                    names::TIMER_HELPER,
-                    names::owner(&desired.name),
-                    owner.id
+                     kept aside there.\n  {}",
+                    names::leave_command(&names::owner(&desired.name), &owner.id)
                 ),
             );
         }

@@ -294,10 +294,8 @@ fn another(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let hint = if owners().any(|(_, owner)| owner.id == desired.id) {
         format!(
             "The other hosts have the one in this state. If that on {host} is what is left of an earlier \
-             one, take it off there, and apply; the member then joins anew:\n  sudo {} leave {} {}",
-            names::TIMER_HELPER,
-            names::owner(&desired.name),
-            owner.id
+             one, take it off there, and apply; the member then joins anew:\n  {}",
+            names::leave_command(&names::owner(&desired.name), &owner.id)
         )
     } else {
         "Remove this resource from the state and import what is there.".to_owned()

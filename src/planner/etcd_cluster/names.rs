@@ -22,6 +22,11 @@ pub const DIRECTORIES: [(&str, u32); 4] = [
 pub const GROUP: &str = "etcd";
 pub use crate::renewal::TIMER_HELPER;
 
+/// The command that takes a resource off the host on which it runs, and keeps its data aside.
+pub fn leave_command(owner: &str, id: &str) -> String {
+    format!("sudo {TIMER_HELPER} leave {owner} {id}")
+}
+
 /// `etcd-<cluster>`, shortened if it is too long: the user of the members of a new cluster.
 pub fn user(cluster: &Name) -> String {
     system_user::shortened(format!("etcd-{cluster}"))

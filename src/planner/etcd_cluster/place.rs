@@ -23,11 +23,9 @@ pub(super) fn check_machines(
             let host = &desired.nodes[key].host;
             let summary = format!("Host {host} still has files of another node");
             let detail = format!(
-                "They are of no member that the cluster has now. Clear the host with\n  sudo {} leave {} {}\nand apply \
+                "They are of no member that the cluster has now. Clear the host with\n  {}\nand apply \
                  again. Nothing was changed.",
-                names::TIMER_HELPER,
-                names::owner(&desired.name),
-                desired.id
+                names::leave_command(&names::owner(&desired.name), &desired.id)
             );
             problems.error(&["nodes", key.as_str(), "host"], summary, detail);
             continue;

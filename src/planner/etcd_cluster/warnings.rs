@@ -27,11 +27,9 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
             let summary = format!("{what}: an unfinished apply has added {}", called(member));
             let detail = format!(
                 "The next apply keeps it if it is among the nodes, and else takes it out of the member list.\nHint: After \
-                 such a removal, clear {} with\n  sudo {} leave {} {}",
+                 such a removal, clear {} with\n  {}",
                 added.host,
-                names::TIMER_HELPER,
-                names::owner(&desired.name),
-                desired.id
+                names::leave_command(&names::owner(&desired.name), &desired.id)
             );
             problems.warning(&[], summary, detail);
             continue;

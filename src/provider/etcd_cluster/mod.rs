@@ -133,19 +133,15 @@ impl Kind for EtcdCluster {
         if desired.issuer.is_foreign() {
             return format!(
                 "What was made stays on the hosts; the next apply goes on from there. To give it up, run on each \
-                 host\n  sudo {} leave {} {}",
-                names::TIMER_HELPER,
-                desired.owner(),
-                desired.id
+                 host\n  {}",
+                names::leave_command(&desired.owner(), &desired.id)
             );
         }
         format!(
             "What was made stays on the hosts; the next apply goes on from there. To give it up, destroy its CA if \
-             that serves no other cluster: it takes this one away too. Else run on each host\n  sudo {} leave \
-             {} {}\nand take {} out of {}/consumers.json on the host of the CA.",
-            names::TIMER_HELPER,
-            desired.owner(),
-            desired.id,
+             that serves no other cluster: it takes this one away too. Else run on each host\n  {}\
+             \nand take {} out of {}/consumers.json on the host of the CA.",
+            names::leave_command(&desired.owner(), &desired.id),
             desired.name,
             desired.issuer.directory
         )

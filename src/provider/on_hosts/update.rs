@@ -182,11 +182,9 @@ async fn leave_behind<K: Kind>(
         if found.severity == Severity::Error {
             found.severity = Severity::Warning;
             found.detail = format!(
-                "{}\nNothing needs that host any more. What is left on it goes by\n  sudo {} leave {} {}",
+                "{}\nNothing needs that host any more. What is left on it goes by\n  {}",
                 found.detail,
-                names::TIMER_HELPER,
-                desired.owner(),
-                desired.id()
+                names::leave_command(&desired.owner(), desired.id())
             );
         }
         warnings.push(found);
