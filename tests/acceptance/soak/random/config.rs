@@ -174,6 +174,10 @@ impl Config {
                 "data_dir": cluster.data_dir,
                 "renew_trigger": cluster.renewals.to_string(),
                 "timeouts": { "update": "5m" },
+                "lifecycle": { "postcondition": {
+                    "condition": "${self.status == \"ready\"}",
+                    "error_message": "etcd cluster: ${self.status}",
+                } },
             });
             all["etcd_snapshot"][cluster.name] = json!({
                 "cluster": format!("${{etcd_cluster.{}.cluster}}", cluster.name),

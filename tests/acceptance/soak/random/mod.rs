@@ -193,8 +193,20 @@ fn no_write_is_lost_whatever_users_and_hosts_do() -> Outcome {
         first.longest_pause.as_secs_f64(),
         second.longest_pause.as_secs_f64(),
     ));
-    assert_eq!([first.stale, second.stale].concat(), [""; 0], "stale reads");
+    assert_eq!(
+        [&first.stale[..], &second.stale].concat(),
+        [""; 0],
+        "stale reads"
+    );
     assert_eq!(lost?, 0, "lost writes");
     assert!(result.is_ok(), "a round has failed: SOAK_SEED={seed}");
+    for (cluster, history) in story.config.clusters.iter().zip([first, second]) {
+        for member in cluster.members(&site) {
+            assert!(
+                history.lost(&member)?.is_empty(),
+                "every member has every write"
+            );
+        }
+    }
     site.down()
 }
