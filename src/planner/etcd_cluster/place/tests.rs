@@ -170,7 +170,7 @@ fn a_host_with_files_of_a_node_that_was_taken_back_is_told_how_to_be_cleared() {
         let (wanted, before) = (desired(4), observed(&desired(3)));
         let (mut now, mut problems) = (observed(&wanted), Problems::default());
         *host_mut(&mut now, "4") = host(&desired(5), &key(other));
-        misplaced(&wanted, &now, &before, &mut problems);
+        check_machines(&wanted, &now, &before, &mut problems);
         problems.0[0].detail.contains("leave etcd_cluster/k8s")
     };
     assert!(is_told("5"));
