@@ -5,12 +5,15 @@ use super::{
     membership::{called, is_of_node},
     names,
     observed::Observed,
+    safety::quorum,
 };
 use crate::{facts::EtcdFact, name::NodeKey};
 
 /// Why no step may be taken, with the way out.
 pub(super) fn impasse(desired: &Desired, observed: &Observed) -> Option<String> {
-    split(desired, observed).or_else(|| outvoted(desired, observed))
+    [split, outnumbered, outvoted]
+        .iter()
+        .find_map(|check| check(desired, observed))
 }
 
 /// Members that each see a quorum, and not the same one: one of them was restored alone, say. Both sides acknowledge
@@ -47,6 +50,22 @@ pub(super) fn split(desired: &Desired, observed: &Observed) -> Option<String> {
     ))
 }
 
+/// The same while the larger side has no quorum, as when one of its hosts reboots. It may have the newer writes.
+fn outnumbered(desired: &Desired, observed: &Observed) -> Option<String> {
+    let keys = || desired.nodes.keys();
+    let serving = keys().find(|key| observed.is_healthy(key))?;
+    let other = keys().find(|key| observed.is_outdated(key))?;
+    let data = observed.located(desired, serving).paths(serving).data;
+    (observed.members()?.len() < quorum(desired.nodes.len())).then(|| format!(
+        "{} serves as a separate cluster from {}, which waits for its quorum and may have newer writes. Decide whose \
+         data counts, move that of the other side away, and apply: it joins anew. To give up {serving}, run there \
+         `systemctl stop {} && mv {data} {data}.before`",
+        desired.called(serving),
+        desired.called(other),
+        names::unit(&desired.name, serving)
+    ))
+}
+
 /// The only member waits for a second voter that never started. etcd refuses such an addition in larger clusters.
 fn outvoted(desired: &Desired, observed: &Observed) -> Option<String> {
     let key = desired
@@ -69,7 +88,7 @@ fn outvoted(desired: &Desired, observed: &Observed) -> Option<String> {
 mod tests {
     use super::*;
     use crate::{
-        etcd_cluster::fixture::{desired, etcd_mut, observed, planned, without_quorum},
+        etcd_cluster::fixture::{desired, etcd_mut, lose, observed, planned, without_quorum},
         etcd_status::{Cluster, Health},
         facts::MemberFact,
         on_hosts::OnHosts,
@@ -116,5 +135,20 @@ mod tests {
             ..members[0].clone()
         });
         assert!(planned(&desired(1), &seen).contains("\"member:1\""));
+    }
+
+    #[test]
+    fn one_member_does_not_take_over_from_a_majority_that_is_down() {
+        let mut seen = observed(&desired(3));
+        let alone = etcd_mut(&mut seen, "1");
+        alone.members.truncate(1);
+        alone.cluster_id += 1;
+        etcd_mut(&mut seen, "2").linearizable = false;
+        lose(&mut seen, "3");
+        let plan = planned(&desired(3), &seen);
+        assert!(
+            plan.starts_with("blocked: ") && plan.contains("may have newer writes"),
+            "{plan}"
+        );
     }
 }
