@@ -24,7 +24,7 @@ pub(super) fn enter(
     desired: &Directory,
 ) -> Result<(), Failed> {
     let path = root.wanted(&desired.path)?;
-    if desired.data {
+    if desired.data || !path.exists() {
         super::mount::refuse_unmounted(root, &desired.path)?;
     }
     let found = fs::symlink_metadata(&path).ok();

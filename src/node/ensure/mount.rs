@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use crate::{failure::Failed, proto::failure::Kind, root::Root};
 
-/// Refuses a data directory below such a mount point: the next mount would hide it, and bring older data back.
+/// Refuses a directory below such a mount point: the next mount would hide it, and bring older data back.
 pub(super) fn refuse_unmounted(root: &Root, path: &str) -> Result<(), Failed> {
     let read = |file| fs::read_to_string(root.at(file)).unwrap_or_default();
     let (wanted, mounted) = (read("/etc/fstab"), read("/proc/self/mounts"));

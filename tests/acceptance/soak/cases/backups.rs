@@ -61,6 +61,9 @@ fn the_directory_of_backups_was_deleted(scene: &Scene) -> Outcome {
     schedule(scene, "/srv/backups")?;
     scene.apply("")?.expect_ok();
     scene.on(1, "rm -r /srv/backups")?;
+    scene.on(1, "echo 'disk /srv tmpfs' >> /etc/fstab")?;
+    scene.refuses("", &["/srv is in /etc/fstab and not mounted"])?;
+    scene.on(1, "sed -i /srv/d /etc/fstab")?;
     scene.converges("")?;
     backs_up(scene)
 }
