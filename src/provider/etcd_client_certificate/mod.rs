@@ -95,11 +95,21 @@ impl Kind for EtcdClientCertificate {
             ..job.desired.clone()
         };
         let (hosts, reloads) = (&job.target.hosts, reloaded(&job.view).is_some());
+        let (steps, _) = plan(desired, &job.view.seen);
         let mut ran = take_all::<Self>(Job { desired, ..job }, limits).await;
-        let lacks_host =
-            matches!(&ran.result, Err(Error::Observe(error)) if error.is_unreachable());
-        if reloads && (ran.result.is_ok() || lacks_host) {
-            let reloaded = work::reload(hosts, desired).await.map_err(Error::Observe);
+        let is_due = |key: &&NodeKey| match &ran.result {
+            Ok(()) => true,
+            // A host that is away holds up no other, and each further apply that fails for it reloads none again.
+            Err(Error::Observe(_)) => steps.contains(&Step::Install {
+                node: (*key).clone(),
+            }),
+            Err(_) => false,
+        };
+        if reloads {
+            let due = hosts.keys().filter(is_due).collect();
+            let reloaded = work::reload(hosts, desired, due)
+                .await
+                .map_err(Error::Observe);
             ran.result = reloaded.and(ran.result);
         }
         ran

@@ -73,10 +73,14 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
 }
 
 /// Has `reload_unit` read its files anew, on one host after the other.
-pub(super) async fn reload(hosts: &Hosts, desired: &Desired) -> Result<(), HostError> {
+pub(super) async fn reload(
+    hosts: &Hosts,
+    desired: &Desired,
+    nodes: Vec<&NodeKey>,
+) -> Result<(), HostError> {
     let unit = format!("{}.service", reload_stem(desired));
     let mut away = Ok(());
-    for key in hosts.keys() {
+    for key in nodes {
         match control(hosts, key, &desired.owner(), &unit, Verb::Start, true).await {
             // A dead host holds up no other. A reload that fails does: it may fail everywhere.
             Err(error) if error.is_unreachable() => away = Err(error),

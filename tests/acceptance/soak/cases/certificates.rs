@@ -80,5 +80,7 @@ fn clients_get_another_root_while_one_of_them_is_dead(scene: &Scene) -> Outcome 
     scene.site.write("next.pem", &root.pem())?;
     scene.site.write("client.tf", &client.replace("# ", ""))?;
     scene.refuses("", &["is unreachable"])?;
-    scene.on(3, "test -e /run/reloaded")
+    scene.on(3, "rm /run/reloaded")?;
+    scene.refuses("", &["is unreachable"])?;
+    scene.on(3, "test ! -e /run/reloaded")
 }
