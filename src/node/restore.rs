@@ -38,7 +38,7 @@ const LOG: u64 = 64 << 20;
 const UNFINISHED: &str = "restoring";
 
 /// Files that people take for a snapshot.
-const NO_SNAPSHOT: &str = "Nothing was stopped. If the file is compressed, unpack it. A copy of member/snap/db has no \
+const NO_SNAPSHOT: &str = "If the file is compressed, unpack it. A copy of member/snap/db has no \
     checksum: append one by `{ cat db; openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise choose another backup.";
 
 /// Takes a snapshot, and keeps it only if it is whole.
@@ -98,8 +98,9 @@ fn storage_version(etcdutl: &str, ids: Ids, snapshot: &Path) -> Result<String, F
         "--write-out=json",
         &snapshot.to_string_lossy(),
     ];
-    let status = program::run_as(ids, etcdutl, &words, LIMIT)
-        .map_err(|failed| failed.hint("Nothing was stopped. Choose another backup."))?;
+    let status = program::run_as(ids, etcdutl, &words, LIMIT).map_err(|failed| {
+        failed.hint("If it calls the database damaged, choose another backup.")
+    })?;
     let status: serde_json::Value = serde_json::from_str(&status).unwrap_or_default();
     Ok(status["version"].as_str().unwrap_or_default().to_owned())
 }
@@ -188,7 +189,8 @@ fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Fail
             "the data needs {wanted} MiB in {}, and {free} MiB are free",
             header.data_path
         );
-        return Err(Failed::new(Kind::DiskFull, &header.data_path, message).hint("Make room there, for example in the directory `deleted` beside it. Nothing was stopped."));
+        return Err(Failed::new(Kind::DiskFull, &header.data_path, message)
+            .hint("Make room there, for example in the directory `deleted` beside it."));
     }
     Ok(())
 }

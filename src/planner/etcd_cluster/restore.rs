@@ -261,7 +261,10 @@ pub fn too_new(desired: &Desired, written_by: &str) -> Option<Refusal> {
     let (taken, runs) = (version::plain(written_by)?, &desired.version);
     ((taken.major, taken.minor) > (runs.major, runs.minor)).then(|| Refusal {
         why: format!("the backup is of etcd {taken}, and etcd {runs} does not read it"),
-        hint: format!("set version = \"{taken}\" or a later one."),
+        hint: format!(
+            "set version to one of {}.{}, or a later one.",
+            taken.major, taken.minor
+        ),
     })
 }
 
