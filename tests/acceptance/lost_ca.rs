@@ -416,11 +416,7 @@ mod soak {
             let lost = format!("\"1\" = {{ host = \"{}\" }}, ", site.hosts()[0].address());
             let text = text
                 .replace(&lost, "")
-                .replace("node     = \"1\"", "node = \"2\"")
-                .replace(
-                    "deletion_protection",
-                    "forget_unreachable = true\ndeletion_protection",
-                );
+                .replace("node     = \"1\"", "node = \"2\"");
             site.write("main.tf", &text)?;
             site.apply()?.expect_ok();
             site.hosts()[1].root_text(&["sh", "-c", "ls /srv/backups/ca-main/*/*/*.db.age"])?;

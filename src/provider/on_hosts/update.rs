@@ -120,7 +120,7 @@ async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     }
     let mut diagnostics = Diagnostics::new();
     if !K::Desired::LEAVES_LAST {
-        diagnostics.extend(leave::<K>(&context, change, desired, &change.planned).await?);
+        diagnostics.extend(leave::<K>(&context, change, desired).await?);
     }
     let lost = before
         .as_ref()
@@ -168,15 +168,13 @@ async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     Ok(stored::<K>(change, desired, ran, diagnostics))
 }
 
-/// The same after everything else, when no step needs those hosts any more: they may be gone, and that is no failure.
+/// The same after everything else, when no step needs those hosts any more: whatever fails there is a warning.
 async fn leave_behind<K: Kind>(
     context: &Arc<Context>,
     change: &Change,
     desired: &K::Desired,
 ) -> Diagnostics {
-    let mut state = change.planned.clone();
-    state.set("forget_unreachable", Value::Bool(true));
-    let left = leave::<K>(context, change, desired, &state).await;
+    let left = leave::<K>(context, change, desired).await;
     let mut warnings = Diagnostics::new();
     for mut found in left.unwrap_or_else(|errors| errors).iter().cloned() {
         if found.severity == Severity::Error {
@@ -198,8 +196,10 @@ async fn leave<K: Kind>(
     context: &Arc<Context>,
     change: &Change,
     desired: &K::Desired,
-    state: &Value,
 ) -> Result<Diagnostics, Diagnostics> {
+    // A host is often replaced because it is dead.
+    let mut state = change.planned.clone();
+    state.set("forget_unreachable", Value::Bool(true));
     let mut before = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
     let leaving = before
         .desired
@@ -211,7 +211,7 @@ async fn leave<K: Kind>(
     match before.desired {
         Some(desired) if !leaving.is_empty() => {
             let target = Target::new(context, &before.nodes, None, desired)?;
-            take_off::<K>(&target, state).await
+            take_off::<K>(&target, &state).await
         }
         _ => Ok(Diagnostics::new()),
     }
