@@ -100,7 +100,7 @@ impl Age {
 }
 
 /// The code of a section of the guide, with our bucket, recipient and cluster in it.
-fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
+pub(crate) fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
     let text = code(GUIDE, heading, "terraform")?.concat();
     let ours = format!(
         "endpoint = \"{}\"\n    prefix = \"etcd\"\n    access_key_id = \"{}\"\n    secret_access_key = \"{}\"",
@@ -119,7 +119,7 @@ fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Er
     Ok(text.replace("k8s", "demo"))
 }
 
-fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
+pub(crate) fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
     // No timer interferes, whenever the test runs.
     let lines = "\n  schedule = \"monthly\"\n  secrets_version     = 1\n  deletion_protection = false\n\n  s3 {";
     Ok(guide("## 3. Back up", bucket, age)?.replace("\n\n  s3 {", lines))

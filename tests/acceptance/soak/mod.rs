@@ -3,6 +3,7 @@
 mod api_servers;
 mod cases;
 mod changes;
+mod guides;
 mod kms;
 mod other_ca;
 mod random;

@@ -1,0 +1,89 @@
+//! One user follows the README and the guides in a row, each on what the former left. Then another does, on the same hosts.
+
+use std::{error::Error, fs};
+
+use lab::{Family, HostSpec, Release, bucket::Bucket};
+use tests::{Outcome, Run, Site, cluster::until, newcomer::Newcomer, page::code};
+
+use crate::{
+    backups::{Age, guide, schedule},
+    installation::get_started,
+};
+
+const START: &str = "docs/guides/getting-started.md";
+
+#[test]
+fn the_guides_can_be_followed_in_a_row_twice() -> Outcome {
+    let site = Site::new("guides", vec![HostSpec::new(Release::Bookworm); 4])?;
+    let bucket = Bucket::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4))?;
+    for _ in 0..2 {
+        readme(&Newcomer::new(&site)?)?;
+        guides(&site, &Newcomer::new(&site)?, &bucket)?;
+    }
+    site.down()
+}
+
+fn readme(user: &Newcomer<'_>) -> Outcome {
+    user.download()?;
+    let commands = [
+        &code("README.md", "## Install", "shell")?[..1],
+        &code("README.md", "## Use it on your hosts", "shell")?[..2],
+        &code(START, "## 4.", "shell")?,
+    ];
+    user.follow(&commands.concat().join("\n"))?.expect_ok();
+    Ok(())
+}
+
+fn guides(site: &Site, user: &Newcomer<'_>, bucket: &Bucket) -> Outcome {
+    let with =
+        |text: &str, lines: &str| text.replace("\n  issuer ", &format!("\n{lines}\n  issuer "));
+    let cluster = get_started(user, |text| text.replace("k8s", "demo"))?;
+    let first = site.member(1);
+    first.etcdctl(&["put", "color", "green"])?;
+
+    let age = Age::new(user.home())?;
+    let backups = schedule(bucket, &age)?;
+    let apply = |cluster: &str| apply(user, &format!("{cluster}{backups}"));
+    apply(&cluster)?;
+    first.etcdctl(&["put", "color", "red"])?;
+    apply(&with(&cluster, &guide("## 5.", bucket, &age)?))?;
+
+    let upgrade = code("docs/guides/upgrade.md", "# Upgrade etcd", "terraform")?.concat();
+    let cluster = with(&cluster, upgrade.lines().nth(1).ok_or("a version")?);
+    apply(&cluster)?;
+
+    let (dead, spare) = (&site.hosts()[1], site.hosts()[3].address().to_string());
+    dead.kill()?;
+    until("there is a leader", || {
+        first.etcdctl(&["endpoint", "health"]).is_ok()
+    })?;
+    user.follow(&format!("ssh-keyscan {spare} >> ~/.ssh/known_hosts"))?
+        .expect_ok();
+    let cluster = cluster.replace(&dead.address().to_string(), &spare);
+    let replaced = apply(&cluster)?;
+    assert!(first.etcdctl(&["get", "color"])?.ends_with("green"));
+
+    dead.boot()?;
+    let hints = replaced
+        .text
+        .lines()
+        .filter(|line| line.contains("etcd-node leave"));
+    let hints: Vec<&str> = hints.collect();
+    assert_eq!(
+        hints.len(),
+        2,
+        "for the member and the schedule: {replaced}"
+    );
+    dead.root_text(&["sh", "-ec", &hints.join("\n")])?;
+
+    apply(&cluster.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
+    user.follow(&code(START, "## 8.", "shell")?[0])?.expect_ok();
+    Ok(())
+}
+
+fn apply(user: &Newcomer<'_>, configuration: &str) -> Result<Run, Box<dyn Error>> {
+    fs::write(user.home().join("main.tf"), configuration)?;
+    let run = user.follow("tofu apply && tofu plan -detailed-exitcode")?;
+    run.expect_ok();
+    Ok(run)
+}
