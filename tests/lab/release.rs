@@ -90,15 +90,18 @@ pub fn earlier(home: &Home) -> Result<Vec<(String, PathBuf)>, Error> {
     });
     let build = |(commit, version): (&str, &str)| {
         let directory = home.releases().join(version);
+        let kept = directory.join(PROVIDER);
+        if kept.exists() {
+            return Ok((version.to_owned(), kept));
+        }
         home::make_directory(&directory)?;
         let sources = directory.join("sources.tar").display().to_string();
         git(&["archive", "--output", &sources, commit])?;
         command::output(command(&["tar", "-xf", &sources]).current_dir(&directory))?;
         let helper = workspace::earlier(&directory, workspace::HELPER, None)?;
-        Ok((
-            version.to_owned(),
-            workspace::earlier(&directory, PROVIDER, Some(&helper))?,
-        ))
+        let built = workspace::earlier(&directory, PROVIDER, Some(&helper))?;
+        fs::rename(built, &kept).map_err(failed(&kept))?;
+        Ok((version.to_owned(), kept))
     };
     commits
         .filter(|(_, version)| *version != env!("CARGO_PKG_VERSION"))
