@@ -28,6 +28,7 @@ variable "wanted" {
   type = object({
     more_clusters  = optional(number, 0)
     members        = optional(number, 3)
+    spread_over    = optional(number, 3)
     version        = optional(string)
     snapshot_count = optional(number)
     renew_trigger  = optional(string)
@@ -114,7 +115,7 @@ resource "etcd_cluster" "more" {
   count               = var.wanted.more_clusters
   name                = "more-${count.index}"
   issuer              = etcd_step_ca.main.issuer
-  nodes               = local.nodes
+  nodes               = { for i in range(3) : tostring(i + 1) => { host = var.hosts[(3 * count.index + i) % var.wanted.spread_over] } }
   client_port         = 2479 + 2 * count.index
   peer_port           = 2480 + 2 * count.index
   deletion_protection = false

@@ -7,6 +7,7 @@ mod ca;
 mod change;
 mod cluster;
 mod figures;
+mod fleet;
 mod floor;
 mod image;
 mod memory;
@@ -95,6 +96,8 @@ pub enum Part {
     Clusters,
     /// Upgrades and other changes, and many clusters on the same hosts.
     Changes,
+    /// Forty clusters on eight hosts.
+    Fleet,
     /// Backups and restores, of clusters that are made for it.
     Backups,
     /// Images of Talos.
@@ -115,6 +118,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
         if parts.contains(&Part::Changes) {
             change::measure(home, &provider, &archives, &mut figures)?;
             ca::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Fleet) {
+            fleet::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Backups) {
             backup::measure(home, &provider, &archives, &mut figures)?;
