@@ -268,6 +268,7 @@ pub(crate) async fn remove(
         async move { (key, tokio::time::timeout(limit, removal).await) }
     });
     let mut diagnostics = Diagnostics::new();
+    // Core shows only the first of all warnings with the same summary, so these name the owner.
     for (key, removal) in join_all(removals).await {
         let host = &hosts.target(key).host;
         match removal {
@@ -275,13 +276,13 @@ pub(crate) async fn remove(
                 for kept in response.kept {
                     tracing::info!(host, path = kept, "data was moved aside");
                     diagnostics.warning(
-                        format!("Data is kept on {host}"),
+                        format!("Data of {owner} is kept on {host}"),
                         format!("It was moved to {kept}.{holds} Delete it when you no longer need it."),
                     );
                 }
             }
             Ok(Err(error)) if forget && error.is_unreachable() => diagnostics.warning(
-                format!("Host {host} was forgotten"),
+                format!("Host {host} of {owner} was forgotten"),
                 format!(
                     "It could not be reached ({}), so everything on it stays, and runs when it comes \
                      back.\nHint: If it comes back, take it off there:\n  {}",
