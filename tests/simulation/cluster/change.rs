@@ -24,7 +24,13 @@ impl World {
 
     /// Nodes that come, go, or are on another machine from now on.
     pub(super) fn other_nodes(&mut self) -> &'static str {
-        if !self.has_applied_nodes || self.has_other_places() || self.gets_other_data() {
+        // The plan refuses other nodes until the state has the last restore.
+        let restores = self
+            .applied
+            .as_ref()
+            .is_some_and(|applied| applied.restore != self.desired.restore);
+        if !self.has_applied_nodes || self.has_other_places() || self.gets_other_data() || restores
+        {
             return "the nodes were changed already";
         }
         let keys: Vec<NodeKey> = self.desired.nodes.keys().cloned().collect();

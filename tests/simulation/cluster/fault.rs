@@ -19,7 +19,15 @@ impl World {
             let votes = host.data.is_some_and(|data| self.votes(data.member_id));
             votes && !self.is_isolated(key)
         });
-        sound.count().saturating_sub(quorum(self.voters().max(1)))
+        // While data moves, the removal of a sound member may be on its way, as the plan has said.
+        let moves = self
+            .applied
+            .as_ref()
+            .is_some_and(|applied| applied.disks != self.desired.disks);
+        let leaving = usize::from(moves && self.voters() == self.desired.nodes.len());
+        sound
+            .count()
+            .saturating_sub(leaving + quorum(self.voters().saturating_sub(leaving).max(1)))
     }
 
     /// Whether a restart would leave the member alone with its file, or it is alone by now.

@@ -25,7 +25,11 @@ pub(super) fn backup(index: u64) -> String {
         let sum = hex(&sha256(&content));
         fs::create_dir_all(&directory).expect("a directory");
         // Another run may want the same one at this moment.
-        let part = directory.join(format!("{index}.{:?}", std::thread::current().id()));
+        let part = directory.join(format!(
+            "{index}.{}.{:?}",
+            std::process::id(),
+            std::thread::current().id()
+        ));
         fs::write(&part, [content, sum].concat()).expect("a backup");
         fs::rename(part, &path).expect("a backup");
     }
@@ -176,7 +180,12 @@ impl World {
         self.cluster_id = cluster_id;
         self.acknowledged = index;
         self.leader = None;
-        self.settled_minor = self.desired.version.minor;
+        // That of its etcdutl: the wanted version may be further on.
+        let version = request
+            .program
+            .split('/')
+            .find_map(|part| semver::Version::parse(part).ok());
+        self.settled_minor = version.expect("a version in the path").minor;
         self.downgrades_to = None;
         self.other_data = OtherData::Given;
         Ok(())
