@@ -254,6 +254,12 @@ fn unit(desired: &Desired, key: &NodeKey, phase: Phase) -> String {
     } else {
         format!("RequiresMountsFor={}\n", paths.directories().join(" "))
     };
+    // A member that is to get the data of a backup must not start without, as when its host boots before the restore.
+    let phase = if desired.restore.is_some() {
+        Phase::Existing
+    } else {
+        phase
+    };
     let assertion = match phase {
         Phase::New => String::new(),
         // Either is enough: the data, or the word of an apply that the member joins without any.

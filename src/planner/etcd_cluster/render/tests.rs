@@ -190,3 +190,11 @@ fn timers_renew_in_time_though_the_ca_is_away_for_a_quarter_of_an_hour() {
         assert!(late < life / 10, "{hours} h: {timer}");
     }
 }
+
+#[test]
+fn a_new_member_that_waits_for_a_backup_cannot_start_empty() {
+    let mut cluster = desired(3);
+    assert!(!unit(&cluster, &key("1"), Phase::New).contains("AssertPathExists"));
+    cluster.restore = Some(crate::etcd_cluster::Restore::default());
+    assert!(unit(&cluster, &key("1"), Phase::New).contains("AssertPathExists"));
+}
