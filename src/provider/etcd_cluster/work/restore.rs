@@ -65,6 +65,10 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
+    fn gets_another_user(&self, key: &NodeKey) -> bool {
+        self.for_now(key).user != self.desired.user
+    }
+
     async fn control_all(&self, nodes: &[&NodeKey], verb: Verb) -> Result<(), HostError> {
         let controls = nodes.iter().map(|key| async move {
             let unit = names::unit(&self.desired.name, key);
@@ -89,6 +93,9 @@ impl ClusterWork<'_> {
     }
 
     async fn stage(&self, key: &NodeKey, backup: &Backup) -> Result<(), HostError> {
+        if self.gets_another_user(key) {
+            self.ensure(key, vec![cluster::user(self.desired)]).await?;
+        }
         let restoration = Restoration::new(self.desired, key, &backup.name);
         let header = StageHeader {
             owner: self.owner(),
@@ -138,6 +145,9 @@ impl ClusterWork<'_> {
             self.set_aside(key).await?;
             // A member that was to go on alone, and did not come up, would forget the others.
             self.write(key, Phase::Existing, Note::Nothing).await?;
+            if self.gets_another_user(key) {
+                self.hand_to_user(key).await?;
+            }
             self.ensure(key, cluster::data(&located, key)).await?;
         } else {
             self.mark(key, begun, true).await?;
