@@ -294,6 +294,17 @@ fn renamed(
 
 /// What enters a member in the list where it is from now on, if that has it elsewhere, or why it may not.
 fn updated(desired: &Desired, observed: &Observed, key: &NodeKey) -> Result<Option<Step>, String> {
+    let url = desired.peer_url(&desired.nodes[key]);
+    let moves = desired
+        .former_places
+        .get(key)
+        .is_some_and(|was| was.peer_url != url);
+    if moves && observed.is_healthy(key) && observed.members().is_none() {
+        let called = desired.called(key);
+        return Err(format!(
+            "{called} cannot be at another address: no member returned the member list"
+        ));
+    }
     match (update(desired, observed, key), denied(desired, observed)) {
         (Some(_), Some([why, way])) => {
             let called = desired.called(key);
@@ -310,6 +321,11 @@ fn updated(desired: &Desired, observed: &Observed, key: &NodeKey) -> Result<Opti
 fn waits(desired: &Desired, observed: &Observed, key: &NodeKey, found: &[Finding]) -> bool {
     if revives(desired, observed) {
         return false;
+    }
+    // The file may be all that tells which entry of the member list is this member.
+    let is_updated = has(found, |remedy| remedy == Remedy::Update);
+    if is_updated && has(found, owes) {
+        return true;
     }
     let mut owed = found
         .iter()

@@ -172,8 +172,8 @@ fn a_change_that_was_cut_off_is_gone_on_with_or_taken_back() {
         &desired(3),
         &seen,
         &expect![[r#"
-        write configuration and units on 2
         enter https://10.0.1.12:2380 as the peer URL of 2
+        write configuration and units on 2
         restart 2; 0 further failures tolerated meanwhile
         wait until 2 is healthy
     "#]],
