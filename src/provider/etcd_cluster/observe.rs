@@ -258,6 +258,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let mut of_programs = names::program_directories(&desired.version);
     of_programs.push(names::link(&desired.version).0);
     queries.extend(directories.chain(of_programs).map(plain));
+    queries.push(plain(names::joining(&desired.name, key)));
     queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
     let written = files(desired, key, &desired.nodes[key], Phase::Existing);
     queries.extend(written.into_iter().map(|file| FileQuery {

@@ -142,6 +142,9 @@ impl ClusterWork<'_> {
         let located = held(&self.last).located(self.desired, key);
         let paths = located.paths(key);
         if replaces {
+            // It may have been a learner, and votes from now on.
+            self.ensure(key, cluster::to_vote(self.desired, key))
+                .await?;
             self.set_aside(key).await?;
             // A member that was to go on alone, and did not come up, would forget the others.
             self.write(key, Phase::Existing, Note::Nothing).await?;
