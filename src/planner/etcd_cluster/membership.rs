@@ -34,6 +34,12 @@ pub(super) fn standing<'a>(
     }
 }
 
+/// Nodes that are known not to be in the member list.
+pub fn absent<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
+    let is_absent = |key: &&NodeKey| standing(desired, observed, key) == Standing::Absent;
+    desired.nodes.keys().filter(is_absent).collect()
+}
+
 /// Whether an entry is that of a node by its peer URL.
 pub(super) fn is_of_node(desired: &Desired, member: &MemberFact) -> bool {
     let mut keys = desired.nodes.keys();

@@ -89,6 +89,7 @@ pub use install::{
 pub use kept::{Trust, roots as kept_roots, server_name, stem as kept_stem};
 pub use leave::knowing;
 pub use manifest::Manifest;
+pub use membership::absent;
 pub(crate) use membership::{called as called_member, unknown_members};
 pub use metrics::MetricsAddress;
 pub use observed::Observed;

@@ -140,12 +140,12 @@ fn plan_for(
             return plan;
         }
         plan.blocked.extend(untold(desired, observed));
+        let must_rejoin: Vec<&NodeKey> = nodes_with(&all, Remedy::Rejoin).collect();
         match leave(desired, observed) {
             Ok(steps) => plan.steps.extend(steps),
             Err(reason) => {
                 // Others may be mended first, and then it can.
-                let lost: Vec<&NodeKey> = nodes_with(&all, Remedy::Rejoin).collect();
-                let way = make_way(desired, observed, &lost);
+                let way = make_way(desired, observed, &must_rejoin);
                 plan.blocked.extend(way.is_none().then_some(reason));
                 starts(desired, observed, &all, &mut plan);
                 plan.steps.extend(way);
@@ -153,42 +153,18 @@ fn plan_for(
             }
         }
         plan.steps.extend(snapshot_first(desired, observed));
-        plan.steps.extend(change_format(desired, observed));
-        plan.steps.extend(finishes(&all));
-        for key in nodes_with(&all, Remedy::Update).filter(|key| !owes_restart(&all, key)) {
-            match updated(desired, observed, key) {
-                Ok(step) => plan.steps.extend(step),
-                Err(reason) => plan.blocked.push(reason),
-            }
+        let format = change_format(desired, observed);
+        // etcd changes the format only when it has heard from every member.
+        let way = format
+            .as_ref()
+            .and_then(|_| make_way(desired, observed, &must_rejoin));
+        let place = plan.steps.len();
+        plan.steps.extend(format);
+        members(desired, observed, &all, &must_rejoin, &mut plan);
+        if let Some(way) = way {
+            plan.steps.retain(|step| *step != way);
+            plan.steps.insert(place, way);
         }
-        starts(desired, observed, &all, &mut plan);
-        let learns =
-            |key: &NodeKey| matches!(standing(desired, observed, key), Standing::Learner(_));
-        let (learners, others): (Vec<&NodeKey>, Vec<&NodeKey>) = all
-            .iter()
-            .map(|(key, _)| *key)
-            .filter(|key| owes_restart(&all, key) || has_free_space(&all, key))
-            .filter(|key| can_run(desired, observed, key))
-            .partition(|key| learns(key) && owes_restart(&all, key));
-        // One that runs with other options than it should may never catch up.
-        for key in learners {
-            plan.steps.extend(renamed(desired, observed, &all, key));
-            plan.steps.extend(rewritten(desired, observed, &all, key));
-            plan.steps.push(restart(desired, observed, key));
-        }
-        let must_rejoin: Vec<&NodeKey> = nodes_with(&all, Remedy::Rejoin).collect();
-        rejoin(desired, observed, &must_rejoin, &mut plan);
-        leave_later(desired, observed, &mut plan);
-        let is_last = others.is_empty();
-        restarts(desired, observed, &all, others, &mut plan);
-        let raiser = nodes_with(&all, Remedy::Relieve(Relief::Disarm)).next();
-        plan.steps.extend(raiser.filter(|_| is_last).map(|node| {
-            let node = node.clone();
-            Step::Disarm { node }
-        }));
-        let elsewhere = nodes_with(&all, Remedy::Relocate)
-            .filter(|key| can_run(desired, observed, key) && !observed.is_outdated(key));
-        relocate::plan(desired, observed, elsewhere.collect(), &mut plan);
     } else {
         plan.blocked = unrenewable(desired, observed, &all);
         if !plan.blocked.is_empty() {
@@ -202,6 +178,50 @@ fn plan_for(
         plan.steps.push(Step::ClaimCreation { node: key.clone() });
     }
     plan
+}
+
+/// Members start, join, restart and move their data, in that order.
+fn members(
+    desired: &Desired,
+    observed: &Observed,
+    all: &[(&NodeKey, Vec<Finding>)],
+    must_rejoin: &[&NodeKey],
+    plan: &mut Plan,
+) {
+    plan.steps.extend(finishes(all));
+    for key in nodes_with(all, Remedy::Update).filter(|key| !owes_restart(all, key)) {
+        match updated(desired, observed, key) {
+            Ok(step) => plan.steps.extend(step),
+            Err(reason) => plan.blocked.push(reason),
+        }
+    }
+    starts(desired, observed, all, plan);
+    let learns = |key: &NodeKey| matches!(standing(desired, observed, key), Standing::Learner(_));
+    let (learners, others): (Vec<&NodeKey>, Vec<&NodeKey>) = all
+        .iter()
+        .map(|(key, _)| *key)
+        .filter(|key| owes_restart(all, key) || has_free_space(all, key))
+        .filter(|key| can_run(desired, observed, key))
+        .partition(|key| learns(key) && owes_restart(all, key));
+    // One that runs with other options than it should may never catch up.
+    for key in learners {
+        plan.steps.extend(renamed(desired, observed, all, key));
+        plan.steps.extend(rewritten(desired, observed, all, key));
+        plan.steps.push(restart(desired, observed, key));
+    }
+
+    rejoin(desired, observed, must_rejoin, plan);
+    leave_later(desired, observed, plan);
+    let is_last = others.is_empty();
+    restarts(desired, observed, all, others, plan);
+    let raiser = nodes_with(all, Remedy::Relieve(Relief::Disarm)).next();
+    plan.steps.extend(raiser.filter(|_| is_last).map(|node| {
+        let node = node.clone();
+        Step::Disarm { node }
+    }));
+    let elsewhere = nodes_with(all, Remedy::Relocate)
+        .filter(|key| can_run(desired, observed, key) && !observed.is_outdated(key));
+    relocate::plan(desired, observed, elsewhere.collect(), plan);
 }
 
 /// Leaves the findings that are worth a step, in the order of their remedies.

@@ -1,9 +1,9 @@
 //! Work on the data of members that run.
 
 use host::proto::{EtcdQuery, MaintainRequest, maintain_request::Work};
-use planner::name::NodeKey;
+use planner::{etcd_cluster::absent, name::NodeKey};
 
-use super::ClusterWork;
+use super::{ClusterWork, held};
 use crate::{common::ensured, etcd_cluster::observe, executor::Ensure, report::HostError};
 
 /// Limit for one piece of it, in milliseconds: a large database takes minutes.
@@ -46,7 +46,8 @@ impl ClusterWork<'_> {
         }
         let version = format!("{line}.0");
         let done = self.maintain(key, Work::Downgrade, &version).await?;
-        self.all_write(line).await?;
+        let joiners = absent(self.desired, &held(&self.last));
+        self.all_write(line, &joiners).await?;
         Ok(done)
     }
 }

@@ -89,14 +89,24 @@ impl ClusterWork<'_> {
         let Some(version) = held(&self.awaits).clone() else {
             return Ok(());
         };
-        self.all_write(&format!("3.{}", version.minor)).await?;
+        self.all_write(&format!("3.{}", version.minor), &[]).await?;
         *held(&self.awaits) = None;
         Ok(())
     }
 
-    /// Fails as long as a member works as another minor version than `line`, or has data of another one.
-    pub(super) async fn all_write(&self, line: &str) -> Result<(), HostError> {
-        let asked = self.desired.nodes.keys().map(|key| async move {
+    /// Fails as long as a member works as another minor version than `line`, or has data of another one. `joiners` are not asked:
+    /// they get the format from the others.
+    pub(super) async fn all_write(
+        &self,
+        line: &str,
+        joiners: &[&NodeKey],
+    ) -> Result<(), HostError> {
+        let listed = self
+            .desired
+            .nodes
+            .keys()
+            .filter(|key| !joiners.contains(key));
+        let asked = listed.map(|key| async move {
             let request = ObserveRequest {
                 etcd: vec![observe::member(self.desired, key)],
                 ..ObserveRequest::default()
