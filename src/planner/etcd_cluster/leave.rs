@@ -2,8 +2,6 @@
 //! machine. A dead one leaves before others join, because it counts against the quorum. A live one leaves after
 //! them, so that the cluster never tolerates fewer failures than before.
 
-use std::collections::BTreeSet;
-
 use super::{
     Plan,
     added::added,
@@ -12,7 +10,7 @@ use super::{
     membership::is_of_node,
     membership::{Standing, standing},
     observed::Observed,
-    safety::{Unsafe, agreed, quorum, told, voters},
+    safety::{Unsafe, agreed, healthy_ids, quorum, told, voters},
     step::Step,
     step::mended,
 };
@@ -94,19 +92,6 @@ fn listed<'a>(desired: &'a Desired, observed: &'a Observed) -> Vec<(&'a Former, 
         Some((former, members.iter().find(is_it)?))
     };
     desired.former.iter().filter_map(entry).collect()
-}
-
-/// Ids of members that are known to see a quorum.
-fn healthy_ids(desired: &Desired, observed: &Observed) -> BTreeSet<u64> {
-    let ids = |key: &NodeKey| observed.member(key).map(|etcd| etcd.member_id);
-    let nodes = desired.nodes.keys();
-    // A node that is gone was still looked at by the refresh, and by others when its time has come.
-    let gone = desired.former.iter().map(|former| &former.key);
-    let gone = gone.filter(|key| !desired.nodes.contains_key(*key));
-    let healthy = nodes.chain(gone).filter(|key| observed.is_healthy(key));
-    let heard = observed.hosts.values().filter_map(|fact| fact.known());
-    let heard = heard.flat_map(|host| host.heard.iter().copied());
-    healthy.filter_map(ids).chain(heard).collect()
 }
 
 /// Whether `id` may leave the list: the others must be a quorum of what is left.

@@ -20,6 +20,7 @@ use super::{
     relocate,
     render::fingerprint,
     restore,
+    role::Role,
     safety::{may_disrupt, may_disrupt_later, nobody_serves, quorum, tolerance, voters},
     step::{Plan, Step, mended},
     takeover,
@@ -128,6 +129,15 @@ fn plan_for(
         prepared(desired, key, found, &mut plan.steps);
         if !(bootstrapped && keeps_names(desired, observed, key, found)) {
             certified(key, found, &mut plan.steps);
+        } else if !observed.is_healthy(key) {
+            // It may not answer for want of these, and other members never see them.
+            let roles = [Role::Server, Role::Client]
+                .into_iter()
+                .filter(|role| has(found, |remedy| remedy == Remedy::Issue(*role)));
+            plan.steps.extend(roles.map(|role| Step::IssueCertificate {
+                node: (*key).clone(),
+                role,
+            }));
         }
         if !waits(desired, observed, key, found) {
             written(key, found, &mut plan.steps);
@@ -149,6 +159,7 @@ fn plan_for(
                 plan.blocked.extend(way.is_none().then_some(reason));
                 starts(desired, observed, &all, &mut plan);
                 plan.steps.extend(way);
+                restart_sick(desired, observed, &all, &mut plan);
                 return plan;
             }
         }
@@ -178,6 +189,21 @@ fn plan_for(
         plan.steps.push(Step::ClaimCreation { node: key.clone() });
     }
     plan
+}
+
+/// Restarts what only a restart can mend, while a former member stays for want of a quorum without it.
+fn restart_sick(
+    desired: &Desired,
+    observed: &Observed,
+    all: &[(&NodeKey, Vec<Finding>)],
+    plan: &mut Plan,
+) {
+    let sick = nodes_with(all, Remedy::Await).filter(|key| owes_restart(all, key));
+    let sick: Vec<&NodeKey> = sick.collect();
+    if !sick.is_empty() && change_format(desired, observed).is_none() {
+        plan.steps.extend(snapshot_first(desired, observed));
+        restarts(desired, observed, all, sick, plan);
+    }
 }
 
 /// Members start, join, restart and move their data, in that order.
@@ -283,7 +309,7 @@ fn prepared(desired: &Desired, key: &NodeKey, found: &[Finding], steps: &mut Vec
 }
 
 fn certified(key: &NodeKey, found: &[Finding], steps: &mut Vec<Step>) {
-    for role in super::Role::ALL {
+    for role in Role::ALL {
         if has(found, |remedy| remedy == Remedy::Issue(role)) {
             let node = key.clone();
             steps.push(Step::IssueCertificate { node, role });

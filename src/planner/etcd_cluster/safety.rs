@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{
     desired::Desired,
-    membership::{called, unknown_members},
+    membership::{called, is_of_node, unknown_members},
     observed::Observed,
 };
 use crate::{facts::EtcdFact, name::NodeKey};
@@ -25,6 +25,19 @@ pub(super) fn tolerance(desired: &Desired) -> Option<usize> {
 /// Whether no member is known to serve.
 pub(super) fn nobody_serves(desired: &Desired, observed: &Observed) -> bool {
     !desired.nodes.keys().any(|key| observed.is_healthy(key))
+}
+
+/// Ids of members that are known to see a quorum.
+pub(super) fn healthy_ids(desired: &Desired, observed: &Observed) -> BTreeSet<u64> {
+    let ids = |key: &NodeKey| observed.member(key).map(|etcd| etcd.member_id);
+    let nodes = desired.nodes.keys();
+    // A node that is gone was still looked at by the refresh, and by others when its time has come.
+    let gone = desired.former.iter().map(|former| &former.key);
+    let gone = gone.filter(|key| !desired.nodes.contains_key(*key));
+    let healthy = nodes.chain(gone).filter(|key| observed.is_healthy(key));
+    let heard = observed.hosts.values().filter_map(|fact| fact.known());
+    let heard = heard.flat_map(|host| host.heard.iter().copied());
+    healthy.filter_map(ids).chain(heard).collect()
 }
 
 /// Why a member must be left alone now.
@@ -124,7 +137,13 @@ fn enough(
         .iter()
         .map(|key| known(key))
         .partition(Option::is_some);
-    let told: BTreeSet<_> = told.into_iter().filter(|id| *id != own).collect();
+    // Former members vote until they have left. They are counted on only to mend one that does not serve anyway.
+    let former = healthy_former(desired, observed).filter(|_| !observed.is_healthy(node));
+    let told: BTreeSet<_> = told
+        .into_iter()
+        .chain(former.map(Some))
+        .filter(|id| *id != own)
+        .collect();
     // A single member has no stand-in: it is disrupted or never changed.
     if voters == 1 || told.len() + untold.len() >= quorum(voters) {
         return Ok(());
@@ -157,6 +176,20 @@ fn enough(
         needed: quorum(voters),
         reasons: reasons.join("; "),
     })
+}
+
+fn healthy_former(desired: &Desired, observed: &Observed) -> impl Iterator<Item = u64> {
+    let healthy = healthy_ids(desired, observed);
+    let members = observed.members().into_iter().flatten();
+    let former = members.filter(|member| {
+        let mut former = desired.former.iter();
+        !member.is_learner
+            && !is_of_node(desired, member)
+            && former.any(|former| member.peer_urls.contains(&former.peer_url))
+    });
+    former
+        .map(|member| member.id)
+        .filter(move |id| healthy.contains(id))
 }
 
 fn healthy<'a>(desired: &'a Desired, observed: &'a Observed) -> impl Iterator<Item = &'a EtcdFact> {
