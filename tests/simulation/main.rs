@@ -14,7 +14,7 @@ fn number<T: FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Lives `lives` lives side by side; the first that breaks a rule is told.
+/// Lives `lives` lives side by side. Each that breaks a rule is named, and the first is told in full.
 fn all(lives: u64, live: fn(u64) -> Result<(), String>) {
     if let Some(seed) = number("SIMULATION_SEED") {
         live(seed).unwrap_or_else(|why| panic!("{why}"));
@@ -26,22 +26,34 @@ fn all(lives: u64, live: fn(u64) -> Result<(), String>) {
         let lanes: Vec<_> = (0..threads)
             .map(|lane| {
                 let seeds = (lane..lives).step_by(usize::try_from(threads).unwrap_or(1));
-                scope.spawn(move || seeds.map(live).find_map(Result::err))
+                scope.spawn(move || seeds.map(live).filter_map(Result::err).collect::<Vec<_>>())
             })
             .collect();
         let ended = lanes
             .into_iter()
-            .filter_map(|lane| lane.join().expect("a life breaks rules without a panic"));
+            .flat_map(|lane| lane.join().expect("a life breaks rules without a panic"));
         ended.collect::<Vec<_>>()
     });
     if let Some(why) = found.first() {
-        panic!("SIMULATION_SEED repeats it: {why}");
+        let each: Vec<&str> = found.iter().filter_map(|why| why.lines().next()).collect();
+        panic!(
+            "{why}\nSIMULATION_SEED repeats each of these:\n{}",
+            each.join("\n")
+        );
     }
 }
 
 #[test]
 fn a_cluster_survives_whatever_happens() {
     all(300, cluster::live);
+}
+
+/// Each of these has shown a fault of the provider, beyond the first 300.
+#[test]
+fn lives_that_once_failed_end_well() {
+    for seed in [516, 814, 1237, 1545, 1574, 2174, 2367, 2644] {
+        cluster::live(seed).unwrap_or_else(|why| panic!("{why}"));
+    }
 }
 
 #[test]
