@@ -90,6 +90,7 @@ impl ClusterWork<'_> {
             (key, self.hosts.observe(key, request).await)
         }));
         let mut observed = held(&self.last).clone();
+        let mut down = Vec::new();
         for (key, response) in queries.await {
             let response = response?;
             // systemd starts one again that has ended, and none that it did not let start.
@@ -97,16 +98,24 @@ impl ClusterWork<'_> {
                 unit.active_state == "inactive"
                     || (unit.restarts >= CRASHES && unit.active_state != "active")
             });
-            if is_down {
-                // Started once more and waited for, it tells why it ends.
-                self.see_start(key, Verb::Start)
-                    .await
-                    .map_err(|error| self.crashed(key, error))?;
-            }
+            down.extend(is_down.then_some(key));
             let facts = crate::facts::from_response(response, &self.owner());
             if let Some(Fact::Known(host)) = observed.hosts.get_mut(key) {
                 host.etcd = facts.etcd;
             }
+        }
+        for key in down {
+            // Only the quorum that is back can tell that it was removed. The next plan lets it join.
+            if self.desired.trust == cluster::Trust::Issuer
+                && cluster::absent(self.desired, &observed).contains(&key)
+            {
+                *held(&self.waiting) = None;
+                return Ok(Ensure::NotNeeded);
+            }
+            // Started once more and waited for, it tells why it ends.
+            self.see_start(key, Verb::Start)
+                .await
+                .map_err(|error| self.crashed(key, error))?;
         }
         let sick: Vec<&NodeKey> = nodes
             .iter()
