@@ -80,7 +80,12 @@ impl World {
         let is_voter = |host: &Host| host.data.is_some_and(|data| self.votes(data.member_id));
         let of_voters = self.hosts.iter().filter(|(_, host)| is_voter(host));
         let voters: Vec<NodeKey> = of_voters.map(|(key, _)| key.clone()).collect();
-        let is_steady = self.has_applied_nodes && voters.len() == self.list.len();
+        // The nodes may have been changed while the last apply ran.
+        let is_steady = self.has_applied_nodes
+            && voters.len() == self.list.len()
+            && voters
+                .iter()
+                .all(|key| self.desired.nodes.contains_key(key));
         if self.gets_other_data() || voters.len() < 3 || !is_steady || self.has_other_places() {
             return "the quorum is not lost";
         }
