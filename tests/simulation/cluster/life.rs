@@ -12,6 +12,9 @@ use super::{
 /// Why an apply stops before a disruptive step that its plan did not say.
 const CHANGED: &str = "facts changed since the plan";
 
+/// What an apply says when there is no quorum without a broken member that leaves.
+const NEEDS_FORMER: &str = "give nodes as they were and apply first";
+
 /// One life of a cluster; an error is a rule that was broken.
 pub(crate) async fn live(core: &mut Core) -> Result<(), String> {
     create(core).await?;
@@ -181,10 +184,9 @@ async fn end(core: &mut Core) -> Result<(), String> {
         let is_said = matches!(why, Ended::Refused(why) if why.contains("cannot spare one"));
         is_said && members == 2
     };
-    let mut ended = core.apply(None).await;
-    if matches!(&ended, Err(Ended::Refused(why)) if why.contains(CHANGED)) {
-        // What nobody could see at the plan cannot have been announced.
-        ended = core.apply(None).await;
+    let mut ended = apply(core).await;
+    if matches!(&ended, Err(Ended::Refused(why)) if why.contains(NEEDS_FORMER)) {
+        ended = apply_by_former_nodes(core).await;
     }
     is_whole(core)?;
     match ended {
@@ -219,6 +221,25 @@ async fn end(core: &mut Core) -> Result<(), String> {
     }
     alone(core).await?;
     is_whole(core)
+}
+
+async fn apply(core: &mut Core) -> Result<(), Ended> {
+    match core.apply(None).await {
+        // What nobody could see at the plan cannot have been announced.
+        Err(Ended::Refused(why)) if why.contains(CHANGED) => core.apply(None).await,
+        ended => ended,
+    }
+}
+
+/// Follows the hint [`NEEDS_FORMER`].
+async fn apply_by_former_nodes(core: &mut Core) -> Result<(), Ended> {
+    let wanted = with(core, |world| {
+        let former = world.applied.as_ref().expect("it was made").nodes.clone();
+        std::mem::replace(&mut world.desired.nodes, former)
+    });
+    apply(core).await?;
+    with(core, |world| world.desired.nodes = wanted);
+    apply(core).await
 }
 
 /// One host that cannot be reached is no drift and makes nobody else's trouble.

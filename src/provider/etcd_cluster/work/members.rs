@@ -174,6 +174,9 @@ impl ClusterWork<'_> {
             reason => format!("; etcd says: {}", reason.replace('\n', " / ")),
         };
         let mut hint = common::journal(&unit, &self.hosts.target(key).host);
+        if !self.desired.former.is_empty() && held(&self.last).members().is_none() {
+            hint.push_str(" No apply repairs a member that leaves: if the quorum needs it, give nodes as they were and apply first.");
+        }
         if !held(&self.notes).is_bootstrapped() {
             // etcd makes its log before it reads all options, and writes the members into it later.
             let moves = self
