@@ -351,12 +351,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_member_is_asked_where_it_listens() {
+        // Ports are opened and never closed: a process that another test forks would keep one open.
         let free = || {
-            let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-            let address = listener.local_addr().expect("an address");
-            (listener, format!("https://{address}"))
+            let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+            socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+            let address = socket.local_addr().expect("an address");
+            (socket, format!("https://{address}"))
         };
-        let ((here, former), (there, written), (_, wanted)) = (free(), free(), free());
+        let ((here, former), (there, written), (_closed, wanted)) = (free(), free(), free());
         let directory = tempfile::tempdir().expect("a directory");
         let text = format!("name: a\nlisten-client-urls: \"https://10.0.1.11:1,{written}\"\n");
         std::fs::write(directory.path().join("a.yaml"), text).expect("a file");
@@ -368,11 +370,11 @@ mod tests {
         };
         let root = Root::below(directory.path());
         let ask = async || located(&root, &query).await.endpoint;
-        assert_eq!(ask().await, written);
-        drop(there);
-        assert_eq!(ask().await, former);
-        drop(here);
         assert_eq!(ask().await, wanted);
+        let _here = here.listen(8).expect("it listens");
+        assert_eq!(ask().await, former);
+        let _there = there.listen(8).expect("it listens");
+        assert_eq!(ask().await, written);
     }
 
     #[test]
