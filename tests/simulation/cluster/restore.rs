@@ -157,7 +157,12 @@ impl World {
         request: &RestoreDataRequest,
     ) -> Done {
         let others = self.keys();
-        let mut others = others.iter().filter(|other| self.process(other).is_some());
+        let mut others = others.iter().filter(|other| {
+            // One that was removed, on a host that was forgotten, serves nobody.
+            self.process(other).is_some_and(|process| {
+                self.desired.nodes.contains_key(*other) || self.votes(process.member_id)
+            })
+        });
         if let Some(other) = others.next() {
             return broken(format!(
                 "{key} gets the data of a backup while {other} runs with that of before"
