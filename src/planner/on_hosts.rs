@@ -25,6 +25,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     const MAY_LEAVE: bool = false;
     /// Whether it is taken off such a host after everything else: until then the others need what is there.
     const LEAVES_LAST: bool = false;
+    /// Whether a node leaves although its host does not answer. Otherwise that takes `forget_unreachable`.
+    const LEAVES_DEAD_HOSTS: bool = true;
     /// Answers to questions that only this resource has.
     type Answers: Clone + Debug + Default + Send + Sync + 'static;
 

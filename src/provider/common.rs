@@ -294,8 +294,8 @@ pub(crate) async fn remove(
                 let mut diagnostic = error.diagnostic(format!("Deleting from {host} failed"));
                 if error.is_unreachable() {
                     diagnostic.detail.push_str(
-                        "\nIf the host is gone for good, set forget_unreachable = true, apply, and \
-                         destroy again.",
+                        "\nIf the host is gone for good, set forget_unreachable = true and apply. If this was a \
+                         destroy, repeat it then.",
                     );
                 }
                 diagnostics.push(diagnostic);

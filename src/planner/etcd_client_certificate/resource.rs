@@ -23,6 +23,8 @@ impl OnHosts for Desired {
     const KIND: &'static str = "etcd_client_certificate";
     const WHAT: &'static str = "client certificate";
     const MAY_LEAVE: bool = true;
+    // A host that only reboots would keep its access to the cluster.
+    const LEAVES_DEAD_HOSTS: bool = false;
     type Answers = ();
 
     fn name(&self) -> &Name {

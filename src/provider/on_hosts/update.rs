@@ -197,9 +197,10 @@ async fn leave<K: Kind>(
     change: &Change,
     desired: &K::Desired,
 ) -> Result<Diagnostics, Diagnostics> {
-    // A host is often replaced because it is dead.
     let mut state = change.planned.clone();
-    state.set("forget_unreachable", Value::Bool(true));
+    if K::Desired::LEAVES_DEAD_HOSTS {
+        state.set("forget_unreachable", Value::Bool(true));
+    }
     let mut before = K::read(&change.prior, &context.archives, &mut Diagnostics::new());
     let leaving = before
         .desired

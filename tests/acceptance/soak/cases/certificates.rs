@@ -82,5 +82,9 @@ fn clients_get_another_root_while_one_of_them_is_dead(scene: &Scene) -> Outcome 
     scene.refuses("", &["is unreachable"])?;
     scene.on(3, "rm /run/reloaded")?;
     scene.refuses("", &["is unreachable"])?;
-    scene.on(3, "test ! -e /run/reloaded")
+    scene.on(3, "test ! -e /run/reloaded")?;
+    scene
+        .site
+        .write("client.tf", &CLIENT.replace("NODES", &scene.nodes(1)))?;
+    scene.refuses("", &["set forget_unreachable = true and apply"])
 }
