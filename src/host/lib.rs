@@ -28,13 +28,13 @@ mod text;
 
 /// Messages and client of the helper's interface, generated from `proto/node.proto`.
 #[expect(
-    missing_docs,
     unused_qualifications,
     clippy::allow_attributes_without_reason,
     clippy::pedantic,
     reason = "generated; the comments are in proto/node.proto"
 )]
 pub mod proto {
+    pub use messages::*;
     include!("gen/node.rs");
 }
 

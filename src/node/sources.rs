@@ -13,8 +13,8 @@ use sha2::{Digest, Sha256};
 /// What stands before the digest in the helper's program.
 pub(crate) const MARK: &str = "sources ";
 
-/// Crates below `src/` that the helper consists of; its wire format is generated code in the first.
-const CRATES: [&str; 2] = ["node", "planner"];
+/// Crates below `src/` that the helper consists of.
+const CRATES: [&str; 5] = ["messages", "node", "planner", "secret", "store"];
 
 /// SHA-256 of the sources below `src/`, in hexadecimal. Cargo is told to look at them again.
 ///

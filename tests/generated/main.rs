@@ -6,6 +6,8 @@ mod texts;
 
 use std::path::{Path, PathBuf};
 
+use tonic_prost_build::{Builder, configure};
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
@@ -13,26 +15,14 @@ fn root() -> PathBuf {
         .to_owned()
 }
 
-/// What most clients and servers encode by.
-const PROST: &str = "tonic_prost::ProstCodec";
-
-fn check(protos: &[&str], files: &[(&str, &str)], server: bool, client: bool, codec: &str) {
+fn check(builder: Builder, protos: &[&str], files: &[(&str, &str)]) {
     let root = root();
     let directory = tempfile::tempdir().expect("a temporary directory");
     let protos: Vec<_> = protos
         .iter()
         .map(|proto| root.join("proto").join(proto))
         .collect();
-    tonic_prost_build::configure()
-        .build_server(server)
-        .build_client(client)
-        .bytes(".etcd_node.v1.InstallRequest")
-        .bytes(".etcd_node.v1.StageSnapshotRequest")
-        .bytes(".etcd_node.v1.ReadSnapshotResponse")
-        .bytes(".etcd_node.v1.BuildImageEvent")
-        .bytes(".etcd_node.v1.SealCaResponse")
-        .bytes(".etcd_node.v1.PlaceCaRequest")
-        .codec_path(codec)
+    builder
         .out_dir(directory.path())
         .compile_protos(&protos, &[root.join("proto")])
         .expect("protoc is installed and the definitions are valid");
@@ -61,6 +51,7 @@ fn compare(made: &str, committed: &str) {
 #[test]
 fn the_plugin_protocol_is_fresh() {
     check(
+        configure(),
         &[
             "tfplugin5.proto",
             "go-plugin/plugin.proto",
@@ -71,29 +62,30 @@ fn the_plugin_protocol_is_fresh() {
             ("plugin", "src/plugin/gen/plugin.rs"),
             ("grpc.health.v1", "src/plugin/gen/health.rs"),
         ],
-        true,
-        true,
-        PROST,
     );
 }
 
 #[test]
 fn the_helper_interface_is_fresh_on_both_ends() {
-    check(
-        &["node.proto"],
-        &[("etcd_node.v1", "src/host/gen/node.rs")],
-        false,
-        true,
-        "crate::codec::AnswerCodec",
-    );
-    let messages = std::fs::read_to_string(root().join("src/host/gen/node.rs"));
+    let part = |builder, file| check(builder, &["node.proto"], &[("etcd_node.v1", file)]);
+    let messages = configure()
+        .build_server(false)
+        .build_client(false)
+        .bytes(".etcd_node.v1.InstallRequest")
+        .bytes(".etcd_node.v1.StageSnapshotRequest")
+        .bytes(".etcd_node.v1.ReadSnapshotResponse")
+        .bytes(".etcd_node.v1.BuildImageEvent")
+        .bytes(".etcd_node.v1.SealCaResponse")
+        .bytes(".etcd_node.v1.PlaceCaRequest");
+    part(messages, "src/messages/gen/node.rs");
+    let messages = std::fs::read_to_string(root().join("src/messages/gen/node.rs"));
     let texts = texts::code(&messages.expect("the file above"));
     compare(&texts, "src/host/gen/texts.rs");
-    check(
-        &["node.proto"],
-        &[("etcd_node.v1", "src/node/gen/node.rs")],
-        true,
-        false,
-        PROST,
+    let end = configure().extern_path(".etcd_node.v1", "::messages");
+    let client = end.clone().build_server(false);
+    part(
+        client.codec_path("crate::codec::AnswerCodec"),
+        "src/host/gen/node.rs",
     );
+    part(end.build_client(false), "src/node/gen/node.rs");
 }

@@ -21,7 +21,6 @@ mod codec {
 
 /// Messages and client of the helper's interface, as the provider has them.
 #[expect(
-    unnameable_types,
     unused_qualifications,
     unreachable_pub,
     clippy::allow_attributes_without_reason,
@@ -29,5 +28,6 @@ mod codec {
     reason = "generated; the comments are in proto/node.proto"
 )]
 mod proto {
+    pub use messages::*;
     include!("../../../host/gen/node.rs");
 }

@@ -1,0 +1,11 @@
+//! What provider and helper send each other, generated from `proto/node.proto`.
+//!
+//! The client is in the crate `host` and the server in `node`, so that neither links the other.
+
+#![expect(
+    missing_docs,
+    clippy::pedantic,
+    reason = "generated; the comments are in proto/node.proto"
+)]
+
+include!("gen/node.rs");
