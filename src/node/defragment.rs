@@ -130,6 +130,9 @@ fn pointless(fact: &EtcdFact) -> Option<String> {
     if !is_healthy(fact) {
         return Some("postponed: the member is not healthy itself".to_owned());
     }
+    if !fact.error.is_empty() {
+        return Some(format!("postponed: {}", fact.error));
+    }
     let (size, used) = (fact.database_size_bytes, fact.database_size_in_use_bytes);
     let free = size - used;
     let is_worth_it = free >= WORTH_BYTES && free >= size / WORTH_PARTS;
@@ -157,5 +160,17 @@ mod tests {
             assert!(said.starts_with("not needed"), "{said}");
         }
         assert!(said(900, 500, false).is_some_and(|said| said.starts_with("postponed")));
+    }
+
+    #[test]
+    fn nothing_is_defragmented_without_the_member_list() {
+        let said = pointless(&EtcdFact {
+            reachable: true,
+            linearizable: true,
+            database_size_bytes: 900 << 20,
+            error: "member list: timed out".to_owned(),
+            ..EtcdFact::default()
+        });
+        assert!(said.is_some_and(|said| said.starts_with("postponed")));
     }
 }
