@@ -192,8 +192,9 @@ pub(crate) fn uncertain(prior: &Value, config: &Value) -> Vec<String> {
     let before = prior.as_map().into_iter().flatten();
     let is_uncertain = |(key, was): &(&String, &Value)| {
         let node = config.get(key);
-        // A node that goes together with its machine: Core may destroy that first.
-        let is_destroyed = node.is_null() && !was.get("machine").is_null();
+        // A node that goes, or leaves its machine: Core may destroy that first.
+        let is_other = |name| node.get(name) != was.get(name);
+        let is_destroyed = !was.get("machine").is_null() && is_other("machine") && is_other("host");
         is_destroyed
             || config.is_unknown()
             || node.is_unknown()
@@ -287,7 +288,11 @@ mod tests {
         let prior = nodes(node("b", Value::string("y")));
         let uncertain = |config: &Value| uncertain(&prior, config).join(" ");
         assert_eq!(uncertain(&prior), "");
-        assert_eq!(uncertain(&nodes(node("c", Value::Null))), "");
+        assert_eq!(uncertain(&nodes(node("b", Value::Null))), "");
+        assert_eq!(uncertain(&nodes(node("c", Value::string("y")))), "");
+        // The same plan may destroy the machine that it leaves.
+        assert_eq!(uncertain(&nodes(node("c", Value::string("z")))), "2");
+        assert_eq!(uncertain(&nodes(node("c", Value::Null))), "2");
         assert_eq!(uncertain(&nodes(node("b", Value::unknown()))), "2");
         assert_eq!(uncertain(&nodes(Value::unknown())), "2");
         assert_eq!(uncertain(&Value::unknown()), "1 2");

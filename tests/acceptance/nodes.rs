@@ -145,7 +145,17 @@ fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
     site.plan()?
         .expect_says("may replace or destroy the machines of the nodes 2, 3");
 
-    // To machines that are there the members go one after the other.
+    // To machines that are there the members go one after the other, once the user has let go of the former ones.
+    let let_go = || -> Outcome {
+        site.write(
+            "main.tf",
+            &text.replace("terraform_data.vm[host].id", "null"),
+        )?;
+        site.apply()?.expect_ok();
+        site.write("main.tf", &text)
+    };
+    on(&site, &[1, 2, 3])?;
+    let_go()?;
     on(&site, &[4, 5, 3])?;
     let machines = [
         "apply",
@@ -163,6 +173,12 @@ fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
     let kills = apply_with_kills(&site, Kill::Steps)?;
     assert!(kills > 8, "it was killed {kills} times");
     // All at once, and none leaves before its successor votes.
+    on(&site, &[1, 2, 6])?;
+    site.run(&machines)?.expect_ok();
+    site.plan()?
+        .expect_says("may replace or destroy the machines of the nodes 1, 2, 3");
+    on(&site, &[4, 5, 3])?;
+    let_go()?;
     on(&site, &[1, 2, 6])?;
     site.run(&machines)?.expect_ok();
     let all = site.apply()?;
