@@ -66,6 +66,12 @@ fn new_nodes_can_be_taken_back_wherever_they_were_cut_off() {
     all(10, cluster::live_taken_back);
 }
 
+#[test]
+fn a_learner_has_the_time_of_the_update_and_no_more() {
+    assert_eq!(cluster::grow_slowly(10), Ok(2));
+    assert_eq!(cluster::grow_slowly(40), Ok(0));
+}
+
 mod soak {
     use super::{all, cluster};
 

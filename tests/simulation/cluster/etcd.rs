@@ -297,7 +297,7 @@ impl World {
         let index = data
             .find(|data| data.member_id == id)
             .map(|data| data.index);
-        index.is_some() && index == self.leader_index()
+        index.is_some() && index == self.leader_index() && self.now_ms >= self.transfer_ends_ms
     }
 
     /// systemd starts what should be up; a removed member ends.

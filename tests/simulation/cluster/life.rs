@@ -91,6 +91,23 @@ pub(crate) async fn live_taken_back(core: &mut Core) -> Result<(), String> {
     end(core).await
 }
 
+/// Two nodes more, whose data takes `minutes` to arrive. Gives how many members have joined.
+pub(crate) async fn grow_slowly(core: &mut Core, minutes: i64) -> Result<usize, String> {
+    core.apply(None).await.map_err(|why| format!("{why:?}"))?;
+    let before = with(core, |world| {
+        world.add_node();
+        world.add_node();
+        world.transfer_ends_ms = world.now_ms + minutes * 60_000;
+        world.list.len()
+    });
+    let ended = core.apply(None).await;
+    with(core, |world| {
+        world.note(format!("the apply ends: {ended:?}"))
+    });
+    is_whole(core)?;
+    Ok(with(core, |world| world.list.len()) - before)
+}
+
 async fn apply_cut_off(core: &mut Core) -> Result<(), String> {
     let mut life = 0;
     loop {

@@ -32,7 +32,12 @@ pub(crate) fn live_taken_back(seed: u64) -> Result<(), String> {
     tell(seed, &async |core| life::live_taken_back(core).await)
 }
 
-fn tell(seed: u64, live: &impl AsyncFn(&mut Core) -> Result<(), String>) -> Result<(), String> {
+/// How many of two new members are listed after an apply in which their data takes `minutes` to arrive.
+pub(crate) fn grow_slowly(minutes: i64) -> Result<usize, String> {
+    tell(0, &async |core| life::grow_slowly(core, minutes).await)
+}
+
+fn tell<T>(seed: u64, live: &impl AsyncFn(&mut Core) -> Result<T, String>) -> Result<T, String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .start_paused(true)

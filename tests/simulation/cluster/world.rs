@@ -271,6 +271,8 @@ pub(crate) struct World {
     /// Members that have confirmed an entry, ever.
     pub(crate) promised: BTreeSet<u64>,
     pub(crate) next_id: u64,
+    /// Until then no learner has all the data.
+    pub(crate) transfer_ends_ms: i64,
     /// The voter that our calls have stopped or restarted, until it serves again or something else happens to it.
     pub(crate) disrupted: Option<NodeKey>,
     /// The first rule that was broken.
@@ -386,6 +388,7 @@ impl World {
             acknowledged: 0,
             promised: BTreeSet::new(),
             next_id: 0x1000,
+            transfer_ends_ms: 0,
             disrupted: None,
             broken: None,
             trail: Vec::new(),

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use host::proto::{
-    AddLearnerRequest, EtcdQuery, MemberRequest, ObserveRequest, SetDataAsideRequest,
+    AddLearnerRequest, EtcdQuery, MemberRequest, ObserveRequest, SetDataAsideRequest, UnitFact,
     control_unit_request::Verb, failure::Kind,
 };
 use planner::{
@@ -18,7 +18,7 @@ use super::{ClusterWork, LOOK, Waiting, held};
 use crate::{
     common::{self, control, control_within, ensured},
     etcd_cluster::observe,
-    executor::Ensure,
+    executor::{Ensure, Retry},
     report::{HostError, sentence},
 };
 
@@ -45,6 +45,14 @@ const PATIENT_MS: u32 = 2000;
 
 /// A member that systemd had to start again so often does not come up by itself.
 const CRASHES: u32 = 3;
+
+/// What etcd says of a learner that lacks data (`ErrGRPCLearnerNotReady`).
+const BEHIND: &str = "in sync with leader";
+
+/// systemd starts a member again that has ended, and none that it did not let start.
+fn is_down(unit: &UnitFact) -> bool {
+    unit.active_state == "inactive" || (unit.restarts >= CRASHES && unit.active_state != "active")
+}
 
 impl ClusterWork<'_> {
     /// Members without data start together, and those with data one shortly after the other.
@@ -93,12 +101,7 @@ impl ClusterWork<'_> {
         let mut down = Vec::new();
         for (key, response) in queries.await {
             let response = response?;
-            // systemd starts one again that has ended, and none that it did not let start.
-            let is_down = response.units.iter().any(|unit| {
-                unit.active_state == "inactive"
-                    || (unit.restarts >= CRASHES && unit.active_state != "active")
-            });
-            down.extend(is_down.then_some(key));
+            down.extend(response.units.iter().any(is_down).then_some(key));
             let facts = crate::facts::from_response(response, &self.owner());
             if let Some(Fact::Known(host)) = observed.hosts.get_mut(key) {
                 host.etcd = facts.etcd;
@@ -366,7 +369,7 @@ impl ClusterWork<'_> {
         Ok(ensured(response.outcome()))
     }
 
-    /// Lets hosts write down a member that this step adds. One of them is enough.
+    /// Lets hosts write down a peer URL that this step enters. One of them is enough.
     pub(super) async fn note_before(&self, step: &cluster::Step) -> Result<(), HostError> {
         let is_new = |key: &NodeKey| self.joining.contains(key);
         let notes = cluster::notes_before(step, self.desired, &held(&self.last), is_new);
@@ -391,13 +394,25 @@ impl ClusterWork<'_> {
             .call(&via, "AddLearner", |mut client| async move {
                 client.add_learner(request).await
             })
-            .await?;
+            .await
+            .map_err(|error| {
+                if !error.failed_with(Kind::NotYet) || self.hosts.retry(&error) != Retry::Permanent {
+                    return error;
+                }
+                HostError::Refused {
+                    why: format!("{}; {}", error.line(), self.desired.status(&held(&self.last))),
+                    hint: "etcd adds a member only while those that run are a quorum of the larger cluster. Bring the \
+                           others back, or replace them first."
+                        .to_owned(),
+                }
+            })?;
         Ok(Ensure::Added)
     }
 
     pub(super) async fn promote(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
         let via = self.spokesman(key)?;
-        if !self.has_data(key).await? {
+        let (has_data, runs) = self.learner(key).await?;
+        if !has_data {
             let lacks = format!("{} has no data yet", self.desired.called(key));
             return Err(self.waited(key, lacks).await);
         }
@@ -413,7 +428,15 @@ impl ClusterWork<'_> {
             .call(&via, "PromoteLearner", |mut client| async move {
                 client.promote_learner(request).await
             })
-            .await?;
+            .await
+            .map_err(|error| {
+                // A large database takes longer to arrive than other answers of "not yet" are waited for.
+                if runs && error.line().contains(BEHIND) {
+                    HostError::NotYet(error.line())
+                } else {
+                    error
+                }
+            })?;
         Ok(Ensure::Updated)
     }
 
@@ -435,15 +458,17 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    /// Whether the member of a node would start again by itself.
-    async fn has_data(&self, key: &NodeKey) -> Result<bool, HostError> {
+    /// Whether a member that joins has its own data yet, and whether it runs.
+    async fn learner(&self, key: &NodeKey) -> Result<(bool, bool), HostError> {
         let desired = self.for_now(key);
         let request = ObserveRequest {
             files: observe::data(&desired, key),
+            units: vec![names::unit(&self.desired.name, key)],
             ..ObserveRequest::default()
         };
         let response = self.hosts.observe(key, request).await?;
+        let runs = !response.units.iter().any(is_down);
         let facts = crate::facts::from_response(response, &self.owner());
-        Ok(desired.paths(key).missing(&facts).is_none())
+        Ok((desired.paths(key).missing(&facts).is_none(), runs))
     }
 }
