@@ -138,6 +138,8 @@ pub struct Desired {
     pub restore: Option<Restore>,
     /// Former members that have no place in it. A change that begins knows them.
     pub former: Vec<Former>,
+    /// Nodes that the cluster did not have. A change that begins knows it.
+    pub new_nodes: Vec<NodeKey>,
     /// Where members were that are elsewhere on their machines from now on. A change that begins knows it.
     pub former_places: BTreeMap<NodeKey, FormerPlace>,
     /// Its CA.
@@ -241,6 +243,7 @@ impl Desired {
             archives: config.archives.clone(),
             restore: config.restore.clone(),
             former: Vec::new(),
+            new_nodes: Vec::new(),
             former_places: BTreeMap::new(),
             issuer,
             former_issuer: None,
@@ -261,6 +264,14 @@ impl Desired {
     /// What asks for a restore in place, if anything does.
     pub(super) fn restore_trigger(&self) -> Option<&str> {
         self.restore.as_ref()?.trigger.as_deref()
+    }
+
+    /// Whether the change under way replaces the data by that of a backup.
+    pub(super) fn gets_backup(&self) -> bool {
+        let restore = self.restore.as_ref();
+        restore.is_some_and(|restore| {
+            restore.trigger.is_some() && !restore.is_over && restore.survivor().is_none()
+        })
     }
 
     /// `initial-cluster-token`: unique for each cluster ever made, so that two never meet.

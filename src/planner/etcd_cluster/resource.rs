@@ -90,6 +90,8 @@ impl OnHosts for Desired {
 
     fn succeeding(mut self, before: &Self) -> Self {
         self.former = former(before, &self);
+        let is_new = |key: &&NodeKey| !before.nodes.contains_key(*key);
+        self.new_nodes = self.nodes.keys().filter(is_new).cloned().collect();
         self.former_places = former_places(before, &self);
         let is_over = before.restore_trigger() == self.restore_trigger();
         if let Some(restore) = &mut self.restore {
@@ -159,6 +161,7 @@ impl OnHosts for Desired {
         Self {
             nodes,
             former: Vec::new(),
+            new_nodes: Vec::new(),
             former_places: BTreeMap::new(),
             restore: self.restore.clone().map(|restore| Restore {
                 is_over: false,

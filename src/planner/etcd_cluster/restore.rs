@@ -146,11 +146,9 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
         .filter(|restore| restore.trigger.is_some());
     let trigger = restore.and_then(|restore| restore.trigger.as_ref());
     // A backup that turns out to be unusable must not keep the cluster down: a new restore gives all members other data.
-    let is_replaced =
-        restore.is_some_and(|restore| !restore.is_over && restore.survivor().is_none());
     if let Some(mark) = unfinished
         .as_ref()
-        .filter(|mark| mark.trigger.as_ref() != trigger && !is_replaced)
+        .filter(|mark| mark.trigger.as_ref() != trigger && !desired.gets_backup())
     {
         let begun = mark.trigger.as_deref().unwrap_or_default();
         return blocked(vec![format!(

@@ -46,7 +46,8 @@ pub(super) fn go_on_alone(
     returning.extend(former.map(|former| format!("{} ({})", former.key, former.host)));
     let removed = desired.former.iter();
     let removed = removed.filter(|former| !desired.nodes.contains_key(&former.key));
-    let voters = desired.nodes.len() + removed.count();
+    // Those that return know the cluster as it was.
+    let voters = desired.nodes.len() + removed.count() - desired.new_nodes.len();
     if !is_begun && observed.members().is_some() {
         let why = "the cluster has a quorum, so no member needs to go on alone: take the block restore away";
         plan.blocked.push(why.to_owned());
@@ -89,7 +90,10 @@ mod tests {
         plan::plan,
         restored::Restored,
     };
-    use crate::on_hosts::OnHosts as _;
+    use crate::{
+        facts::{Fact, HostFacts},
+        on_hosts::OnHosts as _,
+    };
 
     fn wanted(from: &str, gone: &[&str]) -> Desired {
         let restore = Restore {
@@ -217,5 +221,28 @@ mod tests {
         }
         let replace = |node: &str| desired(3).dies_without(&[node.to_owned()], &seen);
         assert_eq!((replace("1"), replace("2")), (Some(1), None));
+    }
+
+    #[test]
+    fn new_nodes_make_no_minority_of_those_that_may_return() {
+        let mut seen = observed(&desired(3));
+        without_quorum(&mut seen);
+        seen.hosts.retain(|node, _| *node == key("1"));
+        let mut wanted = Desired {
+            nodes: desired(6).nodes,
+            ..wanted("member:1", &[])
+        };
+        wanted
+            .nodes
+            .retain(|node, _| !["2", "3"].contains(&node.as_str()));
+        for node in ["4", "5", "6"] {
+            seen.hosts
+                .insert(key(node), Fact::Known(HostFacts::default()));
+        }
+        let returning = why_not(&wanted.succeeding(&desired(3)), &seen);
+        assert!(
+            returning.starts_with("2 (10.0.1.12), 3 (10.0.1.13) may come back"),
+            "{returning}"
+        );
     }
 }
