@@ -8,7 +8,12 @@ use std::collections::BTreeSet;
 use semver::Version;
 
 use super::{
-    desired::Desired, names, observed::Observed, refusal::Refusal, safety::tolerance, step::Step,
+    desired::Desired,
+    names,
+    observed::Observed,
+    refusal::Refusal,
+    safety::{nobody_serves, tolerance},
+    step::Step,
     unseen::why_unseen,
 };
 use crate::{
@@ -65,12 +70,20 @@ pub fn path(desired: &Desired, observed: &Observed) -> Result<Vec<Version>, Refu
     let path = if highest.minor > wanted.minor {
         let mut path = down(highest, wanted);
         // Members write older data only when all are there, and until then one that joins must run what the others run.
-        if !is_whole(desired, observed) && !has_format_of(desired, observed, lowest, &path[0]) {
+        if !is_whole(desired, observed) && !has_format_of(desired, observed, &path[0]) {
             path.insert(0, highest.clone());
         }
         path
     } else {
-        up(lowest, highest, wanted)
+        let mut path = up(lowest, highest, wanted);
+        // Only a member that serves gives a snapshot, and there is no way back without one.
+        if path[0].minor > highest.minor
+            && nobody_serves(desired, observed)
+            && !desired.gets_backup()
+        {
+            path.insert(0, highest.clone());
+        }
+        path
     };
     if highest.minor != wanted.minor || lowest.minor != wanted.minor {
         let mut keys = desired.nodes.keys();
@@ -92,13 +105,19 @@ fn is_whole(desired: &Desired, observed: &Observed) -> bool {
 
 /// Whether members write data that this version reads: one runs it or an older one, or all are on the way down to it. A
 /// refresh and the apply after it must see the same.
-fn has_format_of(desired: &Desired, observed: &Observed, lowest: &Version, next: &Version) -> bool {
+fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool {
     let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
     let is_on_the_way = members.any(|etcd| {
         let target = version::plain(&etcd.downgrade_target);
         target.is_some_and(|target| target.minor <= next.minor)
     });
-    is_on_the_way || lowest.minor <= next.minor
+    // The unit of a node that has no data was never started.
+    let keys = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.has_data(desired, key));
+    let mut versions = keys.filter_map(|key| running(desired, observed, key));
+    is_on_the_way || versions.any(|version| version.minor <= next.minor)
 }
 
 /// Each minor line between, the last one first.
@@ -289,7 +308,9 @@ pub(super) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<S
 mod tests {
     use super::*;
     use crate::etcd_cluster::{
-        fixture::{desired, etcd_mut, key, lose, observed, silence},
+        fixture::{
+            desired, etcd_mut, host, host_mut, key, lose, lose_data, observed, silence, stop,
+        },
         plan::plan,
     };
 
@@ -390,8 +411,8 @@ mod tests {
         let wanted = at(&desired(3), &version("3.6.16"));
         let mut seen = observed(&at(&desired(3), &version("3.5.35")));
         assert_eq!(former_version(&wanted, &seen), None);
-        let first = crate::etcd_cluster::fixture::host(&wanted, &key("1"));
-        *crate::etcd_cluster::fixture::host_mut(&mut seen, "1") = first;
+        let first = host(&wanted, &key("1"));
+        *host_mut(&mut seen, "1") = first;
         silence(&mut seen, "1");
         assert_eq!(former_version(&wanted, &seen), Some(version("3.5.35")));
         // When a second one runs it already, the first is not what is wrong.
@@ -469,5 +490,30 @@ mod tests {
         assert!(runs_another(&wanted, &seen, &key("3")));
         // Nothing is left to do when all run it.
         assert_eq!(steps(&observed(&wanted)), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_cluster_that_is_down_starts_as_it_was_for_its_snapshot() {
+        let mut seen = observed(&at(&desired(1), &version("3.5.33")));
+        stop(&mut seen, "1");
+        let way = |wanted| path(&at(&desired(1), &version(wanted)), &seen);
+        assert_eq!(
+            way("3.6.16"),
+            Ok(["3.5.33", "3.6.16"].map(version).to_vec())
+        );
+        // Another patch reads the same data, and may be what lets it start.
+        assert_eq!(way("3.5.35"), Ok(vec![version("3.5.35")]));
+    }
+
+    #[test]
+    fn a_unit_without_data_says_nothing_of_the_format() {
+        let wanted = at(&desired(3), &version("3.6.16"));
+        let mut seen = observed(&at(&desired(3), &version("3.7.3")));
+        *host_mut(&mut seen, "3") = host(&wanted, &key("3"));
+        lose_data(&wanted, &mut seen, "3");
+        assert_eq!(
+            path(&wanted, &seen),
+            Ok(["3.7.3", "3.6.16"].map(version).to_vec())
+        );
     }
 }
