@@ -45,7 +45,7 @@ pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
                 desired.name
             ),
             format!(
-                "{}. Until it may, no member that lost its data can be replaced.\nHint: As a user of etcd \
+                "{}. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.\nHint: As a user of etcd \
                  with the role root, {way}.",
                 why.replacen('a', "A", 1)
             ),
@@ -80,11 +80,11 @@ mod tests {
         assert_eq!(told(""), "");
         expect![[r#"
             Cluster k8s: etcd lets this provider change no members
-            Authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it. Until it may, no member that lost its data can be replaced.
+            Authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
             Hint: As a user of etcd with the role root, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`."#]].assert_eq(&told("etcdserver: user name not found"));
         expect![[r#"
             Cluster k8s: etcd lets this provider change no members
-            Authentication is on, and etcd's user k8s.client.etcd.internal, as which this provider calls it, lacks the role root (etcdserver: permission denied). Until it may, no member that lost its data can be replaced.
+            Authentication is on, and etcd's user k8s.client.etcd.internal, as which this provider calls it, lacks the role root (etcdserver: permission denied). Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
             Hint: As a user of etcd with the role root, run `etcdctl user grant-role k8s.client.etcd.internal root`."#]].assert_eq(&told("etcdserver: permission denied"));
     }
 
