@@ -167,6 +167,11 @@ pub(super) fn starting(
     host: &HostFacts,
     found: &mut Vec<Finding>,
 ) {
+    found.push(wanted(Remedy::Finish));
+    if standing(desired, observed, key) == Standing::Absent {
+        // The others are a cluster already, which it joins when that is written down.
+        return;
+    }
     let unit = host.units.get(&names::unit(&desired.name, key));
     if !unit.is_some_and(UnitFact::is_up) {
         found.push(wanted(Remedy::Start));
@@ -174,5 +179,4 @@ pub(super) fn starting(
     if !observed.is_healthy(key) {
         found.push(wanted(Remedy::Await));
     }
-    found.push(wanted(Remedy::Finish));
 }
