@@ -119,7 +119,10 @@ impl World {
                 let member = list.find(|member| member.id == process.member_id);
                 let is_found = member
                     .is_some_and(|member| process.is_held || member.peer_url == process.peer_url());
-                process.delay == 0 && is_found && self.is_named(key, process.peer_url())
+                // No other has to find the only one.
+                let is_alone = member.is_some() && self.list.len() == 1;
+                process.delay == 0
+                    && (is_alone || is_found && self.is_named(key, process.peer_url()))
             })
         };
         self.hosts.keys().filter(is_connected).cloned().collect()

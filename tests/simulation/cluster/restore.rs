@@ -71,6 +71,14 @@ impl World {
         self.other_data = OtherData::Wanted;
     }
 
+    /// Unless the user has asked for yet another since the plan.
+    fn give_other_data(&mut self) {
+        let planned = self.planned.as_ref().or(self.applied.as_ref());
+        if planned.is_none_or(|planned| planned.restore == self.desired.restore) {
+            self.other_data = OtherData::Given;
+        }
+    }
+
     pub(super) fn gets_other_data(&self) -> bool {
         self.other_data != OtherData::Unwanted
     }
@@ -112,7 +120,7 @@ impl World {
         }];
         self.acknowledged = data.index;
         self.leader = None;
-        self.other_data = OtherData::Given;
+        self.give_other_data();
         Ok(())
     }
 
@@ -197,7 +205,7 @@ impl World {
             .find_map(|part| semver::Version::parse(part).ok());
         self.settled_minor = version.expect("a version in the path").minor;
         self.downgrades_to = None;
-        self.other_data = OtherData::Given;
+        self.give_other_data();
         Ok(())
     }
 
