@@ -1,6 +1,7 @@
 //! Members that an apply has added and that no state has: the apply was cut off, and the user took their nodes back.
 //!
 //! Before a new node joins, the hosts of the others write its peer URL down. That tells its member from one that a person added.
+//! They do the same before a member gets another peer URL, which no state knows either.
 
 use super::{
     Step, desired::Desired, former::Former, manifest::Manifest, membership::unknown_members,
@@ -8,7 +9,7 @@ use super::{
 };
 use crate::{facts::MemberFact, name::NodeKey};
 
-/// What the hosts of healthy members write down before this step, if it adds a node that `is_new`.
+/// What the hosts of healthy members write down before this step, if it adds a node that `is_new` or enters another peer URL.
 pub fn notes_before<'a>(
     step: &Step,
     desired: &'a Desired,
@@ -16,15 +17,22 @@ pub fn notes_before<'a>(
     is_new: impl Fn(&NodeKey) -> bool,
 ) -> Vec<(&'a NodeKey, Manifest)> {
     let node = match step {
-        Step::AddLearner { node } if is_new(node) => node,
+        Step::AddLearner { node } if is_new(node) || desired.former_places.contains_key(node) => {
+            node
+        }
+        Step::UpdateMember { node, .. } => node,
         _ => return Vec::new(),
     };
     let listed = observed.members().unwrap_or_default();
     let extended = |key| {
         let mut manifest = observed.manifest(key)?;
-        let added = &mut manifest.added;
-        added.retain(|url, _| listed.iter().any(|member| member.peer_urls.contains(url)));
-        added.insert(desired.peer_url(&desired.nodes[node]), node.clone());
+        let urls = if is_new(node) {
+            &mut manifest.added
+        } else {
+            &mut manifest.entered
+        };
+        urls.retain(|url, _| listed.iter().any(|member| member.peer_urls.contains(url)));
+        urls.insert(desired.peer_url(&desired.nodes[node]), node.clone());
         Some((key, manifest))
     };
     let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));

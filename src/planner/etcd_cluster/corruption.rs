@@ -11,7 +11,7 @@ use super::{
     status::raised,
     step::Removal,
 };
-use crate::{facts::Fact, name::NodeKey};
+use crate::name::NodeKey;
 
 const ALARM: &str = "CORRUPT";
 
@@ -100,15 +100,9 @@ impl Verdict<'_> {
     /// The facts after those steps, from which the rest of the plan is foreseen.
     pub(super) fn after(&self, observed: &Observed) -> Observed {
         let is_corrupt = |id: u64| self.corrupt.iter().any(|(_, corrupt)| *corrupt == id);
-        let mut after = observed.clone();
-        for fact in after.hosts.values_mut() {
-            if let Fact::Known(host) = fact
-                && let Some(etcd) = &mut host.etcd
-            {
-                etcd.alarms.retain(|(_, kind)| kind != ALARM);
-                etcd.members.retain(|member| !is_corrupt(member.id));
-                etcd.reachable &= !is_corrupt(etcd.member_id);
-            }
+        let mut after = observed.without_members(is_corrupt);
+        for etcd in after.answers_mut() {
+            etcd.alarms.retain(|(_, kind)| kind != ALARM);
         }
         after
     }

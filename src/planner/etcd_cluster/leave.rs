@@ -2,13 +2,14 @@
 //! machine. A dead one leaves before others join, because it counts against the quorum. A live one leaves after
 //! them, so that the cluster never tolerates fewer failures than before.
 
+use std::borrow::Cow;
+
 use super::{
     Plan,
     added::added,
     desired::Desired,
     former::Former,
-    membership::is_of_node,
-    membership::{Standing, standing},
+    membership::{Standing, listed_former, standing},
     observed::Observed,
     safety::{Unsafe, agreed, healthy_ids, quorum, told, voters},
     step::Step,
@@ -82,18 +83,6 @@ pub(super) fn moves(before: &Desired, wanted: &Desired) -> Vec<NodeKey> {
         .collect()
 }
 
-/// Former members that are still in the member list, each with its entry.
-fn listed<'a>(desired: &'a Desired, observed: &'a Observed) -> Vec<(&'a Former, &'a MemberFact)> {
-    let members = observed.members().unwrap_or_default();
-    let entry = |former: &'a Former| {
-        let is_it = |member: &&MemberFact| {
-            member.peer_urls.contains(&former.peer_url) && !is_of_node(desired, member)
-        };
-        Some((former, members.iter().find(is_it)?))
-    };
-    desired.former.iter().filter_map(entry).collect()
-}
-
 /// Whether `id` may leave the list: the others must be a quorum of what is left.
 ///
 /// # Errors
@@ -122,7 +111,10 @@ pub(super) fn may_leave(
 
 /// What takes them out of the list, one after the other, or why the first cannot go now.
 pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>, String> {
-    let (mut listed, healthy) = (listed(desired, observed), healthy_ids(desired, observed));
+    let (mut listed, healthy) = (
+        listed_former(desired, observed),
+        healthy_ids(desired, observed),
+    );
     if !joiners(desired, observed).is_empty() {
         listed.retain(|(former, _)| !former.is_live);
     }
@@ -140,11 +132,23 @@ pub(super) fn leave(desired: &Desired, observed: &Observed) -> Result<Vec<Step>,
     Ok(retirements(&listed, voters(desired, observed)))
 }
 
+/// The facts when those members have left that `steps` take out: what follows is announced for the cluster of then.
+pub(super) fn after_leaving<'a>(observed: &'a Observed, steps: &[Step]) -> Cow<'a, Observed> {
+    let leaving = steps.iter().filter_map(|step| match step {
+        Step::RetireMember { member_id, .. } => Some(*member_id),
+        _ => None,
+    });
+    let leaving: Vec<u64> = leaving.collect();
+    if leaving.is_empty() {
+        return Cow::Borrowed(observed);
+    }
+    Cow::Owned(observed.without_members(|id| leaving.contains(&id)))
+}
+
 /// Foresees that live members leave when the steps of `plan` have let all others join.
 pub(super) fn leave_later(desired: &Desired, observed: &Observed, plan: &mut Plan) {
-    let (live, dead): (Vec<_>, Vec<_>) = listed(desired, observed)
-        .into_iter()
-        .partition(|(former, _)| former.is_live);
+    let mut live = listed_former(desired, observed);
+    live.retain(|(former, _)| former.is_live);
     let (joiners, mended) = (joiners(desired, observed), mended(&plan.steps));
     let Some((first, _)) = live.first().filter(|_| !joiners.is_empty()) else {
         return;
@@ -157,8 +161,7 @@ pub(super) fn leave_later(desired: &Desired, observed: &Observed, plan: &mut Pla
             desired.called(key)
         ));
     } else {
-        let dead = dead.iter().filter(|(_, member)| !member.is_learner).count();
-        let voters = (voters(desired, observed) + joiners.len()).saturating_sub(dead);
+        let voters = voters(desired, observed) + joiners.len();
         plan.steps.extend(retirements(&live, voters));
     }
 }
@@ -238,8 +241,8 @@ pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
             format!("{exchanged} members would be exchanged at once"),
             format!(
                 "A cluster of {} can lose {spare}, and the machines that they are on may be replaced by this very run. \
-                 Exchange one at a time, each with an apply of its own. Or give all nodes machine, an id that changes with \
-                 the machine: then a plan that replaces too many is refused, and these members move one after the other. \
+                 Exchange one at a time, each with an apply of its own. Or, if the former machines stay until a later apply, \
+                 give these nodes machine, the ids of their new ones: then they move one after the other. \
                  Nothing was changed.",
                 before.nodes.len()
             ),
@@ -586,5 +589,16 @@ mod tests {
         silence(&mut known, "3");
         crate::on_hosts::begun(&before, &mut moves, &Observed::default(), &known);
         assert_eq!(moves, ["3", "1", "2"].map(key));
+    }
+
+    #[test]
+    fn restarts_are_announced_for_the_cluster_that_is_left() {
+        let mut wanted = desired(3);
+        wanted.options.set("snapshot-count", "20000");
+        let (wanted, seen) = (wanted.succeeding(&desired(5)), observed(&desired(5)));
+        assert_eq!(plan(&wanted, &seen).blocked, [""; 0]);
+        let steps = steps(&wanted, &seen);
+        let restarts = steps.iter().filter(|step| step.starts_with("restart"));
+        assert_eq!(restarts.count(), 3, "{steps:?}");
     }
 }

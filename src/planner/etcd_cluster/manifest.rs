@@ -54,6 +54,9 @@ pub struct Manifest {
     /// Nodes that applies have let join, by peer URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub added: BTreeMap<String, NodeKey>,
+    /// Nodes that applies have given another peer URL in the member list, by that URL.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub entered: BTreeMap<String, NodeKey>,
     /// What an import wants to find again; opaque here.
     #[serde(default)]
     pub record: String,
@@ -76,6 +79,8 @@ pub(super) struct Noted {
     pub(super) former_origin: Option<Origin>,
     /// As [`Manifest::added`].
     pub(super) added: BTreeMap<String, NodeKey>,
+    /// As [`Manifest::entered`].
+    pub(super) entered: BTreeMap<String, NodeKey>,
 }
 
 impl Manifest {
@@ -89,6 +94,7 @@ impl Manifest {
             disks: self.origin.is_none().then(|| self.disks.clone()),
             former_origin: self.former_origin.clone(),
             added: self.added.clone(),
+            entered: self.entered.clone(),
         }
     }
 
@@ -119,6 +125,7 @@ impl Manifest {
             disks: noted.disks.as_ref().unwrap_or(&desired.disks).clone(),
             former_origin: noted.former_origin.clone(),
             added: noted.added.clone(),
+            entered: noted.entered.clone(),
             fingerprint: desired.fingerprint(),
             certificate_scope: desired.certificate_scope.clone(),
             record: desired.record.clone(),

@@ -1,6 +1,6 @@
 //! How nodes stand in the member list. Matched by id or exact peer URL, never by name.
 
-use super::{desired::Desired, observed::Observed, written::is_written};
+use super::{desired::Desired, former::Former, observed::Observed, written::is_written};
 use crate::{facts::MemberFact, name::NodeKey};
 
 /// How a node stands in the member list.
@@ -56,6 +56,21 @@ fn is_named(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
         || former.is_some_and(|former| member.peer_urls.contains(&former.peer_url))
 }
 
+/// Former members that are still in the member list, each with its entry.
+pub(super) fn listed_former<'a>(
+    desired: &'a Desired,
+    observed: &'a Observed,
+) -> Vec<(&'a Former, &'a MemberFact)> {
+    let members = observed.members().unwrap_or_default();
+    let entry = |former: &'a Former| {
+        let is_it = |member: &&MemberFact| {
+            member.peer_urls.contains(&former.peer_url) && !is_of_node(desired, member)
+        };
+        Some((former, members.iter().find(is_it)?))
+    };
+    desired.former.iter().filter_map(entry).collect()
+}
+
 /// Members that belong to no node, current or former: a person added them, or changed the peer URL of one of ours.
 pub(crate) fn unknown_members<'a>(
     desired: &Desired,
@@ -83,11 +98,21 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
     if is_named(desired, key, member) {
         return true;
     }
+    if is_of_node(desired, member) {
+        return false;
+    }
     // An etcd on a host that is not the node's own is not its member.
     let answers = observed
         .member(key)
         .is_some_and(|etcd| etcd.member_id == member.id);
-    (answers || is_written(desired, observed, key, member)) && !is_of_node(desired, member)
+    // A note outlives the member that it was of.
+    let mut listed = observed.members().into_iter().flatten();
+    let is_noted = !listed.any(|other| is_named(desired, key, other))
+        && member
+            .peer_urls
+            .iter()
+            .any(|url| observed.is_entered(key, url));
+    answers || is_noted || is_written(desired, observed, key, member)
 }
 
 #[cfg(test)]

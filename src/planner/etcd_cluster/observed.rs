@@ -53,6 +53,12 @@ impl Observed {
         Manifest::on(self.host(key)?)
     }
 
+    /// Whether some host has written down that an apply gives the member of a node this peer URL.
+    pub(super) fn is_entered(&self, key: &NodeKey, url: &str) -> bool {
+        let mut manifests = self.hosts.keys().filter_map(|host| self.manifest(host));
+        manifests.any(|manifest| manifest.entered.get(url) == Some(key))
+    }
+
     /// The text of the configuration file of a member, as its host has it.
     pub(super) fn configuration(&self, cluster: &Name, key: &NodeKey) -> Option<&str> {
         let path = names::configuration(cluster, key);
@@ -115,18 +121,32 @@ impl Observed {
             .is_some_and(|etcd| etcd.leader_id != 0 && etcd.leader_id == etcd.member_id)
     }
 
-    /// The same, led by none of the nodes. The leader changes by itself: what is said before a change
+    /// The facts after members have left the list, from which the rest of a plan is foreseen.
+    pub(super) fn without_members(&self, leaves: impl Fn(u64) -> bool) -> Self {
+        let mut after = self.clone();
+        for etcd in after.answers_mut() {
+            etcd.members.retain(|member| !leaves(member.id));
+            etcd.reachable &= !leaves(etcd.member_id);
+        }
+        after
+    }
+
+    /// What members have answered, to be changed.
+    pub(super) fn answers_mut(&mut self) -> impl Iterator<Item = &mut EtcdFact> {
+        self.hosts.values_mut().filter_map(|fact| match fact {
+            Fact::Known(host) => host.etcd.as_mut(),
+            Fact::Unknown(_) => None,
+        })
+    }
+
+    /// What was seen, led by none of the nodes. The leader changes by itself: what is said before a change
     /// must not depend on it.
     #[must_use]
     pub fn without_leader(&self) -> Self {
         let mut observed = self.clone();
-        for fact in observed.hosts.values_mut() {
-            if let Fact::Known(host) = fact
-                && let Some(etcd) = host.etcd.as_mut().filter(|etcd| etcd.leader_id != 0)
-            {
-                // Members that agree on a leader still do, and no member has such an id.
-                etcd.leader_id = !etcd.leader_id;
-            }
+        for etcd in observed.answers_mut().filter(|etcd| etcd.leader_id != 0) {
+            // Members that agree on a leader still do, and no member has such an id.
+            etcd.leader_id = !etcd.leader_id;
         }
         observed
     }

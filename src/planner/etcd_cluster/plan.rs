@@ -8,14 +8,14 @@ use super::{
     findings::{self, Finding, Remedy},
     impasse::impasse,
     leader::move_leader_first,
-    leave::{leave, leave_later, untold},
+    leave::{after_leaving, leave, leave_later, untold},
     maintenance::{Relief, defragment},
     membership::{Standing, standing},
     names,
     observed::Observed,
     permission::denied,
     place,
-    readdress::{is_renamed, update},
+    readdress::{is_expected_back, is_renamed, update},
     rejoin::{can_run, is_idle, make_way, rejoin},
     relocate,
     render::fingerprint,
@@ -163,6 +163,7 @@ fn plan_for(
                 return plan;
             }
         }
+        let observed = &*after_leaving(observed, &plan.steps);
         plan.steps.extend(snapshot_first(desired, observed));
         let format = change_format(desired, observed);
         // etcd changes the format only when it has heard from every member.
@@ -370,7 +371,7 @@ fn waits(desired: &Desired, observed: &Observed, key: &NodeKey, found: &[Finding
     }
     // The file may be all that tells which entry of the member list is this member.
     let is_updated = has(found, |remedy| remedy == Remedy::Update);
-    if is_updated && has(found, owes) {
+    if (is_updated && has(found, owes)) || is_expected_back(desired, observed, key) {
         return true;
     }
     let mut owed = found

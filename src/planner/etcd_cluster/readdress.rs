@@ -10,6 +10,7 @@ use super::{
     former::FormerPlace,
     leave::joining,
     membership::{Standing, standing},
+    names,
     observed::Observed,
     reach::{cut_off, way},
     render::fingerprint,
@@ -69,6 +70,21 @@ pub(super) fn is_renamed(desired: &Desired, observed: &Observed, key: &NodeKey) 
     let own = crate::address::https(&node.address.to_string(), desired.peer_port);
     is_other("listen-peer-urls", &own)
         || is_other("initial-advertise-peer-urls", &desired.peer_url(node))
+}
+
+/// Whether a member must start where it was: the others look for it there, and without a quorum none can be told otherwise.
+pub(super) fn is_expected_back(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    let url = desired.peer_url(&desired.nodes[key]);
+    let was = written(desired, observed, key, "initial-advertise-peer-urls");
+    let unit = format!("/etc/systemd/system/{}", names::unit(&desired.name, key));
+    desired.nodes.len() > 1
+        && observed.members().is_none()
+        && desired.former_places.contains_key(key)
+        && observed
+            .host(key)
+            .is_some_and(|host| host.files.contains_key(&unit))
+        && was.is_some_and(|was| was != url)
+        && !observed.is_entered(key, &url)
 }
 
 /// The entry of a voter that has another peer URL in the member list than it should. A learner joins anew instead: etcd

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{
     desired::Desired,
-    membership::{called, is_of_node, unknown_members},
+    membership::{called, listed_former, unknown_members},
     observed::Observed,
 };
 use crate::{facts::EtcdFact, name::NodeKey};
@@ -178,18 +178,15 @@ fn enough(
     })
 }
 
-fn healthy_former(desired: &Desired, observed: &Observed) -> impl Iterator<Item = u64> {
+fn healthy_former<'a>(
+    desired: &'a Desired,
+    observed: &'a Observed,
+) -> impl Iterator<Item = u64> + 'a {
     let healthy = healthy_ids(desired, observed);
-    let members = observed.members().into_iter().flatten();
-    let former = members.filter(|member| {
-        let mut former = desired.former.iter();
-        !member.is_learner
-            && !is_of_node(desired, member)
-            && former.any(|former| member.peer_urls.contains(&former.peer_url))
-    });
-    former
-        .map(|member| member.id)
-        .filter(move |id| healthy.contains(id))
+    let members = listed_former(desired, observed).into_iter();
+    members
+        .filter(move |(_, member)| !member.is_learner && healthy.contains(&member.id))
+        .map(|(_, member)| member.id)
 }
 
 fn healthy<'a>(desired: &'a Desired, observed: &'a Observed) -> impl Iterator<Item = &'a EtcdFact> {

@@ -6,9 +6,10 @@ use crate::{
     etcd_cluster::{
         checks,
         fixture::{
-            desired, etcd_mut, file_mut, host, host_mut, id, key, lose_data, observed, planned,
-            relist, silence, stands, stop,
+            bare, desired, etcd_mut, file_mut, host, host_mut, id, key, lose_data, observed,
+            planned, relist, silence, stands, stop, without_quorum,
         },
+        notes_before,
     },
     facts::PortFact,
 };
@@ -286,4 +287,40 @@ fn a_leader_hands_over_before_it_goes_elsewhere() {
         wait until 1 is healthy
     "#]],
     );
+}
+
+/// The first host writes down what it does before `node` gets its new peer URL.
+fn note(wanted: &Desired, seen: &mut Observed, node: &str) {
+    let step = update(wanted, seen, &key(node)).expect("a step");
+    let (_, manifest) = notes_before(&step, wanted, seen, |_| false).swap_remove(0);
+    host_mut(seen, "1")
+        .owner
+        .as_mut()
+        .expect("an owner")
+        .manifest = manifest.to_json();
+}
+
+#[test]
+fn an_entry_of_a_change_that_was_taken_back_is_known_without_its_host() {
+    let (wanted, mut seen) = changed(other_ports);
+    note(&wanted, &mut seen, "2");
+    enter(&wanted, &mut seen, "2");
+    *host_mut(&mut seen, "2") = bare(&wanted, &key("2"));
+    assert_eq!(stands(&desired(3), &seen, "2"), "voter");
+}
+
+#[test]
+fn without_a_quorum_a_member_starts_where_the_list_has_it() {
+    let writes = |is_entered: bool| {
+        let (wanted, mut seen) = changed(other_ports);
+        if is_entered {
+            note(&wanted, &mut seen, "2");
+        }
+        stop(&mut seen, "2");
+        without_quorum(&mut seen);
+        let steps = planned(&wanted, &seen);
+        let (before, _) = steps.split_once("start 2\n").expect("it is started");
+        before.contains("write configuration and units on 2")
+    };
+    assert_eq!((writes(false), writes(true)), (false, true));
 }
