@@ -184,7 +184,7 @@ pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Fail
             return keep_group(root, name, gid);
         }
     }
-    // `groupdel` refuses the first group of a user, whom somebody else has then made.
+    // `groupdel` refuses the first group of a user, and that user is not ours.
     let is_first = group(root, name)
         .and_then(|gid| own_row(root, "passwd", 3, &gid.to_string()))
         .is_some();

@@ -55,15 +55,15 @@ pub(crate) async fn install(
     installation: &Installation<'_>,
 ) -> Result<Installed, HostError> {
     // A host gets nothing while the program itself cannot be had.
-    fetch(hosts, installation).await?;
+    let archive = fetch(hosts, installation).await?;
     let step = Installation {
         program: Program::Step,
         version: &version::STEP,
         ..*installation
     };
     let (main, step) = tokio::join!(
-        Box::pin(send(hosts, key, installation)),
-        Box::pin(send(hosts, key, &step))
+        Box::pin(send(hosts, key, installation, archive)),
+        Box::pin(async { send(hosts, key, &step, fetch(hosts, &step).await?).await })
     );
     let (main, step) = (main?, step?);
     Ok(Installed {
@@ -100,8 +100,8 @@ async fn send(
     hosts: &Hosts,
     key: &NodeKey,
     installation: &Installation<'_>,
+    (release, archive): (Release, Archive),
 ) -> Result<Installed, HostError> {
-    let (release, archive) = fetch(hosts, installation).await?;
     let programs = release
         .programs()
         .into_iter()

@@ -40,14 +40,18 @@ pub(super) fn split(desired: &Desired, observed: &Observed) -> Option<String> {
         .iter()
         .filter(|(_, other)| excludes(smallest, other));
     let others: Vec<String> = others.map(|(key, _)| desired.called(key)).collect();
+    let others = format!("{}, and both take writes", others.join(", "));
+    Some(separate(desired, observed, key, &others))
+}
+
+fn separate(desired: &Desired, observed: &Observed, key: &NodeKey, others: &str) -> String {
     let data = observed.located(desired, key).paths(key).data;
-    Some(format!(
-        "{} serves as a separate cluster from {}, and both take writes. Decide whose data counts, move that of the other \
-         side away, and apply: it joins anew. To give up {key}, run there `systemctl stop {} && mv {data} {data}.before`",
+    format!(
+        "{} serves as a separate cluster from {others}. Decide whose data counts, move that of the other side away, and \
+         apply: it joins anew. To give up {key}, run there `systemctl stop {} && mv {data} {data}.before`",
         desired.called(key),
-        others.join(", "),
         names::unit(&desired.name, key)
-    ))
+    )
 }
 
 /// The same while the larger side has no quorum, as when one of its hosts reboots. It may have the newer writes.
@@ -55,15 +59,12 @@ fn outnumbered(desired: &Desired, observed: &Observed) -> Option<String> {
     let keys = || desired.nodes.keys();
     let serving = keys().find(|key| observed.is_healthy(key))?;
     let other = keys().find(|key| observed.is_outdated(key))?;
-    let data = observed.located(desired, serving).paths(serving).data;
-    (observed.members()?.len() < quorum(desired.nodes.len())).then(|| format!(
-        "{} serves as a separate cluster from {}, which waits for its quorum and may have newer writes. Decide whose \
-         data counts, move that of the other side away, and apply: it joins anew. To give up {serving}, run there \
-         `systemctl stop {} && mv {data} {data}.before`",
-        desired.called(serving),
-        desired.called(other),
-        names::unit(&desired.name, serving)
-    ))
+    let others = format!(
+        "{}, which waits for its quorum and may have newer writes",
+        desired.called(other)
+    );
+    (observed.members()?.len() < quorum(desired.nodes.len()))
+        .then(|| separate(desired, observed, serving, &others))
 }
 
 /// The only member waits for a second voter that never started. etcd refuses such an addition in larger clusters.
