@@ -67,7 +67,11 @@ fn run(action: Action) -> Outcome {
             let text = bench::run(&home, runs.into(), parts)?.markdown();
             say!("{text}");
             if is_whole {
-                std::fs::write(repository::root().join("docs/performance.md"), text)?;
+                let page = repository::root().join("docs/performance.md");
+                // The sections below the table are written by people.
+                let before = std::fs::read_to_string(&page)?;
+                let below = before.find("\n## ").map_or("", |start| &before[start..]);
+                std::fs::write(page, text + below)?;
             }
             Ok(ExitCode::SUCCESS)
         }
