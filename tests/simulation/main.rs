@@ -52,7 +52,7 @@ fn a_cluster_survives_whatever_happens() {
 #[test]
 fn lives_that_once_failed_end_well() {
     for seed in [
-        516, 562, 814, 1237, 1545, 1574, 2174, 2367, 2644, 2769, 4707, 5119, 5456, 5909,
+        516, 562, 814, 1237, 1545, 1574, 2174, 2367, 2644, 2769, 1107, 4707, 5119, 5456, 5909, 9926,
     ] {
         cluster::live(seed).unwrap_or_else(|why| panic!("{why}"));
     }

@@ -153,21 +153,13 @@ impl Notes {
     /// What the host of a node writes down next.
     pub fn manifest(&self, desired: &Desired, key: &NodeKey, note: Note) -> Manifest {
         let mut noted = self.0.get(key).cloned().unwrap_or_default();
-        // No member is started in the middle of a restore from a backup: such a mark is of one that was replaced.
-        noted
-            .restored
-            .take_if(|mark| note == Note::Started && !mark.is_done && !mark.is_of_survivor());
-        if noted.restored.is_none() {
-            // A member that joined has the data of the others. If they all go one day, it must not be replaced again.
-            let of_others = self.0.values().filter_map(|other| other.restored.clone());
-            noted.restored = of_others.into_iter().find(|restored| restored.is_done);
-        }
         match note {
             Note::Nothing => {}
             Note::OwesRestart => noted.started_with.clear(),
             Note::Started => {
                 noted.started_with = fingerprint(desired, key, &desired.nodes[key]);
                 noted.former_origin = noted.origin.take().or(noted.former_origin);
+                noted.restored = self.restored_at_start(desired, noted.restored);
             }
             Note::Bootstrapped => noted.bootstrapped = true,
             Note::Restored(restored) => noted.restored = Some(restored),
@@ -181,6 +173,20 @@ impl Notes {
             }
         }
         Manifest::new(desired, key, &noted)
+    }
+
+    /// The restore that the data of a member is from when it is started; `own` is what its host had written down.
+    fn restored_at_start(&self, desired: &Desired, own: Option<Restored>) -> Option<Restored> {
+        // No member is started in the middle of a restore from a backup: such a mark is of one that was replaced.
+        let own = own.filter(|mark| mark.is_done || mark.is_of_survivor());
+        // A member that joins has the data of the others. If they all go one day, it must not be replaced again.
+        let marks = self.0.values().filter_map(|other| other.restored.as_ref());
+        let mut done = marks.filter(|mark| mark.is_done);
+        let is_wanted = |mark: &&Restored| {
+            mark.trigger.is_some() && mark.trigger.as_deref() == desired.restore_trigger()
+        };
+        let wanted = done.clone().find(is_wanted).cloned();
+        wanted.or(own).or_else(|| done.next().cloned())
     }
 
     /// The member that another tool runs on the host of a node.
@@ -240,8 +246,9 @@ pub fn speaker<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd_cluster::fixture::{
-        desired, host_mut, key, lose, lose_data, observed, silence, stop,
+    use crate::etcd_cluster::{
+        Restore,
+        fixture::{desired, host_mut, key, lose, lose_data, observed, silence, stop},
     };
 
     fn run(announced: Option<&[&str]>) -> Run {
@@ -322,5 +329,32 @@ mod tests {
             started.started_with,
             fingerprint(&desired, &one, &desired.nodes[&one])
         );
+    }
+
+    #[test]
+    fn a_member_has_the_restore_of_the_others_from_its_start_on() {
+        let restore = |trigger: &str| Restore {
+            trigger: Some(trigger.to_owned()),
+            ..Restore::default()
+        };
+        let desired = Desired {
+            restore: Some(restore("new")),
+            ..desired(3)
+        };
+        let mut notes = Notes::default();
+        for (node, trigger) in [("1", "new"), ("2", "old")] {
+            let done = Restored {
+                is_done: true,
+                ..Restored::begin(Some(&restore(trigger)), "a.db".to_owned(), 0)
+            };
+            let manifest = notes.manifest(&desired, &key(node), Note::Restored(done));
+            notes.wrote(&key(node), &manifest);
+        }
+        let trigger = |node, note| notes.manifest(&desired, &key(node), note).restored?.trigger;
+        // A host that was wiped in the middle of the restore still has to get the backup.
+        assert_eq!(trigger("3", Note::Nothing), None);
+        for node in ["2", "3"] {
+            assert_eq!(trigger(node, Note::Started).as_deref(), Some("new"));
+        }
     }
 }
