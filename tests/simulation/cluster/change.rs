@@ -1,6 +1,6 @@
 //! What people change in a configuration of a cluster that runs: its version, its nodes, and where they listen.
 
-use planner::{etcd_cluster::Desired, name::NodeKey};
+use planner::{etcd_cluster::Desired, name::NodeKey, on_hosts::OnHosts as _};
 use semver::Version;
 
 use super::world::{Host, World, addresses};
@@ -34,7 +34,12 @@ impl World {
             return "the nodes were changed already";
         }
         let keys: Vec<NodeKey> = self.desired.nodes.keys().cloned().collect();
+        // The nodes may have been changed while the last apply ran, and the plan refuses two exchanges at once.
+        let exchanges = self.applied.as_ref().is_some_and(|applied| {
+            !applied.leaving(&self.desired).is_empty() && !self.desired.joining(applied).is_empty()
+        });
         let what = match self.random.below(4) {
+            2 | 3 if exchanges => return "a node is being exchanged already",
             0 => {
                 // Never two members: what is pending could not be done any more.
                 let count = if keys.len() == 1 { 2 } else { 1 };
