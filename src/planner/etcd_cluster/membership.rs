@@ -56,6 +56,11 @@ fn is_named(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
         || former.is_some_and(|former| member.peer_urls.contains(&former.peer_url))
 }
 
+fn is_former(desired: &Desired, member: &MemberFact) -> bool {
+    let mut former = desired.former.iter();
+    former.any(|former| member.peer_urls.contains(&former.peer_url))
+}
+
 /// Former members that are still in the member list, each with its entry.
 pub(super) fn listed_former<'a>(
     desired: &'a Desired,
@@ -81,10 +86,8 @@ pub(crate) fn unknown_members<'a>(
         .into_iter()
         .flatten()
         .filter(|member| {
-            let mut former = desired.former.iter();
-            let is_former = former.any(|former| member.peer_urls.contains(&former.peer_url));
             let mut nodes = desired.nodes.keys();
-            !is_former && !nodes.any(|key| is_of(desired, observed, key, member))
+            !is_former(desired, member) && !nodes.any(|key| is_of(desired, observed, key, member))
         })
         .collect()
 }
@@ -105,9 +108,10 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
     let answers = observed
         .member(key)
         .is_some_and(|etcd| etcd.member_id == member.id);
-    // A note outlives the member that it was of.
+    // A note stays when its node has another member by now, or is about to get one on another host.
     let mut listed = observed.members().into_iter().flatten();
-    let is_noted = !listed.any(|other| is_named(desired, key, other))
+    let is_noted = !is_former(desired, member)
+        && !listed.any(|other| is_named(desired, key, other))
         && member
             .peer_urls
             .iter()

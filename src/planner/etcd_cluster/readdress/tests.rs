@@ -324,3 +324,16 @@ fn without_a_quorum_a_member_starts_where_the_list_has_it() {
     };
     assert_eq!((writes(false), writes(true)), (false, true));
 }
+
+#[test]
+fn a_member_that_got_another_port_is_not_taken_for_its_successor() {
+    let (before, mut seen) = changed(other_ports);
+    note(&before, &mut seen, "2");
+    enter(&before, &mut seen, "2");
+    let mut wanted = before.clone();
+    wanted
+        .nodes
+        .insert(key("2"), desired(4).nodes[&key("4")].clone());
+    *host_mut(&mut seen, "2") = bare(&wanted, &key("2"));
+    assert_eq!(stands(&wanted.succeeding(&before), &seen, "2"), "absent");
+}
