@@ -34,8 +34,13 @@ pub(super) fn go_on_alone(
     let others = || desired.nodes.keys().filter(|key| *key != node);
     let may_return =
         |key: &&NodeKey| has_data(key) || (observed.host(key).is_none() && !restore.is_gone(key));
-    let mut returning: Vec<String> = others()
-        .filter(may_return)
+    let returning: Vec<&NodeKey> = others().filter(may_return).collect();
+    let new = returning
+        .iter()
+        .filter(|key| desired.new_nodes.contains(key))
+        .count();
+    let mut returning: Vec<String> = returning
+        .into_iter()
         .map(|key| desired.called(key))
         .collect();
     // Those that the configuration has no place for any more may be back with their data too.
@@ -46,8 +51,11 @@ pub(super) fn go_on_alone(
     returning.extend(former.map(|former| format!("{} ({})", former.key, former.host)));
     let removed = desired.former.iter();
     let removed = removed.filter(|former| !desired.nodes.contains_key(&former.key));
-    // Those that return know the cluster as it was.
     let voters = desired.nodes.len() + removed.count() - desired.new_nodes.len();
+    // Those that return know the cluster as it was, or with new nodes that an earlier apply has let join.
+    let is_quorum = |others: usize, voters| others > 0 && others + 1 >= quorum(voters);
+    let may_serve =
+        is_quorum(returning.len() - new, voters) || is_quorum(returning.len(), voters + new);
     if !is_begun && observed.members().is_some() {
         let why = "the cluster has a quorum, so no member needs to go on alone: take the block restore away";
         plan.blocked.push(why.to_owned());
@@ -59,7 +67,7 @@ pub(super) fn go_on_alone(
         }
         return plan;
     }
-    if !is_begun && !returning.is_empty() && returning.len() + 1 >= quorum(voters) {
+    if !is_begun && may_serve {
         plan.blocked.push(format!(
             "{} may come back with data, and would be a quorum with {}: bring them back, or name those whose hosts are lost \
              for good in restore.gone_nodes",
@@ -243,6 +251,23 @@ mod tests {
         assert!(
             returning.starts_with("2 (10.0.1.12), 3 (10.0.1.13) may come back"),
             "{returning}"
+        );
+    }
+
+    #[test]
+    fn a_growth_that_was_cut_off_does_not_bar_the_way_out() {
+        let mut seen = observed(&desired(5));
+        without_quorum(&mut seen);
+        for node in ["2", "3", "5"] {
+            lose(&mut seen, node);
+        }
+        let wanted = Desired {
+            nodes: desired(5).nodes,
+            ..wanted("member:1", &["2", "3", "5"])
+        };
+        assert_eq!(
+            plan(&wanted.succeeding(&desired(3)), &seen).blocked,
+            [""; 0]
         );
     }
 }
