@@ -7,12 +7,14 @@ use host::proto::ObserveRequest;
 use planner::{
     check::Stage,
     etcd_cluster::{
-        self as cluster, Desired, Observed, Registered, View, begun_with, leftovers, scope_of,
+        self as cluster, Desired, Observed, Registered, View, begun_with, leftovers, names,
+        scope_of,
     },
     facts::Fact,
     name::NodeKey,
     on_hosts::OnHosts as _,
 };
+use semver::Version;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::{certify, observe, restore};
@@ -196,8 +198,14 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
         .collect();
     let path = cluster::path(desired, &Observed::of(facts.clone()));
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
+    // A cluster that is not well first gets well with the version that it has.
+    let is_needed = |version: &Version| {
+        let program = format!("{}/etcd", names::programs(version));
+        let mut hosts = facts.values().filter_map(Fact::known);
+        *version == desired.version || hosts.any(|host| !host.files.contains_key(&program))
+    };
     let mut releases = Vec::new();
-    for version in path {
+    for version in path.into_iter().filter(is_needed) {
         releases.extend(seen.iter().map(|architecture| Release {
             program: Program::Etcd,
             version: version.clone(),

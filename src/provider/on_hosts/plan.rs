@@ -236,8 +236,8 @@ fn guard<D: OnHosts>(
          {count} members it can lose {spare}. Nothing was changed.\nHint: Change the image or setting of one machine \
          at a time, and apply without -target, which skips this check. \
          If machines are only added, apply with -target=MACHINES first, unless that \
-         plan destroys one. To shrink the cluster or to move it, unset machine on those nodes and apply; change the nodes and \
-         apply; destroy their former machines last.",
+         plan destroys one. To shrink the cluster or to move it, unset machine on those nodes and apply; change the nodes, with \
+         the ids of new machines, and apply; destroy their former machines last.",
         uncertain.join(", "),
     );
     diagnostics.push(Diagnostic::error(summary, detail).at(Path::attribute("nodes")));
