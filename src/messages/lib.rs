@@ -4,6 +4,7 @@
 
 #![expect(
     missing_docs,
+    clippy::allow_attributes_without_reason,
     clippy::pedantic,
     reason = "generated; the comments are in proto/node.proto"
 )]
