@@ -102,7 +102,7 @@ pub(crate) async fn grow_slowly(core: &mut Core, minutes: i64) -> Result<usize, 
     });
     let ended = core.apply(None).await;
     with(core, |world| {
-        world.note(format!("the apply ends: {ended:?}"))
+        world.note(format!("the apply ends: {ended:?}"));
     });
     is_whole(core)?;
     Ok(with(core, |world| world.list.len()) - before)
