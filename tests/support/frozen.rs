@@ -28,11 +28,11 @@ pub fn keep(directory: &Path, hosts: &[Host]) -> Result<(), Box<dyn Error>> {
         let file = format!("state/{}-{release}.json", name.as_str().unwrap_or_default());
         fs::write(fixtures.join(file), format!("{copy:#}\n"))?;
     }
+    // Programs of the lab are its own builds. A test later in the same run reads each state with these.
+    let sums =
+        lab::archive::sha256sums(&Home::open()?).map_or(Ok(String::new()), fs::read_to_string)?;
+    fs::write(fixtures.join(format!("SHA256SUMS-{release}")), sums)?;
     if let Some(host) = hosts.first() {
-        // Programs of the lab are its own builds.
-        let sums = lab::archive::sha256sums(&Home::open()?)
-            .map_or(Ok(String::new()), fs::read_to_string)?;
-        fs::write(fixtures.join(format!("SHA256SUMS-{release}")), sums)?;
         let ledger = host.root_text(&["cat", "/var/lib/etcd-node/ledger.json"])?;
         fs::write(
             fixtures.join(format!("ledger/{release}.json")),
