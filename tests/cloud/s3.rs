@@ -76,7 +76,10 @@ impl Objects {
             "UploadPart" => {
                 let number = query("partNumber").parse().unwrap_or_default();
                 let confirmed = checksum(&request.body);
-                let parts = self.uploads.entry(upload).or_default();
+                // A part that was stalled may arrive after the upload was aborted.
+                let Some(parts) = self.uploads.get_mut(&upload) else {
+                    return error(404, "NoSuchUpload");
+                };
                 parts.insert(number, request.body);
                 Reply::new(200, "")
                     .with("etag", format!("\"{number}\""))
