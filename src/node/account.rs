@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use planner::system_user;
+use formats::system_user;
 
 use crate::{
     failure::Failed,

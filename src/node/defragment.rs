@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use planner::etcd_cluster::{Placed, names, placed};
+use formats::member::{self, Placed, placed};
 use tokio::task::spawn_blocking;
 
 use crate::{
@@ -42,7 +42,7 @@ pub async fn run(configuration: &str) -> Result<String, String> {
         &log::Line {
             operator: "timer",
             call: "defragment",
-            owner: &names::owner(&placed.cluster),
+            owner: &member::owner(&placed.cluster),
             subject: &placed.member,
             outcome: said,
         },
@@ -64,7 +64,7 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
         return Ok(why);
     }
     // A change of the cluster has this lock on all its hosts.
-    let (at, name) = (root.clone(), names::owner(&placed.cluster));
+    let (at, name) = (root.clone(), member::owner(&placed.cluster));
     let taken = spawn_blocking(move || lock::take(&at, &name, "defragmentation", Duration::ZERO));
     let _lock = match taken.await.map_err(|error| error.to_string())? {
         Ok(lock) => lock,

@@ -16,8 +16,8 @@ use std::{
     time::Duration,
 };
 
+use formats::issuer::{IssuerFile, name_of_ca};
 use futures::{StreamExt as _, stream::FuturesUnordered};
-use planner::issuer::{IssuerFile, name_of_ca};
 use serde::{Deserialize, Serialize};
 
 mod proof;

@@ -5,7 +5,7 @@
 
 use std::{fs, io, os::unix::fs::MetadataExt, path::Path, time::Duration};
 
-use planner::etcd_cluster::names;
+use formats::member;
 
 use crate::{
     account,
@@ -136,10 +136,10 @@ fn refuse_others(root: &Root, request: &TakeOverRequest, path: &str) -> Result<(
 /// What would fail only after the member was stopped, or would move the data of another etcd.
 fn check_stop(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let TakeOverRequest { unit, from, .. } = request;
-    if from != names::HOME
-        && let Ok(home) = fs::symlink_metadata(root.at(names::HOME))
+    if from != member::HOME
+        && let Ok(home) = fs::symlink_metadata(root.at(member::HOME))
     {
-        ensure::refuse_data_of_others(root, names::HOME, &home)?;
+        ensure::refuse_data_of_others(root, member::HOME, &home)?;
     }
     let Ok(data) = fs::symlink_metadata(root.at(from).join(MEMBER)) else {
         return Ok(());

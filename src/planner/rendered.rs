@@ -1,6 +1,6 @@
 //! Files for a host, ready to be written.
 
-use sha2::{Digest, Sha256};
+pub use formats::digest::sha256;
 
 /// One file with everything that writing it needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,9 +50,4 @@ impl RenderedFile {
 /// Path of the file of a unit.
 pub fn unit_path(name: &str) -> String {
     format!("/etc/systemd/system/{name}")
-}
-
-/// SHA-256, lower-case hex.
-pub fn sha256(bytes: &[u8]) -> String {
-    hex::encode(Sha256::digest(bytes))
 }

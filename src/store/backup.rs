@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use planner::backup::{BackupName, Credentials, Encryption, Manifest, Sealed};
+use formats::backup::{BackupName, Credentials, Encryption, Manifest, Sealed};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{

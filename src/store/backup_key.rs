@@ -1,7 +1,7 @@
 //! Keys of KMS that guard backups: making them, looking after them, and taking them back.
 
 use aws_sdk_kms::operation::describe_key::DescribeKeyError;
-use planner::backup::{BackupKey, SeenKey};
+use formats::backup::{BackupKey, SeenKey};
 
 use crate::{
     error::{Error, Kind},

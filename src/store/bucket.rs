@@ -11,7 +11,7 @@ use aws_sdk_s3::{
 };
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
 use base64::{Engine, prelude::BASE64_STANDARD};
-use planner::backup::{Credentials, Listed, S3};
+use formats::backup::{Credentials, Listed, S3};
 use tokio::sync::mpsc;
 
 use crate::{

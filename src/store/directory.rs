@@ -8,7 +8,7 @@ use std::{
     time::UNIX_EPOCH,
 };
 
-use planner::backup::{Listed, UNFINISHED};
+use formats::backup::{Listed, UNFINISHED};
 
 use crate::error::{Error, Kind};
 

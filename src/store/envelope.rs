@@ -80,7 +80,7 @@ mod tests {
             access_key_id: "ops".to_owned(),
             secret_access_key: "secret".to_owned(),
         };
-        let settings = planner::backup::Kms::of("", Some(cloud.endpoint()), None);
+        let settings = formats::backup::Kms::of("", Some(cloud.endpoint()), None);
         let kms = Kms::open(&settings, Some(&credentials))
             .await
             .expect("a client");

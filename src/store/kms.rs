@@ -8,7 +8,7 @@ use aws_config::{
 };
 use aws_sdk_kms::{Client, primitives::Blob};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use planner::backup::{Credentials, Kms as Settings};
+use formats::backup::{Credentials, Kms as Settings};
 
 use crate::{
     bucket::settings,

@@ -22,6 +22,6 @@ pub use checked::{Checked, Content};
 pub use directory::{Directory, File};
 pub use envelope::open_envelope;
 pub use error::{Error, Kind, chain};
+pub use formats::backup::Credentials;
 pub use kms::{Guarded, Kms, default_region};
-pub use planner::backup::Credentials;
 pub use sealed::{InvalidRecipient, Opened, Pieces, Transient, check_recipients, seal};

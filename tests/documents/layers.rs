@@ -9,7 +9,8 @@ use std::{
 use crate::root;
 
 /// Source of a crate, and the module in it whose children are in layers.
-const LAYERED: [(&str, &str); 4] = [
+const LAYERED: [(&str, &str); 5] = [
+    ("src/formats", ""),
     ("src/node", ""),
     ("src/planner", ""),
     ("src/planner", "etcd_cluster"),

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use aws_lc_rs::digest::{SHA256, digest};
-use planner::backup::{Job, Manifest, Secrets, folder};
+use formats::backup::{Job, Manifest, Secrets, folder};
 use store::Places;
 use tokio::sync::mpsc;
 

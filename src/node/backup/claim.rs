@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use planner::backup::{BackupName, CLAIMS, Job, complete};
+use formats::backup::{BackupName, CLAIMS, Job, complete};
 use store::{Bucket, Created, Error};
 use tokio::time::{Instant, sleep};
 
@@ -71,7 +71,7 @@ async fn claim(
         let files = bucket.list(&day).await?;
         let files: Vec<_> = files
             .into_iter()
-            .map(|file| planner::backup::Listed {
+            .map(|file| formats::backup::Listed {
                 path: format!("{}{}", self::day(minute_s), file.path),
                 ..file
             })
@@ -146,7 +146,7 @@ fn day(at_s: i64) -> String {
 #[cfg(test)]
 mod tests {
     use cloud::Cloud;
-    use planner::backup::{Encryption, JOB_FORMAT, Retention, S3, Tls};
+    use formats::backup::{Encryption, JOB_FORMAT, Retention, S3, Tls};
     use store::Credentials;
 
     use super::*;
@@ -159,14 +159,14 @@ mod tests {
     }
 
     fn job(node: &str) -> Job {
-        let name = |text| planner::name::Name::parse(text).expect("a name");
+        let name = |text| formats::name::Name::parse(text).expect("a name");
         Job {
             format: JOB_FORMAT,
             name: name("hourly"),
             cluster: name("k8s"),
             cluster_id: "0123456789abcdef".to_owned(),
             client_name: String::new(),
-            node: planner::name::NodeKey::parse(node).expect("a key"),
+            node: formats::name::NodeKey::parse(node).expect("a key"),
             order: 0,
             members: Vec::new(),
             server_name: String::new(),

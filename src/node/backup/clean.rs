@@ -1,6 +1,6 @@
 //! Deletes expired backups. A backup is good without that, so each function gives a warning instead of an error.
 
-use planner::backup::{Job, Listed, Owner, Secrets, expired, folder};
+use formats::backup::{Job, Listed, Owner, Secrets, expired, folder};
 use store::{Bucket, Error};
 
 use super::{report, run};

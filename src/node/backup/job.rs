@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use planner::{
+use formats::{
     backup::{JOB_FORMAT, Job, Secrets, log_file, metrics_file, record_file},
     name::Name,
 };
@@ -16,7 +16,7 @@ use crate::{
 
 /// What to do, and what to log in with.
 pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
-    let path = planner::backup::job_file(name);
+    let path = formats::backup::job_file(name);
     let job: Option<Job> = record::read(&root.at(&path), JOB_FORMAT)?;
     let job = job.ok_or_else(|| {
         Failed::new(
@@ -65,8 +65,8 @@ pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
 }
 
 /// The record of runs, for the provider.
-pub(super) fn load_record(root: &Root, name: &Name) -> planner::backup::Record {
-    let read = record::read(&root.at(&record_file(name)), planner::backup::RECORD_FORMAT);
+pub(super) fn load_record(root: &Root, name: &Name) -> formats::backup::Record {
+    let read = record::read(&root.at(&record_file(name)), formats::backup::RECORD_FORMAT);
     read.ok().flatten().unwrap_or_default()
 }
 
@@ -83,7 +83,7 @@ pub(super) fn must_prove(root: &Root, job: &Job) -> bool {
 pub(super) fn save_record(
     root: &Root,
     name: &Name,
-    record: &planner::backup::Record,
+    record: &formats::backup::Record,
 ) -> Result<(), Failed> {
     debug_assert_eq!(root_ids().uid, rustix::process::geteuid().as_raw());
     record::write(&root.at(&record_file(name)), record)

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use planner::backup::{Job, Record, metrics_file};
+use formats::backup::{Job, Record, metrics_file};
 
 use crate::{atomic, failure::Failed, record::root_ids, root::Root};
 

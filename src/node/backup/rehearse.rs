@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use planner::{
+use formats::{
     backup::{BackupName, Encryption, Job, Manifest, Sealed, Secrets, complete, folder},
     name::Name,
 };

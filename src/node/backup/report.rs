@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use planner::{
+use formats::{
     backup::{Job, RECORD_FORMAT, Record, Secrets, log_file},
     name::Name,
 };

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use planner::{
+use formats::{
     backup::{BackupName, Credentials, Job, Manifest, Secrets, folder},
     name::Name,
 };

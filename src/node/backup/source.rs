@@ -1,7 +1,7 @@
 //! Which member a snapshot is read from.
 
+use formats::backup::Job;
 use futures::future::join_all;
-use planner::backup::Job;
 
 use super::limits;
 use crate::{

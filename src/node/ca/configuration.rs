@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use planner::issuer::is_name_of_ca;
+use formats::issuer::is_name_of_ca;
 use rcgen::KeyPair;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};

@@ -3,7 +3,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use planner::etcd_step_ca::user;
+use formats::ca::user;
 use rcgen::KeyPair;
 
 use super::{

@@ -5,10 +5,10 @@
 
 use std::io::{self, Read};
 
-use planner::{
-    etcd_cluster::{Role, common_name},
-    etcd_step_ca::{self, Manifest},
+use formats::{
+    ca::{self, Manifest},
     name::Name,
+    role::{Role, common_name},
 };
 
 use super::{register::Register, short_lived, sign::refuse_standby};
@@ -36,7 +36,7 @@ pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
     let line = log::Line {
         operator: &std::env::var("SUDO_USER").unwrap_or_else(|_| "root".to_owned()),
         call: "issue",
-        owner: &etcd_step_ca::owner(&ca),
+        owner: &ca::owner(&ca),
         subject: cluster.as_str(),
         outcome: &format!("issued {}", x509::fingerprint(&chain)),
     };
@@ -50,7 +50,7 @@ pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
 
 fn issue(root: &Root, cluster: &Name, ca: &Name, csr_pem: String) -> Result<String, Failed> {
     let ledger = Ledger::load(root)?;
-    let owner = ledger.owners.get(&etcd_step_ca::owner(ca));
+    let owner = ledger.owners.get(&ca::owner(ca));
     let manifest = owner
         .and_then(|owner| Manifest::parse(&owner.manifest))
         .ok_or_else(|| {
@@ -59,7 +59,7 @@ fn issue(root: &Root, cluster: &Name, ca: &Name, csr_pem: String) -> Result<Stri
         })?;
     let instance = manifest.instance.as_deref().map(Name::parse).transpose();
     let instance = instance.map_err(|error| Failed::invalid(ca.as_str(), error.to_string()))?;
-    let directory = etcd_step_ca::directory(instance.as_ref());
+    let directory = ca::directory(instance.as_ref());
     refuse_standby(root, &directory)?;
     let place = root.wanted(&directory)?;
     let client_name = Register::load(&place)?

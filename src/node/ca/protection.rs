@@ -9,7 +9,7 @@ use std::{
     path::Path,
 };
 
-use planner::etcd_step_ca::user;
+use formats::ca::user;
 
 use super::{CONFIGURATION, INTERMEDIATE, PROVISIONER_KEY, ROOT};
 use crate::{account, atomic, failure::Failed, ids::Ids, record, root::Root};

@@ -1,7 +1,7 @@
 //! The check of a request for a certificate: exactly the names that were announced, and none that
 //! belongs to another cluster.
 
-use planner::etcd_cluster::may_have;
+use formats::role::may_have;
 use x509_parser::{
     certification_request::X509CertificationRequest, extensions::ParsedExtension, pem::Pem,
     prelude::FromDer,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use planner::etcd_step_ca::Manifest;
+use formats::ca::Manifest;
 use rcgen::KeyPair;
 use reqwest::StatusCode;
 use serde::Deserialize;

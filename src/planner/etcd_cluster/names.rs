@@ -1,13 +1,13 @@
 //! Names and paths of a cluster on a host, as today's users have them.
 
+pub use formats::member::{HOME, owner};
+
 use crate::{
     access::PUBLIC,
     name::{Name, NodeKey},
     system_user, version,
 };
 
-/// Where etcd's own directories lie.
-pub const HOME: &str = "/var/lib/etcd";
 /// Certificates and keys of members.
 pub const TLS: &str = "/etc/etcd/ssl";
 /// Directories that members share, with their modes. Their service passes them and they are root's: no
@@ -65,11 +65,6 @@ pub fn certificate_stem(cluster: &Name, key: &NodeKey, role: &str) -> String {
 /// Stem of the renewal timer and service of a role.
 pub fn renewal(cluster: &Name, role: &str) -> String {
     format!("step-renew-{cluster}-{role}")
-}
-
-/// Owner in the ledger.
-pub fn owner(cluster: &Name) -> String {
-    format!("etcd_cluster/{cluster}")
 }
 
 /// Directory of the programs of a version.

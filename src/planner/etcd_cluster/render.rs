@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
+pub(crate) use formats::member::parse;
+
 use super::{
     Disks,
     certificate::admitted,
@@ -153,29 +155,6 @@ pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
         let _ = writeln!(text, "{name}={value}");
     }
     sha256(text.as_bytes())
-}
-
-/// The options in a file that was written here, or edited by hand.
-pub(crate) fn parse(text: &str) -> BTreeMap<String, String> {
-    let mut options = BTreeMap::new();
-    let mut block = String::new();
-    for line in text
-        .lines()
-        .filter(|line| !line.trim_start().starts_with('#'))
-    {
-        let Some((name, value)) = line.split_once(':') else {
-            continue;
-        };
-        let (nested, name, value) = (name.starts_with(' '), name.trim(), value.trim());
-        if value.is_empty() {
-            name.clone_into(&mut block);
-        } else if nested {
-            options.insert(format!("{block}.{name}"), value.to_owned());
-        } else {
-            options.insert(name.to_owned(), value.to_owned());
-        }
-    }
-    options
 }
 
 fn line(text: &mut String, name: &str, value: &str) {

@@ -1,7 +1,7 @@
 use aws_lc_rs::digest::{SHA256, digest};
 use cloud::{Cloud, Fault};
+use formats::backup::{S3, complete};
 use futures::future::join_all;
-use planner::backup::{S3, complete};
 
 use super::*;
 
@@ -236,7 +236,7 @@ async fn a_key_service_guards_what_opens_a_backup() {
         folder: "",
         directory: Some(&directory),
     };
-    let settings = planner::backup::Kms::of("alias/backups", Some(cloud.endpoint()), None);
+    let settings = formats::backup::Kms::of("alias/backups", Some(cloud.endpoint()), None);
     let credentials = Credentials {
         access_key_id: "ops".to_owned(),
         secret_access_key: "secret".to_owned(),

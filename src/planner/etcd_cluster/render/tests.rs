@@ -198,3 +198,22 @@ fn a_new_member_that_waits_for_a_backup_cannot_start_empty() {
     cluster.restore = Some(crate::etcd_cluster::Restore::default());
     assert!(unit(&cluster, &key("1"), Phase::New).contains("AssertPathExists"));
 }
+
+#[test]
+fn a_host_finds_its_member_by_the_configuration_file() {
+    use formats::member::placed;
+
+    use crate::etcd_cluster::{Role, admitted, names};
+
+    let desired = desired(3);
+    let (key, node) = desired.nodes.iter().next().expect("a node");
+    let files = files(&desired, key, node, Phase::Existing);
+    let found = placed(&files[0].content).expect("a member");
+    assert_eq!(found.endpoint, desired.local_endpoint(node));
+    assert_eq!(found.cluster, desired.name);
+    assert_eq!(found.ca_path, desired.trusted_path());
+    assert_eq!(found.server_name, admitted(&desired, Role::Server));
+    let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    assert_eq!(found.client_stem, stem);
+    assert_eq!(placed("name: default\n"), None);
+}

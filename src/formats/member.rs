@@ -1,7 +1,39 @@
-//! How a host reaches its own member, by the configuration file that we wrote for it.
+//! A member on its host: its directory, its owner in the ledger, and its configuration file.
 
-use super::{render::parse, role::server_name};
-use crate::name::Name;
+use std::collections::BTreeMap;
+
+use crate::{name::Name, role::server_name};
+
+/// Where etcd's own directories lie.
+pub const HOME: &str = "/var/lib/etcd";
+
+/// Owner in the ledger.
+pub fn owner(cluster: &Name) -> String {
+    format!("etcd_cluster/{cluster}")
+}
+
+/// The options in a file that was written here, or edited by hand.
+pub fn parse(text: &str) -> BTreeMap<String, String> {
+    let mut options = BTreeMap::new();
+    let mut block = String::new();
+    for line in text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'))
+    {
+        let Some((name, value)) = line.split_once(':') else {
+            continue;
+        };
+        let (nested, name, value) = (name.starts_with(' '), name.trim(), value.trim());
+        if value.is_empty() {
+            name.clone_into(&mut block);
+        } else if nested {
+            options.insert(format!("{block}.{name}"), value.to_owned());
+        } else {
+            options.insert(name.to_owned(), value.to_owned());
+        }
+    }
+    options
+}
 
 /// A member as its host reaches it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,25 +69,4 @@ pub fn placed(configuration: &str) -> Option<Placed> {
         server_name: server_name(&client_name),
         member,
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::etcd_cluster::{Role, admitted, fixture::desired, names, render};
-
-    #[test]
-    fn a_host_finds_its_member_by_the_configuration_file() {
-        let desired = desired(3);
-        let (key, node) = desired.nodes.iter().next().expect("a node");
-        let files = render::files(&desired, key, node, render::Phase::Existing);
-        let placed = placed(&files[0].content).expect("a member");
-        assert_eq!(placed.endpoint, desired.local_endpoint(node));
-        assert_eq!(placed.cluster, desired.name);
-        assert_eq!(placed.ca_path, desired.trusted_path());
-        assert_eq!(placed.server_name, admitted(&desired, Role::Server));
-        let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
-        assert_eq!(placed.client_stem, stem);
-        assert_eq!(super::placed("name: default\n"), None);
-    }
 }

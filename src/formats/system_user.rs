@@ -1,9 +1,9 @@
 //! Names of system users and groups, as `useradd(8)` takes them.
 
-use crate::{problem::Problems, rendered::sha256};
+use crate::{digest::sha256, problem::Problems};
 
 /// Longest name.
-pub(crate) const LONGEST: usize = 32;
+pub const LONGEST: usize = 32;
 
 /// Whether a user or group can have this name.
 pub fn is_name(text: &str) -> bool {
@@ -14,7 +14,7 @@ pub fn is_name(text: &str) -> bool {
 }
 
 /// `name`, or its beginning and a hash of all of it if it is too long.
-pub(crate) fn shortened(name: String) -> String {
+pub fn shortened(name: String) -> String {
     if name.len() <= LONGEST {
         return name;
     }
@@ -24,7 +24,7 @@ pub(crate) fn shortened(name: String) -> String {
 }
 
 /// Refuses what is no name of a user, and root.
-pub(crate) fn check(user: &str, problems: &mut Problems) {
+pub fn check(user: &str, problems: &mut Problems) {
     if !is_name(user) {
         problems.error(
             &["user"],
@@ -40,5 +40,5 @@ pub(crate) fn check(user: &str, problems: &mut Problems) {
 }
 
 /// Why nothing runs as root.
-pub(crate) const OWNS_ALL: &str = "A break-in into one would give away the host. Leave `user` out, or name a \
+pub const OWNS_ALL: &str = "A break-in into one would give away the host. Leave `user` out, or name a \
                                    user that nothing else has.";

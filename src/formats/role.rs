@@ -43,7 +43,7 @@ impl fmt::Display for Role {
 const ROLES: &str = ".etcd.internal";
 
 /// Whether a name is below `etcd.internal`, where names grant access.
-pub(crate) fn is_reserved(name: &str) -> bool {
+pub fn is_reserved(name: &str) -> bool {
     format!(".{}", name.to_ascii_lowercase().trim_end_matches('.')).ends_with(ROLES)
 }
 
@@ -75,13 +75,13 @@ pub fn may_have(cluster: &str, name: &str) -> bool {
 }
 
 /// Whether a text is what only one creation has in its names: 16 hexadecimal digits, such as its uid.
-pub(super) fn is_scope(text: &str) -> bool {
+pub fn is_scope(text: &str) -> bool {
     let digit = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
     text.len() == 16 && text.bytes().all(digit)
 }
 
 /// The name in the server certificates of a cluster whose members look for `client_name` in those of clients.
-pub(super) fn server_name(client_name: &str) -> String {
+pub fn server_name(client_name: &str) -> String {
     let [client, server] = [Role::Client, Role::Server].map(|role| format!(".{role}{ROLES}"));
     client_name.replace(&client, &server)
 }

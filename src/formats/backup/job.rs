@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    digest::sha256,
     name::{Name, NodeKey},
-    rendered::sha256,
 };
 
 /// Format of jobs that this build writes.

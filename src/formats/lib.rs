@@ -1,0 +1,14 @@
+//! Names and file formats that the planner and the helper share.
+//!
+//! The helper depends on this crate and not on the planner, so a change to the planner does not rebuild it. Like the
+//! planner, this crate must never do I/O, read a clock, draw randomness, log, or be async.
+
+pub mod backup;
+pub mod ca;
+pub mod digest;
+pub mod issuer;
+pub mod member;
+pub mod name;
+pub mod problem;
+pub mod role;
+pub mod system_user;
