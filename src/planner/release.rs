@@ -138,7 +138,7 @@ impl Release {
             Program::Etcd => ["etcd", "etcdctl", "etcdutl"]
                 .map(|name| (format!("etcd-v{version}-linux-{architecture}/{name}"), name))
                 .to_vec(),
-            Program::StepCa => vec![(format!("step-ca_{version}/step-ca"), "step-ca")],
+            Program::StepCa => vec![("step-ca".to_owned(), "step-ca")],
             Program::Step => vec![(format!("step_{version}/bin/step"), "step")],
         }
     }

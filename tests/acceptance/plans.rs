@@ -42,8 +42,8 @@ fn every_step_is_shown_however_often_it_comes() -> Outcome {
 }
 
 #[test]
-fn every_step_is_shown_by_terraform_where_it_is() -> Outcome {
-    if !tests::desk::has_terraform() {
+fn every_step_is_shown_by_terraform() -> Outcome {
+    if !lab::cli::has_terraform_or_skip() {
         return Ok(());
     }
     shows_every_step("terraform", Cli::Terraform)

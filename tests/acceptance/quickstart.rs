@@ -107,8 +107,8 @@ fn the_same_over_ipv6_alone_with_sudo_on_three_releases() -> Outcome {
 }
 
 #[test]
-fn the_same_with_terraform_where_it_is() -> Outcome {
-    if !tests::desk::has_terraform() {
+fn the_same_with_terraform() -> Outcome {
+    if !lab::cli::has_terraform_or_skip() {
         return Ok(());
     }
     let mut site = Site::new("terraform", Release::ALL.map(HostSpec::new).into())?;

@@ -1,5 +1,5 @@
-//! Release archives of the built programs, as upstream lays them out, so that the provider downloads what it would
-//! download elsewhere. The same programs give the same bytes.
+//! A mirror of release archives: the makers' own where they were downloaded, otherwise the built programs in the same
+//! layout. The same programs give the same bytes.
 //!
 //! `etcd/v3.5.35/{etcd-v3.5.35-linux-amd64.tar.gz,SHA256SUMS}`,
 //! `step-ca/v0.30.2/{step-ca_linux_0.30.2_amd64.tar.gz,checksums.txt}`,
@@ -14,13 +14,14 @@ use flate2::write::GzEncoder;
 use sha2::{Digest, Sha256};
 
 use crate::home::{self, Home};
+use crate::prebuilt::archive_name;
 use crate::program::{self, Program};
 use crate::progress;
 
 /// File that says from which built program an archive was made.
 const MADE_FROM: &str = ".made-from";
 /// Changes when the layout does.
-const LAYOUT: &str = "2";
+const LAYOUT: &str = "3";
 
 /// An archive could not be made.
 #[derive(Debug, thiserror::Error)]
@@ -118,7 +119,14 @@ fn make(home: &Home, program: &Program) -> Result<(), Error> {
     home::make_directory(&unfinished)?;
     let layout = layout(program);
     let archive = unfinished.join(&layout.archive);
-    let hash = pack(&layout, &binaries, &archive).map_err(|source| Error::Write {
+    let hash = match program.release_archive(home)? {
+        Some(downloaded) => fs::read(downloaded).and_then(|bytes| {
+            fs::write(&archive, &bytes)?;
+            Ok(hex::encode(Sha256::digest(&bytes)))
+        }),
+        None => pack(&layout, &binaries, &archive),
+    };
+    let hash = hash.map_err(|source| Error::Write {
         path: archive,
         source,
     })?;
@@ -169,11 +177,12 @@ fn list(home: &Home) -> Result<(), Error> {
 fn layout(program: &Program) -> Layout {
     let version = &program.version;
     let architecture = architecture();
+    let archive = archive_name(&program.name, version);
     match program.name.as_str() {
         "etcd" => {
             let top = format!("etcd-v{version}-linux-{architecture}");
             Layout {
-                archive: format!("{top}.tar.gz"),
+                archive,
                 checksums: "SHA256SUMS",
                 binaries: ["etcd", "etcdctl", "etcdutl"]
                     .map(|name| (format!("{top}/{name}"), name))
@@ -182,13 +191,13 @@ fn layout(program: &Program) -> Layout {
             }
         }
         "step-ca" => Layout {
-            archive: format!("step-ca_linux_{version}_{architecture}.tar.gz"),
+            archive,
             checksums: "checksums.txt",
-            binaries: vec![(format!("step-ca_{version}/step-ca"), "step-ca")],
-            readme: format!("step-ca_{version}/README.md"),
+            binaries: vec![("step-ca".to_owned(), "step-ca")],
+            readme: "README.md".to_owned(),
         },
         _ => Layout {
-            archive: format!("step_linux_{version}_{architecture}.tar.gz"),
+            archive,
             checksums: "checksums.txt",
             binaries: vec![(format!("step_{version}/bin/step"), "step")],
             readme: format!("step_{version}/README.md"),
@@ -226,7 +235,7 @@ fn pack(layout: &Layout, binaries: &Path, archive: &Path) -> io::Result<String> 
     Ok(hex::encode(hashing.hash.finalize()))
 }
 
-fn append(
+pub(crate) fn append(
     tar: &mut tar::Builder<impl Write>,
     path: &str,
     mode: u32,
@@ -292,10 +301,7 @@ mod tests {
         assert_eq!(hashes[0], hashes[1]);
         assert_eq!(bytes[0], bytes[1]);
         assert_eq!(hashes[0], hex::encode(Sha256::digest(&bytes[0])));
-        assert_eq!(
-            layout.binaries[0].0,
-            format!("step-ca_{}/step-ca", program.version)
-        );
+        assert_eq!(layout.binaries[0].0, "step-ca");
         fs::remove_dir_all(&directory).expect("the test's directory can be removed");
     }
 }

@@ -47,15 +47,15 @@ pub(crate) enum Action {
         #[arg(long)]
         sign: Option<String>,
     },
-    /// Runs format, build, lint, tests, real and acceptance, or the stages named.
+    /// Runs the stages format, build, lint, tests, real and acceptance.
     Test {
-        /// Stages.
-        stages: Vec<String>,
+        /// Stages, or parts of test names such as `acceptance::drift`. A single test shows its output.
+        names: Vec<String>,
     },
-    /// Runs the long stories that `test` leaves out.
+    /// Runs the long tests that `test` leaves out.
     Soak {
-        /// Only `seeds` (the simulation) or `stories` (real hosts and programs).
-        stages: Vec<String>,
+        /// `seeds` (the simulation), `scenarios` (real hosts and programs), or parts of test names.
+        names: Vec<String>,
     },
     /// Runs OpenTofu with the built provider installed, in the current directory.
     Tofu {

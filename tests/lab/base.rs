@@ -6,6 +6,7 @@
 use std::fmt;
 use std::fs;
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
@@ -23,7 +24,7 @@ pub const MIRROR_VARIABLE: &str = "ETCD_LAB_MIRROR";
 const PACKAGES: &str =
     "systemd,systemd-sysv,dbus,openssh-server,iproute2,sudo,ca-certificates,curl";
 /// Changes when `prepare` does, so that a layer of another recipe is not taken for this one.
-const RECIPE: &str = "1";
+const RECIPE: &str = "3";
 /// Units that slow the start or change the host behind a test's back.
 const MASKED: [&str; 10] = [
     "apt-daily.timer",
@@ -153,7 +154,7 @@ pub fn ensure(home: &Home, release: Release) -> Result<[PathBuf; 2], Error> {
     let _lock = home.lock(&format!("base-{release}"))?;
     let [prepared, plain] = &layers;
     if !plain.is_dir() {
-        bootstrap(home, release, PACKAGES, plain)?;
+        bootstrap(release, PACKAGES, plain)?;
     }
     if !prepared.is_dir() {
         prepare_layer(home, release, plain, prepared)?;
@@ -171,20 +172,20 @@ pub(crate) fn with_packages(
     let hash = hex::encode(Sha256::digest(&packages));
     let root = home.bases().join(format!("{release}-of-{}", &hash[..8]));
     if !root.is_dir() {
-        let _lock = home.lock(&format!("base-{release}"))?;
+        let _lock = home.lock(&format!("base-{release}-of-{}", &hash[..8]))?;
         if !root.is_dir() {
-            bootstrap(home, release, &packages, &root)?;
+            bootstrap(release, &packages, &root)?;
         }
     }
     Ok(root)
 }
 
-fn bootstrap(home: &Home, release: Release, packages: &str, root: &Path) -> Result<(), Error> {
+fn bootstrap(release: Release, packages: &str, root: &Path) -> Result<(), Error> {
     let mirror = mirror()?;
     progress::say(&format!(
         "making a root of Debian {release} (once, about a minute)"
     ));
-    let unfinished = home.bases().join(format!("{release}.unfinished"));
+    let unfinished = root.with_extension("unfinished");
     clear(release, &unfinished)?;
     let mut debootstrap = command(&["debootstrap", "--variant=minbase"]);
     debootstrap
@@ -364,6 +365,22 @@ fn prepare(release: Release, root: &Path) -> Result<(), Error> {
     write(
         "etc/systemd/journald.conf.d/lab.conf",
         "[Journal]\nStorage=volatile\nRuntimeMaxUse=32M\n",
+    )?;
+    // For units, SSH sessions and sudo.
+    let (name, value) = command::NO_AWS_METADATA;
+    write(
+        "etc/systemd/system.conf.d/lab.conf",
+        &format!("[Manager]\nDefaultEnvironment={name}={value}\n"),
+    )?;
+    write("etc/environment", &format!("{name}={value}\n"))?;
+    let sudoers = "etc/sudoers.d/lab-environment";
+    write(sudoers, &format!("Defaults env_keep += \"{name}\"\n"))?;
+    fs::set_permissions(root.join(sudoers), fs::Permissions::from_mode(0o440)).map_err(
+        |source| Error::Prepare {
+            release,
+            step: format!("set the mode of {sudoers}"),
+            source,
+        },
     )?;
     link(
         "/lib/systemd/system/systemd-networkd.service",

@@ -37,13 +37,32 @@ pub enum Error {
     },
 }
 
-/// A command of `argv`, with nothing on its standard input.
+/// Stops the AWS SDK from querying the instance metadata service for credentials.
+pub const NO_AWS_METADATA: (&str, &str) = ("AWS_EC2_METADATA_DISABLED", "true");
+
+/// Keeps a command away from the developer's AWS account and from the instance metadata service.
+pub fn isolate_from_aws(command: &mut Command) -> &mut Command {
+    let inherited = std::env::vars_os().map(|(name, _)| name);
+    for name in inherited.filter(|name| name.as_encoded_bytes().starts_with(b"AWS_")) {
+        command.env_remove(name);
+    }
+    command.envs([NO_AWS_METADATA])
+}
+
+/// The same command with the lowest scheduling priority. Its environment and directory are not carried over.
+pub(crate) fn with_lowest_priority(original: &Command) -> Command {
+    let mut nice = command(&["nice", "-n", "19"]);
+    nice.arg(original.get_program()).args(original.get_args());
+    nice
+}
+
+/// A command of `argv`, with nothing on its standard input, isolated from AWS.
 pub(crate) fn command<S: AsRef<OsStr>>(argv: &[S]) -> Command {
     let (program, arguments) = argv
         .split_first()
         .expect("a command line names its program");
     let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null());
+    isolate_from_aws(command.args(arguments).stdin(Stdio::null()));
     command
 }
 

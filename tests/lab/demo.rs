@@ -3,7 +3,8 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use serde::Deserialize;
@@ -15,8 +16,9 @@ use crate::command;
 use crate::home::{self, Home};
 use crate::host;
 use crate::lab::{self, Lab};
+use crate::prebuilt::Download;
 use crate::prerequisite;
-use crate::program::{self, Program};
+use crate::program;
 use crate::progress;
 use crate::provider::{self, Cli, Provider};
 use crate::repository;
@@ -26,6 +28,7 @@ use crate::spec::{DEFAULT_LAB, HostSpec, Spec};
 const HOSTS: usize = 3;
 /// etcd's own client as the provider installs it on hosts.
 const ETCDCTL: &str = "/opt/bin/etcdctl";
+const NO_PANIC: &str = "preparing the demo does not panic";
 
 /// The demo could not be made or removed.
 #[derive(Debug, thiserror::Error)]
@@ -66,7 +69,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The CLI failed; it has said why.
-    #[error("tofu {step}")]
+    #[error("run `{step}` in the demo's directory")]
     Tofu {
         /// Its subcommand.
         step: &'static str,
@@ -84,6 +87,8 @@ pub enum Error {
 /// What the demo has made.
 #[derive(Debug)]
 pub struct Demo {
+    /// The CLI that applied the configuration.
+    pub cli: Cli,
     /// Working directory of the configuration.
     pub directory: PathBuf,
     /// The hosts.
@@ -119,65 +124,56 @@ struct ClientCertificate {
 
 /// Makes the demo, or brings one that is there up to date.
 pub fn make(home: &Home) -> Result<Demo, Error> {
-    let mut programs = archive::defaults()?;
-    programs.push(Program::newest("tofu")?);
-    let mut missing = Vec::new();
-    for program in &programs {
-        if !program.directory(home)?.is_dir() {
-            missing.push(program.name.as_str());
-        }
-    }
-    if !missing.is_empty() {
-        progress::say(&format!(
-            "the first run takes ten minutes and more: it builds {} and the provider from source; later ones take one",
-            missing.join(", ")
-        ));
-    }
+    let programs = archive::defaults()?;
     let mut times = Vec::new();
-    timed(&mut times, "tools and base of the hosts", || {
+    timed(&mut times, "Debian packages", || {
         prerequisite::for_hosts(home)?;
-        base::ensure(home, Release::Bookworm)?;
-        Ok(())
+        Ok(prerequisite::for_builds(home)?)
     })?;
-    let archives = timed(&mut times, "etcd, step-ca and tofu from source", || {
-        for program in &programs {
-            program.ensure(home)?;
-        }
-        Ok(archive::ensure_defaults(home)?)
-    })?;
-    let provider = timed(&mut times, "provider and helper", || {
-        Ok(Provider::ensure(home)?)
-    })?;
+    // In parallel: each of them waits for the network or leaves a core idle at times.
+    let (cli, archives, provider) =
+        timed(&mut times, "provider, etcd, step-ca, CLI, Debian", || {
+            thread::scope(|scope| {
+                let base = scope.spawn(|| base::ensure(home, Release::Bookworm));
+                let cli = scope.spawn(|| choose_cli(home));
+                let archives = scope.spawn(|| archive::ensure_defaults(home));
+                let provider = Provider::ensure(home)?;
+                base.join().expect(NO_PANIC)?;
+                Ok((
+                    cli.join().expect(NO_PANIC)?,
+                    archives.join().expect(NO_PANIC)?,
+                    provider,
+                ))
+            })
+        })?;
+    let (cli, binary) = cli;
+    let runner = Runner {
+        home,
+        provider,
+        binary,
+        directory: home.demo(),
+    };
+    // Where the lab could download the makers' releases, the provider downloads them too, as it does for a user.
+    let mut is_online = Download::uses_default_origin();
+    for program in &programs {
+        is_online &= program.release_archive(home)?.is_some();
+    }
+    let mirror = (!is_online).then_some(archives.as_path());
     let lab = timed(&mut times, "three hosts", || hosts(home))?;
-    let directory = configuration(home, &lab, &archives)?;
-    progress::say("tofu init");
-    timed(&mut times, "tofu init", || {
-        tofu(home, &provider, &directory, "init", &["-input=false"])
-    })?;
-    progress::say("tofu apply");
-    timed(&mut times, "tofu apply: a CA and three members", || {
-        tofu(
-            home,
-            &provider,
-            &directory,
-            "apply",
-            &["-input=false", "-auto-approve"],
-        )
+    configuration(&runner.directory, &lab, mirror)?;
+    timed(&mut times, "init", || runner.run("init", &[]))?;
+    timed(&mut times, "apply: a CA and three members", || {
+        runner.run("apply", &["-auto-approve"])
     })?;
     let tables = timed(&mut times, "health by etcdctl over TLS", || {
-        look(home, &provider, &directory, &lab)
+        look(&runner, &lab)
     })?;
-    timed(&mut times, "tofu plan: nothing to do", || {
-        tofu(
-            home,
-            &provider,
-            &directory,
-            "plan",
-            &["-input=false", "-detailed-exitcode"],
-        )
+    timed(&mut times, "plan: no changes", || {
+        runner.run("plan", &["-detailed-exitcode"])
     })?;
     Ok(Demo {
-        directory,
+        cli,
+        directory: runner.directory,
         lab,
         tables,
         times,
@@ -193,15 +189,31 @@ pub fn destroy(home: &Home) -> Result<(), Error> {
     };
     let directory = home.demo();
     if directory.join("terraform.tfstate").exists() {
-        let provider = Provider::ensure(home)?;
         provider::forget_lock(&directory)?;
-        tofu(home, &provider, &directory, "init", &["-input=false"])?;
-        // Protection is lifted first, as anybody has to.
-        let lifted = ["-input=false", "-auto-approve", "-var=protected=false"];
-        tofu(home, &provider, &directory, "apply", &lifted)?;
-        tofu(home, &provider, &directory, "destroy", &lifted)?;
+        let runner = Runner {
+            home,
+            provider: Provider::ensure(home)?,
+            binary: choose_cli(home)?.1,
+            directory,
+        };
+        runner.run("init", &[])?;
+        // Deletion protection must be disabled by an apply first.
+        let unprotected = ["-auto-approve", "-var=protected=false"];
+        runner.run("apply", &unprotected)?;
+        runner.run("destroy", &unprotected)?;
     }
     Ok(lab.down()?)
+}
+
+/// A supported CLI from the PATH, or else the lab's OpenTofu.
+fn choose_cli(home: &Home) -> Result<(Cli, PathBuf), Error> {
+    match [Cli::Tofu, Cli::Terraform]
+        .into_iter()
+        .find(|cli| cli.is_on_path())
+    {
+        Some(cli) => Ok((cli, cli.name().into())),
+        None => Ok((Cli::Tofu, Cli::Tofu.binary(home)?)),
+    }
 }
 
 fn timed<T>(
@@ -243,9 +255,8 @@ fn hosts(home: &Home) -> Result<Lab, Error> {
 }
 
 /// The quickstart, copied out of the repository, with the lab's hosts as its variables.
-fn configuration(home: &Home, lab: &Lab, archives: &Path) -> Result<PathBuf, Error> {
-    let directory = home.demo();
-    home::make_directory(&directory)?;
+fn configuration(directory: &Path, lab: &Lab, mirror: Option<&Path>) -> Result<(), Error> {
+    home::make_directory(directory)?;
     let copy = |name: &str| {
         let from = repository::root().join("examples/quickstart").join(name);
         fs::copy(&from, directory.join(name))
@@ -259,43 +270,48 @@ fn configuration(home: &Home, lab: &Lab, archives: &Path) -> Result<PathBuf, Err
         "ssh_user": hosts[0].user(),
         "private_key_file": hosts[0].private_key_file(),
         "known_hosts_file": hosts[0].known_hosts_file(),
-        "download_mirror": archives,
+        "download_mirror": mirror,
     });
     let path = directory.join("terraform.tfvars.json");
     fs::write(&path, format!("{variables:#}\n")).map_err(|source| Error::File { path, source })?;
-    provider::forget_lock(&directory)?;
-    Ok(directory)
+    Ok(provider::forget_lock(directory)?)
 }
 
-/// Runs the CLI; what it prints is the demo.
-fn tofu(
-    home: &Home,
-    provider: &Provider,
-    directory: &Path,
-    step: &'static str,
-    arguments: &[&str],
-) -> Result<(), Error> {
-    let mut tofu = provider.command(home, Cli::Tofu, directory)?;
-    tofu.arg(step)
-        .args(arguments)
-        .stdout(Stdio::inherit())
-        .stderr(Stdio::inherit());
-    command::output(&mut tofu)
-        .map(drop)
-        .map_err(|source| Error::Tofu { step, source })
+/// The CLI in the demo's directory.
+struct Runner<'a> {
+    home: &'a Home,
+    provider: Provider,
+    binary: PathBuf,
+    directory: PathBuf,
+}
+
+impl Runner<'_> {
+    fn command(&self) -> Command {
+        self.provider
+            .command_of(self.home, &self.binary, &self.directory)
+    }
+
+    /// Runs a subcommand and shows its output.
+    fn run(&self, step: &'static str, arguments: &[&str]) -> Result<(), Error> {
+        progress::say(&format!("{} {step}", self.binary.display()));
+        let mut cli = self.command();
+        cli.args([step, "-input=false"])
+            .args(arguments)
+            .stdout(Stdio::inherit())
+            .stderr(Stdio::inherit());
+        command::output(&mut cli)
+            .map(drop)
+            .map_err(|source| Error::Tofu { step, source })
+    }
 }
 
 /// Asks etcd itself, on a host, with the client certificate that the provider made there.
-fn look(
-    home: &Home,
-    provider: &Provider,
-    directory: &Path,
-    lab: &Lab,
-) -> Result<Vec<String>, Error> {
-    let mut tofu = provider.command(home, Cli::Tofu, directory)?;
-    let text = command::output(tofu.args(["output", "-json"])).map_err(|source| Error::Tofu {
-        step: "output",
-        source,
+fn look(runner: &Runner<'_>, lab: &Lab) -> Result<Vec<String>, Error> {
+    let text = command::output(runner.command().args(["output", "-json"])).map_err(|source| {
+        Error::Tofu {
+            step: "output",
+            source,
+        }
     })?;
     let outputs: Outputs =
         serde_json::from_str(&text).map_err(|source| Error::Outputs { source })?;

@@ -5,7 +5,7 @@ use std::process::{self, Command};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::cgroup;
-use crate::command::command;
+use crate::command::{NO_AWS_METADATA, command};
 
 /// Debian's own directories of programs.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -64,6 +64,8 @@ impl View {
         for (name, value) in &self.variables {
             nspawn.arg(format!("--setenv={name}={value}"));
         }
+        let (name, value) = NO_AWS_METADATA;
+        nspawn.arg(format!("--setenv={name}={value}"));
         let number = ENTERED.fetch_add(1, Ordering::Relaxed);
         nspawn
             .arg(format!("--machine=lab-{}-{number}", process::id()))

@@ -99,7 +99,7 @@ impl Home {
         self.root.join("upstream-providers")
     }
 
-    /// How long the stages of tests took, a line each.
+    /// The durations of stages and tests.
     pub fn times(&self) -> PathBuf {
         self.root.join("times.tsv")
     }

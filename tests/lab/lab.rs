@@ -135,6 +135,7 @@ impl Lab {
     pub fn up(home: &Home, spec: &Spec) -> Result<Self, Error> {
         check_name(&spec.name)?;
         check_size(spec.hosts.len())?;
+        crate::suite::note::boots_hosts();
         sweep(home)?;
         let _lock = home.lock(&format!("lab-{}", spec.name))?;
         let directory = home.labs().join(&spec.name);

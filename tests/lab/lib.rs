@@ -1,7 +1,7 @@
 //! Real hosts and real programs for tests, demo and bench, as a library for tests and behind `cargo lab` for people.
 //!
 //! A host is a Debian root booted by systemd-nspawn: real systemd, real sshd, an address of its own on a bridge without
-//! uplink. The programs (etcd, step-ca, tofu) are built from their pinned sources once and cached. The lab needs root on
+//! uplink. The programs (etcd, step-ca, tofu) are downloaded or built from source once, and cached. The lab needs root on
 //! a Debian-like Linux; it installs what is missing and removes what a killed run left, and touches nothing else.
 //!
 //! Absent: anything that knows what the provider does. The lab gives hosts and programs; the tests say what should be so.
@@ -14,6 +14,7 @@ pub mod bridge;
 pub mod bucket;
 pub mod build_host;
 pub mod cgroup;
+pub mod cli;
 pub mod command;
 pub mod credentials;
 pub mod demo;
@@ -24,6 +25,7 @@ pub mod lab;
 pub mod machine;
 pub mod overlay;
 mod package;
+pub mod prebuilt;
 pub mod prerequisite;
 pub mod pristine;
 pub mod process;

@@ -287,7 +287,9 @@ impl Machine {
                 "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             )
             .env("HOME", "/root");
-        enter.env("LANG", "C.UTF-8");
+        enter
+            .env("LANG", "C.UTF-8")
+            .envs([command::NO_AWS_METADATA]);
         enter.output().map_err(|source| Error::Inside {
             machine: self.name.clone(),
             source,

@@ -7,6 +7,7 @@
 
 mod arguments;
 mod status;
+mod summary;
 
 use std::error::Error;
 use std::io::Write;
@@ -19,9 +20,10 @@ use arguments::{Action, Arguments, Up};
 use lab::program::Program;
 use lab::provider::{self, Cli, Provider};
 use lab::stage::{self, Stage};
+use lab::suite::Selection;
 use lab::{
     Home, Host, Lab, Spec, archive, bench, demo, lab as labs, prerequisite, progress, release,
-    repository, times, upstream,
+    repository, upstream,
 };
 
 /// A line for whoever reads; he may have seen enough and be gone.
@@ -92,8 +94,8 @@ fn run(action: Action) -> Outcome {
             say!("{}", made.display());
             Ok(ExitCode::SUCCESS)
         }
-        Action::Test { stages } => test(&home, &Stage::named(&Stage::ALL, &stages)?),
-        Action::Soak { stages } => test(&home, &Stage::named(&Stage::LONG, &stages)?),
+        Action::Test { names } => test(&home, &Stage::ALL, &names, Selection::short),
+        Action::Soak { names } => test(&home, &Stage::SOAK, &names, Selection::soak),
         Action::Tofu { arguments } => cli(&home, Cli::Tofu, &arguments),
         Action::Terraform { arguments } => cli(&home, Cli::Terraform, &arguments),
         Action::Terragrunt { arguments } => cli(&home, Cli::Terragrunt, &arguments),
@@ -187,7 +189,11 @@ fn show_demo(home: &Home) -> Outcome {
     say!("  cargo lab ssh 1                               a shell on the first host");
     say!("  cargo lab root 2 journalctl -u 'etcd-demo-*'  what a member says");
     say!("  cargo lab power-off 3; cargo lab boot 3       a power failure and its end");
-    say!("  cargo lab tofu -chdir={} plan", demo.directory.display());
+    say!(
+        "  cargo lab {} -chdir={} plan",
+        demo.cli.name(),
+        demo.directory.display()
+    );
     say!("Remove it all\n  cargo lab demo --destroy");
     Ok(ExitCode::SUCCESS)
 }
@@ -235,72 +241,20 @@ fn programs(home: &Home, names: &[String]) -> Outcome {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs stages and says what they came to; a fault that a second try hides is told, and two of them are a failure.
-fn test(home: &Home, stages: &[Stage]) -> Outcome {
-    let before = times::last(home)?;
-    let reports = stage::run(home, stages);
-    say!("\n{:<11} {:>7} {:>8}  result", "stage", "time", "before");
-    for report in &reports {
-        let result = report.failure.as_ref().map_or_else(
-            || match report.passed {
-                0 => "ok".to_owned(),
-                passed => format!("ok, {passed} tests"),
-            },
-            |failure| format!("FAILED: {}", chain(failure)),
-        );
-        let name = report.stage.name();
-        let before = before
-            .get(name)
-            .map_or_else(String::new, |seconds| format!("{seconds} s"));
-        say!(
-            "{name:<11} {:>5} s {before:>8}  {result}",
-            report.time.as_secs()
-        );
-        for line in &report.closing_lines {
-            say!("{:<11} {:>7} {:>8}  {line}", "", "", "");
-        }
-    }
-    say!(
-        "times of all runs: {}",
-        times::write(home, &reports)?.display()
-    );
-    let second_tries: Vec<_> = reports
-        .iter()
-        .flat_map(|report| &report.second_tries)
-        .collect();
-    if !second_tries.is_empty() {
-        say!("\npassed at the second try, each a fault to mend before anything new:");
-    }
-    for test in &second_tries {
-        say!("  {test}");
-    }
-    let failed: Vec<_> = reports
-        .iter()
-        .filter(|report| report.failure.is_some())
-        .map(|report| report.stage.name())
-        .collect();
-    if !failed.is_empty() {
-        say!("FAILED: {}", failed.join(", "));
-    } else if second_tries.len() > 1 {
-        say!(
-            "FAILED: one test may need a second try, not {}",
-            second_tries.len()
-        );
+fn test(
+    home: &Home,
+    all: &[Stage],
+    arguments: &[String],
+    select: fn(Vec<String>) -> Selection,
+) -> Outcome {
+    let (stages, filters) = Stage::choose(all, arguments);
+    let selection = select(filters);
+    let reports = stage::run(home, &stages, &selection);
+    let has_passed = summary::print(home, &selection, &reports)?;
+    progress::say(if has_passed { "passed" } else { "failed" });
+    Ok(if has_passed {
+        ExitCode::SUCCESS
     } else {
-        say!("all stages passed");
-        return Ok(ExitCode::SUCCESS);
-    }
-    Ok(ExitCode::FAILURE)
-}
-
-/// An error and its causes in one line.
-fn chain(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        text.push_str(": ");
-        text.push_str(&error.to_string());
-        cause = error.source();
-    }
-    text
+        ExitCode::FAILURE
+    })
 }

@@ -8,8 +8,9 @@ use crate::progress;
 type Prerequisite = (&'static str, &'static str);
 
 /// For hosts.
-const HOSTS: [Prerequisite; 8] = [
+const HOSTS: [Prerequisite; 9] = [
     ("bridge", "iproute2"),
+    ("curl", "curl"),
     ("debootstrap", "debootstrap"),
     ("mkfs.ext4", "e2fsprogs"),
     ("mount", "mount"),
@@ -34,7 +35,11 @@ const RELEASES: [Prerequisite; 3] = [("gpg", "gnupg"), ("unzip", "unzip"), ("zip
 const EXAMPLES: [Prerequisite; 1] = [("jq", "jq")];
 /// For tests of the workspace that need no host: some log in to an SSH server of their own. They run in a root that has
 /// these packages, and the machine is left without them.
-const TESTS: [Prerequisite; 2] = [("ssh-keygen", "openssh-client"), ("sshd", "openssh-server")];
+const TESTS: [Prerequisite; 3] = [
+    ("curl", "curl"),
+    ("ssh-keygen", "openssh-client"),
+    ("sshd", "openssh-server"),
+];
 
 /// The machine is not one for the lab, or could not be made one.
 #[derive(Debug, thiserror::Error)]
@@ -102,7 +107,7 @@ pub fn for_programs() -> Result<(), Error> {
     }
     Err(Error::Missing {
         program: "go",
-        hint: "the real etcd, step-ca, tofu and others are built from source by Go 1.26 or newer",
+        hint: "install Go 1.26 or newer, which builds the programs that cannot be downloaded",
     })
 }
 
@@ -155,7 +160,7 @@ fn install(home: &Home, prerequisites: &[Prerequisite]) -> Result<(), Error> {
 }
 
 /// Whether a program is on the PATH, or a file at its path.
-fn is_there(file: &str) -> bool {
+pub(crate) fn is_there(file: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     // Root's shells often lack the directories where Debian puts some of these.
     std::env::split_paths(&path)

@@ -1,8 +1,10 @@
-//! The real programs, built from their own pinned sources once and kept in the lab's home.
+//! The real programs, installed once in the lab's home: the makers' release if it can be downloaded, otherwise a build
+//! from the pinned sources.
 //!
 //! Each is a Go module below `programs/` that names main packages of upstream as its tools; `go.sum` pins every source.
 //! A file `ldflags` beside it holds what upstream's own release build sets, such as the version that it prints; a file
-//! `toolchain` names the compiler where the one at hand is too new for the sources.
+//! `toolchain` names the compiler where the one at hand is too new for the sources. A file `conda-forge` names a
+//! package that may replace the program where the exact version does not matter.
 
 use std::fs;
 use std::io;
@@ -12,6 +14,7 @@ use sha2::{Digest, Sha256};
 
 use crate::command::{self, command};
 use crate::home::{self, Home};
+use crate::prebuilt::{self, Download};
 use crate::prerequisite;
 use crate::progress;
 use crate::repository;
@@ -130,38 +133,71 @@ impl Program {
             .join(format!("{}-{}-{hash}", self.name, self.version)))
     }
 
-    /// Directory of the program's binaries, built first where they are missing.
+    /// The directory of the binaries of exactly this version, which are installed first if necessary.
     pub fn ensure(&self, home: &Home) -> Result<PathBuf, Error> {
-        let built = self.directory(home)?;
-        let binaries = built.join("bin");
-        if built.is_dir() {
-            return Ok(binaries);
+        let directory = self.directory(home)?;
+        if !self.download(home)? {
+            self.build_all(home, &directory)?;
         }
+        Ok(directory.join("bin"))
+    }
+
+    /// The same, but conda-forge's version is preferred to a build from source.
+    pub fn ensure_any(&self, home: &Home) -> Result<PathBuf, Error> {
+        let Some(package) = self.beside("conda-forge")? else {
+            return self.ensure(home);
+        };
+        let (package, exact) = (package.trim(), self.directory(home)?);
+        let substitute = home
+            .programs()
+            .join(format!("conda-forge-{}", package.replace('=', "-")));
+        if let Some(installed) = [&exact, &substitute].into_iter().find(|path| path.is_dir()) {
+            return Ok(installed.join("bin"));
+        }
+        if !self.download(home)? {
+            let fetch = |into: &Path| prebuilt::from_conda_forge(package, &self.name, into);
+            if prerequisite::is_there("micromamba")
+                && install_prebuilt(home, &substitute, package, fetch)?
+            {
+                return Ok(substitute.join("bin"));
+            }
+            self.build_all(home, &exact)?;
+        }
+        Ok(exact.join("bin"))
+    }
+
+    /// The makers' archive, if the installed binaries came from it.
+    pub(crate) fn release_archive(&self, home: &Home) -> Result<Option<PathBuf>, Error> {
+        let path = self.directory(home)?.join(prebuilt::ARCHIVE);
+        Ok(path.is_file().then_some(path))
+    }
+
+    /// Downloads the makers' release if necessary, and returns whether this version is installed.
+    fn download(&self, home: &Home) -> Result<bool, Error> {
+        let directory = self.directory(home)?;
+        match Download::of(&self.name, &self.version) {
+            Some(release) => {
+                let label = format!("the release of {} {}", self.name, self.version);
+                install_prebuilt(home, &directory, &label, |into| release.fetch(into))
+            }
+            None => Ok(directory.is_dir()),
+        }
+    }
+
+    fn build_all(&self, home: &Home, directory: &Path) -> Result<(), Error> {
         prerequisite::for_programs()?;
         // One at a time: the compiler itself uses all cores.
-        let _lock = home.lock("programs")?;
-        if built.is_dir() {
-            return Ok(binaries);
-        }
-        progress::say(&format!(
-            "building {} {} from source (once)",
-            self.name, self.version
-        ));
-        let unfinished = home.programs().join("unfinished");
-        let failed = |source| Error::File {
-            path: unfinished.clone(),
-            source,
-        };
-        match fs::remove_dir_all(&unfinished) {
-            Err(source) if source.kind() != io::ErrorKind::NotFound => return Err(failed(source)),
-            _ => {}
-        }
-        fs::create_dir_all(unfinished.join("bin")).map_err(failed)?;
-        for package in self.packages()? {
-            self.build(&package, &unfinished.join("bin").join(binary(&package)))?;
-        }
-        fs::rename(&unfinished, &built).map_err(failed)?;
-        Ok(binaries)
+        install(home, "programs", directory, |into| {
+            progress::say(&format!(
+                "building {} {} from source (once)",
+                self.name, self.version
+            ));
+            for package in self.packages()? {
+                self.build(&package, &into.join("bin").join(binary(&package)))?;
+            }
+            Ok(true)
+        })
+        .map(drop)
     }
 
     fn build(&self, package: &str, output: &Path) -> Result<(), Error> {
@@ -176,9 +212,10 @@ impl Program {
         go.arg(output).arg(package).current_dir(&self.module);
         // The compiler lives too short for its garbage to matter.
         go.env("GOGC", "400");
+        // `-s -w` would discard the debug information anyway.
         go.env("CGO_ENABLED", "0").env(
             "GOFLAGS",
-            format!("{flags} -trimpath -buildvcs=false").trim(),
+            format!("{flags} -trimpath -buildvcs=false -gcflags=all=-dwarf=false").trim(),
         );
         if let Some(toolchain) = self.beside("toolchain")? {
             go.env("GOTOOLCHAIN", toolchain.trim());
@@ -216,6 +253,53 @@ impl Program {
         let path = self.module.join(file);
         fs::read_to_string(&path).map_err(|source| Error::File { path, source })
     }
+}
+
+/// Installs a prebuilt program, and returns whether it is available.
+fn install_prebuilt(
+    home: &Home,
+    directory: &Path,
+    label: &str,
+    fetch: impl FnOnce(&Path) -> Result<(), prebuilt::Error>,
+) -> Result<bool, Error> {
+    install(home, "downloads", directory, |into| {
+        progress::say(&format!("downloading {label}"));
+        let result = fetch(into)
+            .inspect_err(|error| progress::say(&format!("{label} is not available: {error}")));
+        Ok(result.is_ok())
+    })
+}
+
+/// Creates `directory` atomically from what `fill` writes, unless it exists or `fill` returns `false`. Returns whether it
+/// exists afterwards.
+fn install(
+    home: &Home,
+    lock: &str,
+    directory: &Path,
+    fill: impl FnOnce(&Path) -> Result<bool, Error>,
+) -> Result<bool, Error> {
+    if directory.is_dir() {
+        return Ok(true);
+    }
+    let _lock = home.lock(lock)?;
+    if directory.is_dir() {
+        return Ok(true);
+    }
+    let unfinished = home.programs().join(format!("unfinished-{lock}"));
+    let failed = |source| Error::File {
+        path: unfinished.clone(),
+        source,
+    };
+    match fs::remove_dir_all(&unfinished) {
+        Err(source) if source.kind() != io::ErrorKind::NotFound => return Err(failed(source)),
+        _ => {}
+    }
+    fs::create_dir_all(unfinished.join("bin")).map_err(failed)?;
+    let is_filled = fill(&unfinished)?;
+    if is_filled {
+        fs::rename(&unfinished, directory).map_err(failed)?;
+    }
+    Ok(is_filled)
 }
 
 /// Arguments of the `tool` directives of a go.mod, in both forms.

@@ -10,15 +10,20 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use crate::archive::{self, architecture};
+pub use crate::cli::Cli;
 use crate::command::command;
 use crate::home::{self, Home};
 use crate::prerequisite;
-use crate::program::{self, Program};
+use crate::program;
 use crate::upstream;
 use crate::workspace;
 
 /// Environment variable that tells a development build where its helper is.
-pub(crate) const HELPER_VARIABLE: &str = "ETCD_NODE_PATH";
+const HELPER_VARIABLE: &str = "ETCD_NODE_PATH";
+/// Environment variable that names the installed provider for tests.
+const PROVIDER_VARIABLE: &str = "ETCD_PROVIDER_PATH";
+/// The CLI configuration file in a mirror.
+const CLI_CONFIG: &str = "cli.tfrc";
 /// Part of the provider's source address that the user writes.
 const SOURCE: &str = "etcd-fleet/etcd";
 /// Registry hosts that the CLIs put before it: OpenTofu's and Terraform's.
@@ -51,17 +56,6 @@ pub enum Error {
     },
 }
 
-/// The CLI that runs the provider.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cli {
-    /// OpenTofu, built by the lab.
-    Tofu,
-    /// Terraform, found on the PATH.
-    Terraform,
-    /// Terragrunt, built by the lab, which runs that OpenTofu.
-    Terragrunt,
-}
-
 /// A provider that is built and installed.
 #[derive(Debug, Clone, Serialize)]
 pub struct Provider {
@@ -90,28 +84,52 @@ impl Provider {
     ) -> Result<Self, Error> {
         prerequisite::for_builds(home)?;
         let helper = compile(workspace::HELPER, None)?;
-        let built = compile("terraform-provider-etcd", Some(&helper))?;
-        let installed = install(home, &built)?;
+        let built = compile(workspace::PROVIDER, Some(&helper))?;
+        Self::install(home, &built, &helper)
+    }
+
+    pub(crate) fn install(home: &Home, built: &Path, helper: &Path) -> Result<Self, Error> {
         Ok(Self {
-            helper,
-            ..installed
+            helper: helper.to_owned(),
+            ..install(home, built)?
+        })
+    }
+
+    /// Passes this provider to a test process.
+    pub(crate) fn export(&self, command: &mut Command) {
+        command
+            .env(HELPER_VARIABLE, &self.helper)
+            .env(PROVIDER_VARIABLE, &self.binary);
+    }
+
+    /// The provider that the runner passed to this test process.
+    pub fn exported() -> Option<Self> {
+        let binary = PathBuf::from(std::env::var_os(PROVIDER_VARIABLE)?);
+        let mut configs = binary
+            .ancestors()
+            .map(|directory| directory.join(CLI_CONFIG));
+        Some(Self {
+            cli_config: configs.find(|path| path.is_file())?,
+            helper: std::env::var_os(HELPER_VARIABLE)?.into(),
+            binary,
         })
     }
 
     /// A command of the CLI in `directory` that finds this provider.
     pub fn command(&self, home: &Home, cli: Cli, directory: &Path) -> Result<Command, Error> {
-        let binary = match cli {
-            Cli::Tofu => newest(home, "tofu")?,
-            Cli::Terraform => PathBuf::from("terraform"),
-            Cli::Terragrunt => newest(home, "terragrunt")?,
-        };
-        let mut command = command(&[binary]);
+        let mut command = self.command_of(home, &cli.binary(home)?, directory);
         if cli == Cli::Terragrunt {
-            // Its shared cache knows a provider by its version, which all our builds share.
+            // Its shared cache identifies a provider by its version, which all our builds share.
             command
-                .env("TG_TF_PATH", newest(home, "tofu")?)
+                .env("TG_TF_PATH", Cli::Tofu.binary(home)?)
                 .env("TG_NO_AUTO_PROVIDER_CACHE_DIR", "true");
         }
+        Ok(command)
+    }
+
+    /// The same for the binary of any OpenTofu or Terraform.
+    pub fn command_of(&self, home: &Home, binary: &Path, directory: &Path) -> Command {
+        let mut command = command(&[binary]);
         command
             .current_dir(directory)
             .env("TF_CLI_CONFIG_FILE", &self.cli_config)
@@ -119,13 +137,8 @@ impl Provider {
         if let Some(path) = archive::sha256sums(home) {
             command.env("ETCD_DOWNLOAD_SHA256SUMS", path);
         }
-        Ok(command)
+        command
     }
-}
-
-/// Binary of the newest version of a program that has one of its own name.
-fn newest(home: &Home, name: &str) -> Result<PathBuf, Error> {
-    Ok(Program::newest(name)?.ensure(home)?.join(name))
 }
 
 /// Copies the provider into a mirror named by its content.
@@ -153,7 +166,7 @@ fn install(home: &Home, built: &Path) -> Result<Provider, Error> {
     let provider = Provider {
         binary: place(&mirror, REGISTRIES[0]),
         helper: PathBuf::new(),
-        cli_config: mirror.join("cli.tfrc"),
+        cli_config: mirror.join(CLI_CONFIG),
     };
     if mirror.is_dir() {
         return Ok(provider);
@@ -178,7 +191,7 @@ fn install(home: &Home, built: &Path) -> Result<Provider, Error> {
         )?;
         fs::copy(built, &path).map_err(failed(&path))?;
     }
-    let config = unfinished.join("cli.tfrc");
+    let config = unfinished.join(CLI_CONFIG);
     fs::write(&config, cli_config(&mirror, &home.upstream_providers())).map_err(failed(&config))?;
     fs::rename(&unfinished, &mirror).map_err(failed(&mirror))?;
     Ok(provider)

@@ -1,14 +1,15 @@
-//! `cargo lab test` and `cargo lab soak`: one stage after another, and at the end what each took and said.
+//! The stages of `cargo lab test` and `cargo lab soak`.
 
-use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
 use std::num::NonZero;
 use std::process::Command;
+use std::sync::OnceLock;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::archive;
 use crate::base::{self, Release};
+use crate::cli::Cli;
 use crate::command;
 use crate::home::Home;
 use crate::lab;
@@ -17,35 +18,40 @@ use crate::pristine::{self, Pristine};
 use crate::program::{self, Program};
 use crate::progress;
 use crate::provider::{self, Provider};
-use crate::suite::{self, Choice, Findings};
+use crate::suite::{self, Finished, Selection, Verdict};
+use crate::times;
 use crate::upstream;
 use crate::workspace::{self, TestProgram};
 
 /// Environment variable that tells tests against real programs where they lie: `<name>-<version>-<hash>/bin`.
 const PROGRAMS_VARIABLE: &str = "ETCD_LAB_PROGRAMS";
 
-/// Environment variable that tells tests of the protocol where the built provider is.
-const PROVIDER_VARIABLE: &str = "ETCD_PROVIDER_PATH";
-
 /// Environment variable that tells tests beside the real Proxmox provider where its binary is.
 const PROXMOX_PROVIDER_VARIABLE: &str = "PROXMOX_PROVIDER_PATH";
 
-/// Environment variable that tells a test program how many tests to run side by side.
-const THREADS_VARIABLE: &str = "RUST_TEST_THREADS";
+/// Names the OpenTofu binary for tests that do not link the lab.
+const TOFU_VARIABLE: &str = "ETCD_LAB_TOFU";
 
 /// The test target that has a stage of its own.
 const ACCEPTANCE: &str = "acceptance";
 /// The test target whose long run needs an optimised build.
 const SIMULATION: &str = "simulation";
 
-/// Programs that tests need beside etcd and the CA.
-const PROGRAMS: [&str; 4] = ["image-factory", "registry", "terragrunt", "tofu"];
+/// Programs that tests need besides etcd and the CA.
+const PROGRAMS: [&str; 6] = [
+    "tofu",
+    "versitygw",
+    "age",
+    "registry",
+    "image-factory",
+    "terragrunt",
+];
 
-/// The same for the provider on real hosts.
-const ACCEPTANCE_PROGRAMS: [&str; 3] = ["tofu", "versitygw", "age"];
-
-/// What only long stories need.
+/// Programs that only the soak needs.
 const SOAK_PROGRAMS: [&str; 1] = ["kubernetes"];
+
+/// Tests on hosts per core. They spend much of their time waiting for timers and elections.
+const WORKERS_PER_CORE: NonZero<usize> = NonZero::new(2).expect("it is not zero");
 
 /// A stage could not be run or has failed.
 #[derive(Debug, thiserror::Error)]
@@ -80,39 +86,34 @@ pub enum Error {
     /// The tests, or a linter.
     #[error(transparent)]
     Suite(#[from] suite::Error),
-    /// A name that is no stage.
-    #[error("no stage {name}: {known}")]
-    Unknown {
-        /// The name.
-        name: String,
-        /// The names that there are.
-        known: String,
-    },
+    /// The recorded durations.
+    #[error(transparent)]
+    Times(#[from] times::Error),
 }
 
 /// A part of the tests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
-    /// Formatting.
+    /// rustfmt.
     Format,
-    /// Everything compiled, in a root that has only what the lab installs.
+    /// Compiles the workspace in a root that has only the packages that the lab installs.
     Build,
-    /// Lints, warnings denied.
+    /// Clippy, with warnings denied.
     Lint,
-    /// Unit, protocol and simulation tests of the whole workspace, in that root.
+    /// Unit, protocol and simulation tests, in that root.
     Tests,
-    /// Tests of single parts, the lab among them, against real programs and hosts.
+    /// Single components, including the lab, against real programs and hosts.
     Real,
     /// The provider on real hosts.
     Acceptance,
-    /// Ten thousand lives of clusters in the simulation: no part of `cargo lab test`.
+    /// Ten thousand simulation runs, in the soak.
     Seeds,
-    /// Stories that take long or need much: no part of `cargo lab test`.
-    Stories,
+    /// All other tests of the soak.
+    Scenarios,
 }
 
 impl Stage {
-    /// The stages of `cargo lab test`, in the order in which they run.
+    /// The stages of `cargo lab test`.
     pub const ALL: [Self; 6] = [
         Self::Format,
         Self::Build,
@@ -123,7 +124,7 @@ impl Stage {
     ];
 
     /// The stages of `cargo lab soak`.
-    pub const LONG: [Self; 2] = [Self::Seeds, Self::Stories];
+    pub const SOAK: [Self; 2] = [Self::Seeds, Self::Scenarios];
 
     /// Its name on the command line.
     pub fn name(self) -> &'static str {
@@ -135,110 +136,140 @@ impl Stage {
             Self::Real => "real",
             Self::Acceptance => "acceptance",
             Self::Seeds => "seeds",
-            Self::Stories => "stories",
+            Self::Scenarios => "scenarios",
         }
     }
 
-    /// Those of `all` that have these names; all of them for none.
-    pub fn named(all: &[Self], names: &[String]) -> Result<Vec<Self>, Error> {
-        let mut chosen = BTreeSet::new();
-        for name in names {
-            let stage = all.iter().copied().find(|stage| stage.name() == name);
-            chosen.insert(stage.ok_or_else(|| {
-                Error::Unknown {
-                    name: name.clone(),
-                    known: all
-                        .iter()
-                        .map(|stage| stage.name())
-                        .collect::<Vec<_>>()
-                        .join(", "),
-                }
-            })?);
+    /// Splits command line arguments into stages of `all` and filters for test names. If no stage is named, all run; with
+    /// filters, only those that have tests.
+    pub fn choose(all: &[Self], arguments: &[String]) -> (Vec<Self>, Vec<String>) {
+        let is_named = |stage: &Self, argument: &String| {
+            // `stories` is the deprecated name.
+            stage.name() == argument || (*stage == Self::Scenarios && argument == "stories")
+        };
+        let mut filters = arguments.to_vec();
+        filters.retain(|argument| !all.iter().any(|stage| is_named(stage, argument)));
+        let mut stages = all.to_vec();
+        if filters.len() < arguments.len() {
+            stages.retain(|stage| arguments.iter().any(|argument| is_named(stage, argument)));
+        } else if !filters.is_empty() {
+            stages.retain(|stage| !matches!(stage, Self::Format | Self::Lint));
         }
-        Ok(if chosen.is_empty() {
-            all.into()
-        } else {
-            chosen.into_iter().collect()
-        })
+        (stages, filters)
     }
+}
 
-    fn run(self, workshop: &Workshop<'_>, findings: &Findings) -> Result<(), Error> {
-        match self {
-            Self::Format => {
+/// The result of a stage.
+#[derive(Debug)]
+pub struct Report {
+    /// The stage.
+    pub stage: Stage,
+    /// Its duration. `lint` runs beside other stages.
+    pub time: Duration,
+    /// The tests that ran.
+    pub tests: Vec<Finished>,
+    /// A failure other than that of a test.
+    pub failure: Option<Error>,
+}
+
+impl Report {
+    /// Whether nothing failed.
+    pub fn has_passed(&self) -> bool {
+        self.failure.is_none()
+            && self
+                .tests
+                .iter()
+                .all(|test| test.verdict != Verdict::Failed)
+    }
+}
+
+/// Runs the stages. One that fails does not stop the others, except that no test runs if the build fails.
+pub fn run(home: &Home, stages: &[Stage], selection: &Selection) -> Vec<Report> {
+    let run = Run {
+        home,
+        selection,
+        root: OnceLock::new(),
+        programs: OnceLock::new(),
+    };
+    let report = |stage: Stage| {
+        progress::say(&format!("stage {}", stage.name()));
+        let started = Instant::now();
+        let mut tests = Vec::new();
+        let failure = run.stage(stage, &mut tests).err();
+        Report {
+            stage,
+            time: started.elapsed(),
+            tests,
+            failure,
+        }
+    };
+    let needs_peers =
+        |stage: &Stage| matches!(stage, Stage::Real | Stage::Acceptance | Stage::Scenarios);
+    thread::scope(|scope| {
+        if stages.iter().any(needs_peers) && selection.filters().is_empty() {
+            // Much of this waits for the network. A stage that needs the result repeats what failed here, and reports it.
+            scope.spawn(|| run.install_peers());
+        }
+        let mut reports: Vec<Report> = Vec::new();
+        let mut lint = None;
+        for &stage in stages {
+            if stage == Stage::Lint {
+                lint = Some(scope.spawn(move || report(stage)));
+                continue;
+            }
+            reports.push(report(stage));
+            if stage == Stage::Build && run.programs.get().is_none() {
+                break;
+            }
+        }
+        reports.extend(lint.map(|lint| lint.join().expect("the lint stage does not panic")));
+        reports.sort_by_key(|report| report.stage);
+        reports
+    })
+}
+
+/// What the stages of a run share.
+struct Run<'a> {
+    home: &'a Home,
+    selection: &'a Selection,
+    root: OnceLock<Pristine>,
+    programs: OnceLock<workspace::Built>,
+}
+
+impl Run<'_> {
+    fn stage(&self, stage: Stage, finished: &mut Vec<Finished>) -> Result<(), Error> {
+        let is_acceptance = |program: &TestProgram| program.target == ACCEPTANCE;
+        match stage {
+            Stage::Format => {
                 let mut format = workspace::cargo()?;
                 format.args(["fmt", "--all", "--check", "--", "-l"]);
-                Ok(suite::check(findings, command::shown(&format), format)?)
+                Ok(suite::check(command::shown(&format), format)?)
             }
-            Self::Build => workshop.programs().map(drop),
-            Self::Lint => {
-                let root = workshop.root()?;
-                let clippy = |what: &[&str]| {
-                    let mut cargo = workspace::cargo()?;
-                    cargo.args(["clippy", "--profile", workspace::PROFILE]);
-                    cargo.args(["--quiet", "--workspace"]);
-                    cargo.args(what).args(["--", "-D", "warnings"]);
-                    let argv = command::shown(&cargo);
-                    Ok::<_, Error>(suite::check(findings, argv, root.inside(&cargo))?)
-                };
-                clippy(&["--all-targets"])?;
-                // Targets that are run by name are no part of "all".
-                let by_name = workspace::tests_by_name()?;
-                let by_name = by_name.iter().flat_map(|name| ["--test", name]);
-                clippy(&by_name.collect::<Vec<_>>())
-            }
-            Self::Tests => {
-                let root = workshop.root()?;
-                workshop.run(findings, Choice::Short, Needs::Nothing, |command| {
-                    root.inside(&command)
-                })
-            }
-            Self::Real => workshop.on_machine(findings, Choice::Short, Needs::Programs, &PROGRAMS),
-            Self::Acceptance => {
-                workshop.on_machine(findings, Choice::Short, Needs::Hosts, &ACCEPTANCE_PROGRAMS)
-            }
-            Self::Seeds => {
-                prerequisite::for_builds(workshop.home)?;
+            Stage::Build => self.built().map(drop),
+            Stage::Lint => self.lint(),
+            Stage::Tests => self.in_root(finished),
+            Stage::Real => self.with_peers(finished, |program| !is_acceptance(program)),
+            Stage::Acceptance => self.with_peers(finished, is_acceptance),
+            Stage::Seeds => {
+                let prefixes = self.selection.prefixes();
+                if prefixes.is_some_and(|prefixes| !prefixes.contains(&SIMULATION)) {
+                    return Ok(());
+                }
+                prerequisite::for_builds(self.home)?;
                 for program in workspace::optimised_tests(SIMULATION)? {
-                    suite::run(&program, Choice::Long, findings, |command| command)?;
+                    finished.extend(suite::run_together(&program, self.selection, &|command| {
+                        command
+                    })?);
                 }
                 Ok(())
             }
-            Self::Stories => {
-                let (root, long) = (workshop.root()?, Choice::Long);
-                let programs = [&PROGRAMS[..], &ACCEPTANCE_PROGRAMS, &SOAK_PROGRAMS].concat();
-                // Each whatever came of the others.
-                [
-                    workshop.run(findings, long, Needs::Nothing, |command| {
-                        root.inside(&command)
-                    }),
-                    workshop.on_machine(findings, long, Needs::Programs, &programs),
-                    workshop.on_machine(findings, long, Needs::Hosts, &programs),
-                ]
-                .into_iter()
-                .collect()
+            Stage::Scenarios => {
+                let in_root = self.in_root(finished);
+                self.with_peers(finished, |_| true).and(in_root)
             }
         }
     }
-}
 
-/// What the tests of a program need.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Needs {
-    Nothing,
-    /// Real programs, some of them hosts too.
-    Programs,
-    /// Hosts on which the provider works.
-    Hosts,
-}
-
-/// What stages share: everything is compiled once.
-struct Workshop<'a> {
-    home: &'a Home,
-    root: OnceCell<Pristine>,
-    programs: OnceCell<Vec<TestProgram>>,
-}
-
-impl Workshop<'_> {
     fn root(&self) -> Result<&Pristine, Error> {
         if let Some(root) = self.root.get() {
             return Ok(root);
@@ -247,153 +278,149 @@ impl Workshop<'_> {
         Ok(self.root.get_or_init(|| root))
     }
 
-    fn programs(&self) -> Result<&[TestProgram], Error> {
-        if let Some(programs) = self.programs.get() {
-            return Ok(programs);
+    fn built(&self) -> Result<&workspace::Built, Error> {
+        if let Some(built) = self.programs.get() {
+            return Ok(built);
         }
-        let programs = workspace::everything(self.root()?)?;
-        Ok(self.programs.get_or_init(|| programs))
+        let built = workspace::tests(self.root()?, self.selection.prefixes())?;
+        Ok(self.programs.get_or_init(|| built))
     }
 
-    /// Runs the test programs with these needs, each whatever came of the others.
-    fn run(
-        &self,
-        findings: &Findings,
-        choice: Choice,
-        needs: Needs,
-        prepare: impl Fn(Command) -> Command,
-    ) -> Result<(), Error> {
-        let by_name = workspace::tests_by_name()?;
-        let needs_of = |program: &TestProgram| match program.target.as_str() {
-            ACCEPTANCE => Needs::Hosts,
-            target if by_name.contains(target) => Needs::Programs,
-            _ => Needs::Nothing,
-        };
+    /// Runs at the lowest priority, in the processor time that the tests leave idle.
+    fn lint(&self) -> Result<(), Error> {
+        // `--all-targets` leaves out test targets with `test = false`.
+        for targets in [&["--all-targets"][..], &["--test", "*"]] {
+            let mut cargo = workspace::cargo()?;
+            cargo.args([
+                "clippy",
+                "--profile",
+                workspace::PROFILE,
+                "--quiet",
+                "--workspace",
+            ]);
+            cargo.args(targets).args(["--", "-D", "warnings"]);
+            let inside = command::with_lowest_priority(&self.root()?.inside(&cargo));
+            suite::check(command::shown(&cargo), inside)?;
+        }
+        Ok(())
+    }
+
+    /// Runs the tests that need neither real programs nor hosts.
+    fn in_root(&self, finished: &mut Vec<Finished>) -> Result<(), Error> {
+        let root = self.root()?;
         let mut result = Ok(());
-        for program in self.programs()? {
-            let has_own_stage = choice == Choice::Long && program.target == SIMULATION;
-            if needs_of(program) == needs && !has_own_stage {
-                let outcome = suite::run(program, choice, findings, &prepare);
-                result = result.and(outcome);
+        for program in &self.built()?.standalone {
+            if self.selection.is_soak() && program.target == SIMULATION {
+                continue;
             }
+            let tests =
+                suite::run_together(program, self.selection, &|command| root.inside(&command));
+            let outcome = tests.map(|tests| finished.extend(tests));
+            result = result.and(outcome);
         }
         Ok(result?)
     }
 
-    /// The same on this machine, where hosts can be booted, with real programs and the built provider.
-    fn on_machine(
+    /// Runs tests on this machine, where hosts can be booted, with real programs and the built provider.
+    fn with_peers(
         &self,
-        findings: &Findings,
-        choice: Choice,
-        needs: Needs,
-        programs: &[&str],
+        finished: &mut Vec<Finished>,
+        is_chosen: impl Fn(&TestProgram) -> bool,
     ) -> Result<(), Error> {
-        let home = self.home;
-        self.programs()?;
-        prerequisite::for_hosts(home)?;
+        let (home, built) = (self.home, self.built()?);
+        let mut tests = Vec::new();
+        for program in built.with_peers.iter().filter(|program| is_chosen(program)) {
+            tests.extend(suite::list(program, self.selection)?);
+        }
+        if tests.is_empty() {
+            return Ok(());
+        }
+        let times = times::read(home)?;
+        tests.sort_by_cached_key(|test| {
+            Reverse(times.get(&test.name()).copied().unwrap_or(Duration::MAX))
+        });
+        self.install_peers()?;
         prerequisite::for_examples(home)?;
         lab::sweep(home)?;
-        for release in Release::ALL {
-            base::ensure(home, release)?;
-        }
-        archive::ensure(home)?;
-        for name in programs {
-            for program in Program::named(name)? {
-                program.ensure(home)?;
-            }
-        }
-        let built = Provider::ensure(home)?;
-        // Examples name them, and the CLI is told to look for them in the lab alone.
+        let provider = Provider::install(home, &built.provider, &built.helper)?;
         let proxmox = upstream::ensure(home)?;
-        // Much of their time hosts wait for each other.
-        let threads = 2 * thread::available_parallelism().map_or(1, NonZero::get);
-        self.run(findings, choice, needs, |mut command| {
-            command
-                .env(THREADS_VARIABLE, threads.to_string())
-                .env(PROGRAMS_VARIABLE, home.programs())
-                .env(provider::HELPER_VARIABLE, &built.helper)
-                .env(PROVIDER_VARIABLE, &built.binary)
-                .env(PROXMOX_PROVIDER_VARIABLE, &proxmox);
-            command
+        let tofu = Cli::Tofu.binary(home)?;
+        let cores = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
+        let workers = cores.saturating_mul(WORKERS_PER_CORE);
+        finished.extend(suite::run_each(
+            &tests,
+            workers,
+            &|mut command: Command| {
+                provider.export(&mut command);
+                command
+                    .env(PROGRAMS_VARIABLE, home.programs())
+                    .env(TOFU_VARIABLE, &tofu)
+                    .env(PROXMOX_PROVIDER_VARIABLE, &proxmox);
+                command
+            },
+        )?);
+        Ok(())
+    }
+
+    /// Installs the base roots and the real programs. The soak uses exactly the pinned versions.
+    fn install_peers(&self) -> Result<(), Error> {
+        let home = self.home;
+        prerequisite::for_hosts(home)?;
+        let is_soak = self.selection.is_soak();
+        thread::scope(|scope| {
+            let bases = scope.spawn(|| {
+                Release::ALL
+                    .into_iter()
+                    .try_for_each(|release| base::ensure(home, release).map(drop))
+            });
+            archive::ensure(home)?;
+            for name in PROGRAMS
+                .iter()
+                .chain(SOAK_PROGRAMS.iter().filter(|_| is_soak))
+            {
+                for program in Program::named(name)? {
+                    if is_soak {
+                        program.ensure(home)?;
+                    } else {
+                        program.ensure_any(home)?;
+                    }
+                }
+            }
+            upstream::ensure(home)?;
+            Ok(bases.join().expect("creating a base root does not panic")?)
         })
     }
-}
-
-/// What a stage came to.
-#[derive(Debug)]
-pub struct Report {
-    /// The stage.
-    pub stage: Stage,
-    /// How long it took.
-    pub time: Duration,
-    /// How many tests have passed.
-    pub passed: usize,
-    /// What its runners said that is told once more at the end.
-    pub closing_lines: Vec<String>,
-    /// Tests that passed at the second try only.
-    pub second_tries: Vec<String>,
-    /// Why it failed, if it did.
-    pub failure: Option<Error>,
-}
-
-const UNBROKEN: &str = "no thread of the stage has panicked";
-
-/// Runs the stages, each whatever came of the others.
-pub fn run(home: &Home, stages: &[Stage]) -> Vec<Report> {
-    let workshop = Workshop {
-        home,
-        root: OnceCell::new(),
-        programs: OnceCell::new(),
-    };
-    let report = |&stage: &Stage| {
-        progress::say(&format!("stage {}", stage.name()));
-        let begun = Instant::now();
-        let findings = Findings::default();
-        let failure = stage.run(&workshop, &findings).err();
-        Report {
-            stage,
-            time: begun.elapsed(),
-            passed: findings.passed.into_inner().expect(UNBROKEN),
-            closing_lines: findings.closing_lines.into_inner().expect(UNBROKEN),
-            second_tries: findings.second_tries.into_inner().expect(UNBROKEN),
-            failure,
-        }
-    };
-    let is_on_machine =
-        |stage: &Stage| matches!(stage, Stage::Real | Stage::Acceptance | Stage::Stories);
-    thread::scope(|scope| {
-        if stages.iter().any(is_on_machine) {
-            // A stage that needs something waits for it, and makes and reports anew what failed here.
-            scope.spawn(|| prepare(home));
-        }
-        stages.iter().map(report).collect()
-    })
-}
-
-/// Makes what stages on this machine need while the workspace is compiled: much of it waits for the network, or for one
-/// core that the compiler leaves.
-fn prepare(home: &Home) -> Result<(), Error> {
-    prerequisite::for_hosts(home)?;
-    for release in Release::ALL {
-        base::ensure(home, release)?;
-    }
-    archive::ensure(home)?;
-    for name in PROGRAMS.iter().chain(&ACCEPTANCE_PROGRAMS) {
-        for program in Program::named(name)? {
-            program.ensure(home)?;
-        }
-    }
-    upstream::ensure(home)?;
-    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn choose(all: &[Stage], arguments: &[&str]) -> (Vec<Stage>, Vec<String>) {
+        let arguments: Vec<_> = arguments.iter().map(ToString::to_string).collect();
+        Stage::choose(all, &arguments)
+    }
+
     #[test]
-    fn refuses_a_stage_that_there_is_not() {
-        let error = Stage::named(&Stage::ALL, &["lints".to_owned()]).expect_err("no such stage");
-        assert!(error.to_string().contains("format, build"), "{error}");
+    fn an_argument_is_a_stage_or_a_filter() {
+        use Stage::{Acceptance, Build, Lint, Real, Scenarios, Tests};
+        assert_eq!(choose(&Stage::ALL, &[]), (Stage::ALL.into(), vec![]));
+        assert_eq!(
+            choose(&Stage::ALL, &["real", "lint"]),
+            (vec![Lint, Real], vec![])
+        );
+        let drift = vec!["drift".to_owned()];
+        assert_eq!(
+            choose(&Stage::ALL, &["tests", "drift"]),
+            (vec![Tests], drift.clone())
+        );
+        assert_eq!(
+            choose(&Stage::ALL, &["drift"]),
+            (vec![Build, Tests, Real, Acceptance], drift)
+        );
+        assert_eq!(
+            choose(&Stage::SOAK, &["stories"]),
+            (vec![Scenarios], vec![])
+        );
     }
 }

@@ -1,70 +1,53 @@
-//! How long each stage took, of all runs on this machine: so that everybody sees where the minutes go.
+//! The durations of stages and tests on this machine. The slowest tests start first in the next run.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use crate::command::run;
 use crate::home::Home;
-use crate::repository;
-use crate::stage::Report;
 
 /// The file could not be read or written.
 #[derive(Debug, thiserror::Error)]
-#[error("use {}", path.display())]
+#[error("read or write {}", path.display())]
 pub struct Error {
     path: PathBuf,
     source: io::Error,
 }
 
-/// Seconds that each stage took when it passed last, by its name.
-pub fn last(home: &Home) -> Result<BTreeMap<String, u64>, Error> {
+/// The duration of the last successful run of each stage and test, by name.
+pub type Times = BTreeMap<String, Duration>;
+
+/// Reads the recorded durations.
+pub fn read(home: &Home) -> Result<Times, Error> {
     let path = home.times();
-    let text = match fs::read_to_string(&path) {
-        Ok(text) => text,
-        Err(source) if source.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
-        Err(source) => return Err(Error { path, source }),
-    };
-    Ok(read(&text))
+    match fs::read_to_string(&path) {
+        Ok(text) => Ok(parse(&text)),
+        Err(source) if source.kind() == io::ErrorKind::NotFound => Ok(Times::new()),
+        Err(source) => Err(Error { path, source }),
+    }
 }
 
-/// Adds a line for each stage, and gives the file.
-pub fn write(home: &Home, reports: &[Report]) -> Result<PathBuf, Error> {
+/// Records durations, keeps those of everything else, and returns the path of the file.
+pub fn update(home: &Home, measured: Times) -> Result<PathBuf, Error> {
+    let mut times = read(home)?;
+    times.extend(measured);
+    let line = |(name, time): (&String, &Duration)| format!("{:.1}\t{name}\n", time.as_secs_f64());
     let path = home.times();
-    let root = repository::root().display().to_string();
-    // A checkout without history is as good.
-    let commit = run(&["git", "-C", &root, "rev-parse", "--short", "HEAD"]).unwrap_or_default();
-    let date = run(&["date", "--utc", "+%Y-%m-%dT%H:%MZ"]).unwrap_or_default();
-    let (date, commit) = (date.trim(), commit.trim());
-    let add = |mut file: File| {
-        for report in reports {
-            let result = match report.failure {
-                None => "ok",
-                Some(_) => "failed",
-            };
-            let (stage, seconds) = (report.stage.name(), report.time.as_secs());
-            writeln!(file, "{date}\t{commit}\t{stage}\t{seconds}\t{result}")?;
-        }
-        Ok(())
-    };
-    let mut file = OpenOptions::new();
-    let written = file.create(true).append(true).open(&path).and_then(add);
-    match written {
+    match fs::write(&path, times.iter().map(line).collect::<Vec<_>>().concat()) {
         Ok(()) => Ok(path),
         Err(source) => Err(Error { path, source }),
     }
 }
 
-fn read(text: &str) -> BTreeMap<String, u64> {
-    let stage = |line: &str| {
-        let fields: Vec<&str> = line.split('\t').collect();
-        match fields[..] {
-            [_, _, stage, seconds, "ok"] => Some((stage.to_owned(), seconds.parse().ok()?)),
-            _ => None,
-        }
+fn parse(text: &str) -> Times {
+    let entry = |line: &str| {
+        let (seconds, name) = line.split_once('\t')?;
+        let time = Duration::try_from_secs_f64(seconds.parse().ok()?).ok()?;
+        Some((name.to_owned(), time))
     };
-    text.lines().filter_map(stage).collect()
+    text.lines().filter_map(entry).collect()
 }
 
 #[cfg(test)]
@@ -72,8 +55,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_run_that_passed_counts() {
-        let text = "d\tc\tlint\t90\tok\nd\tc\tlint\t70\tok\nd\tc\tlint\t3\tfailed\ntorn";
-        assert_eq!(read(text), BTreeMap::from([("lint".to_owned(), 70)]));
+    fn ignores_malformed_lines() {
+        let expected = Times::from([("lint".to_owned(), Duration::from_millis(70_500))]);
+        assert_eq!(
+            parse("70.5\tlint\n-1\tbuild\ndate\tcommit\ttests\n12"),
+            expected
+        );
     }
 }

@@ -1,6 +1,5 @@
 //! Cargo on this workspace: everything is compiled with the same flags and one set of features, so nothing twice.
 
-use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -15,6 +14,8 @@ use crate::repository;
 const EMBED_VARIABLE: &str = "ETCD_NODE_EMBED";
 /// The program of the helper.
 pub(crate) const HELPER: &str = "etcd-node";
+/// The binary of the provider.
+pub(crate) const PROVIDER: &str = "terraform-provider-etcd";
 /// Static: the helper runs on hosts with an older glibc, the provider in images without one.
 const FLAGS: &str = "-C target-feature=+crt-static";
 /// The profile of Cargo.toml in which the lab compiles all but what it gives to users.
@@ -72,8 +73,8 @@ pub enum Error {
 /// A compiled program with tests.
 #[derive(Debug, Clone)]
 pub(crate) struct TestProgram {
-    /// Package and target, such as `node real`.
-    pub(crate) name: String,
+    /// The first part of the names of its tests: `planner`, `acceptance`, `node/real`.
+    pub(crate) suite: String,
     /// Name of the target.
     pub(crate) target: String,
     /// Directory of the package, in which its tests run.
@@ -100,7 +101,7 @@ pub(crate) fn cargo() -> Result<Command, Error> {
 pub(crate) fn binary(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
     program(
         binary,
-        artifacts(binary, build_one(PROFILE, binary, helper)?)?,
+        &artifacts(binary, build_one(PROFILE, binary, helper)?)?,
     )
 }
 
@@ -108,7 +109,7 @@ pub(crate) fn binary(binary: &'static str, helper: Option<&Path>) -> Result<Path
 /// library name. It shares nothing with other builds.
 pub(crate) fn released(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
     let cargo = without_paths(build_one("release", binary, helper)?);
-    program(binary, artifacts(binary, cargo)?)
+    program(binary, &artifacts(binary, cargo)?)
 }
 
 /// The program of a test target that only computes, optimised as a release is.
@@ -131,7 +132,7 @@ pub(crate) fn earlier(
 ) -> Result<PathBuf, Error> {
     let mut cargo = build("release", &["build", "--bin", binary], helper)?;
     cargo.current_dir(directory);
-    program(binary, artifacts(binary, cargo)?)
+    program(binary, &artifacts(binary, cargo)?)
 }
 
 fn test_programs(made: Vec<Artifact>) -> Vec<TestProgram> {
@@ -157,38 +158,76 @@ fn without_paths(mut cargo: Command) -> Command {
     cargo
 }
 
-/// Compiles everything in the root; gives the programs with tests.
-pub(crate) fn everything(root: &Pristine) -> Result<Vec<TestProgram>, Error> {
+/// The binaries that a test run needs.
+#[derive(Debug)]
+pub(crate) struct Built {
+    pub(crate) helper: PathBuf,
+    pub(crate) provider: PathBuf,
+    /// Test binaries that a plain `cargo test` runs.
+    pub(crate) standalone: Vec<TestProgram>,
+    /// Those with `test = false`, which need real programs or hosts.
+    pub(crate) with_peers: Vec<TestProgram>,
+}
+
+/// Compiles helper, provider and tests in the root. If all of `suites` name integration test targets, no other tests are
+/// compiled.
+pub(crate) fn tests(root: &Pristine, suites: Option<Vec<&str>>) -> Result<Built, Error> {
     let compile = |arguments: &[&str], helper: Option<&Path>| {
         let cargo = build(PROFILE, arguments, helper)?;
         artifacts(&arguments.join(" "), root.inside(&cargo))
     };
     let [example, sample] = ONE_FEATURE_SET;
     let helper = compile(&["build", "--bin", HELPER, example, sample], None)?;
-    let helper = program(HELPER, helper)?;
-    let helper = Some(helper.as_path());
-    compile(&["build", "--bins", "--examples"], helper)?;
-    let mut made = compile(&["test", "--no-run"], helper)?;
-    let by_name = tests_by_name()?;
-    let by_name = by_name.iter().flat_map(|name| ["--test", name]);
-    let arguments: Vec<&str> = ["test", "--no-run"].into_iter().chain(by_name).collect();
-    made.extend(compile(&arguments, helper)?);
-    Ok(test_programs(made))
+    let helper = program(HELPER, &helper)?;
+    let targets = integration_tests()?;
+    let target_of = |suite| {
+        targets
+            .iter()
+            .find(|(known, _)| known == suite)
+            .map(|(_, target)| &target.name)
+    };
+    let chosen: Option<Vec<&String>> =
+        suites.and_then(|suites| suites.into_iter().map(target_of).collect());
+    // One invocation, so that cargo keeps all cores busy.
+    let mut arguments = vec!["build", "--bins", "--examples"];
+    match &chosen {
+        Some(names) => arguments.extend(names.iter().flat_map(|name| ["--test", name])),
+        None => arguments.extend(["--tests"]),
+    }
+    let mut built = compile(&arguments, Some(&helper))?;
+    let provider = program(PROVIDER, &built)?;
+    if chosen.is_none() {
+        // `--tests` leaves out targets with `test = false`, and overrides `--test`.
+        let by_name = targets.iter().filter(|(_, target)| !target.test);
+        let by_name = by_name.flat_map(|(_, target)| ["--test", &target.name]);
+        let arguments: Vec<&str> = ["build"].into_iter().chain(by_name).collect();
+        built.extend(compile(&arguments, Some(&helper))?);
+    }
+    let (standalone, with_peers) = built.into_iter().partition(|artifact| artifact.target.test);
+    Ok(Built {
+        helper,
+        provider,
+        standalone: test_programs(standalone),
+        with_peers: test_programs(with_peers),
+    })
 }
 
-/// Names of the test targets that a plain `cargo test` leaves out, because they need real programs or hosts.
-pub(crate) fn tests_by_name() -> Result<BTreeSet<String>, Error> {
+/// All integration test targets, each with the name of its suite.
+fn integration_tests() -> Result<Vec<(String, Target)>, Error> {
     let mut metadata = cargo()?;
     metadata.args(["metadata", "--no-deps", "--format-version=1"]);
     let text = command::output(&mut metadata).map_err(|source| Error::List { source })?;
     let metadata: Metadata =
         serde_json::from_str(&text).map_err(|source| Error::Parse { source })?;
-    let packages = metadata.packages.into_iter();
-    Ok(packages
-        .flat_map(|package| package.targets)
-        .filter(|target| target.kind == ["test"] && !target.test)
-        .map(|target| target.name)
-        .collect())
+    let mut found = Vec::new();
+    for package in metadata.packages {
+        let targets = package
+            .targets
+            .into_iter()
+            .filter(|target| target.kind == ["test"]);
+        found.extend(targets.map(|target| (target.suite(&package.manifest_path), target)));
+    }
+    Ok(found)
 }
 
 /// What `cargo metadata` says, as far as it matters here.
@@ -199,6 +238,7 @@ struct Metadata {
 
 #[derive(Deserialize)]
 struct Package {
+    manifest_path: PathBuf,
     targets: Vec<Target>,
 }
 
@@ -242,12 +282,26 @@ struct Profile {
     test: bool,
 }
 
+impl Target {
+    /// A library's suite is named after its crate, a target of `tests` after itself, any other after both.
+    fn suite(&self, manifest: &Path) -> String {
+        let package = manifest
+            .parent()
+            .and_then(Path::file_name)
+            .unwrap_or_default();
+        if self.kind == ["lib"] || package == "tests" {
+            self.name.clone()
+        } else {
+            format!("{}/{}", package.display(), self.name)
+        }
+    }
+}
+
 impl Artifact {
     fn tests(self) -> Option<TestProgram> {
         let directory = self.manifest_path.parent()?.to_owned();
-        let package = directory.file_name()?.to_string_lossy().into_owned();
         Some(TestProgram {
-            name: format!("{package} {}", self.target.name),
+            suite: self.target.suite(&self.manifest_path),
             target: self.target.name,
             directory,
             binary: self.executable?,
@@ -272,9 +326,10 @@ fn artifacts(what: &str, mut cargo: Command) -> Result<Vec<Artifact>, Error> {
         .collect())
 }
 
-fn program(binary: &'static str, made: Vec<Artifact>) -> Result<PathBuf, Error> {
-    made.into_iter()
-        .filter_map(|artifact| artifact.executable)
+fn program(binary: &'static str, built: &[Artifact]) -> Result<PathBuf, Error> {
+    built
+        .iter()
+        .filter_map(|artifact| artifact.executable.clone())
         .find(|path| path.file_name() == Some(OsStr::new(binary)))
         .ok_or(Error::NoBinary { binary })
 }

@@ -5,6 +5,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use lab::{
+    Home,
+    cli::{Cli, has_terraform_or_skip},
+};
 use tests::{Outcome, client::Failure};
 use tokio::process::Command;
 
@@ -116,19 +120,15 @@ impl Site {
     }
 }
 
-/// OpenTofu as the lab builds it, and Terraform if there is one.
+/// The lab's OpenTofu, and Terraform. Without Terraform, the test counts as skipped.
 pub(crate) fn clis() -> Result<Vec<PathBuf>, Failure> {
-    let programs = std::env::var("ETCD_LAB_PROGRAMS")
-        .map_err(|_| "ETCD_LAB_PROGRAMS names no directory: run `cargo lab test real`")?;
-    let mut found: Vec<PathBuf> = fs::read_dir(programs)?
-        .filter_map(|entry| Some(entry.ok()?.path().join("bin/tofu")))
-        .filter(|path| path.is_file())
-        .collect();
-    let path = std::env::var("PATH").unwrap_or_default();
-    let on_path = path
-        .split(':')
-        .map(|directory| Path::new(directory).join("terraform"));
-    found.extend(on_path.filter(|path| path.is_file()).take(1));
+    let mut found = vec![Cli::Tofu.binary(&Home::open()?)?];
+    if has_terraform_or_skip() {
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let mut candidates =
+            std::env::split_paths(&path).map(|directory| directory.join("terraform"));
+        found.extend(candidates.find(|path| path.is_file()));
+    }
     Ok(found)
 }
 

@@ -14,7 +14,11 @@ async fn run(
     home: &Path,
 ) -> Result<(Option<i32>, [String; 2]), Failure> {
     let mut command = Command::new(program);
-    command.args(arguments).current_dir(home).env_clear();
+    command
+        .args(arguments)
+        .current_dir(home)
+        .env_clear()
+        .envs([lab::command::NO_AWS_METADATA]);
     let output = command.env("HOME", home).output().await?;
     let text =
         [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());

@@ -132,19 +132,8 @@ pub fn provider(home: &Home) -> Result<Provider, Box<dyn Error>> {
     if let Some(provider) = &*built {
         return Ok(provider.clone());
     }
-    let provider = Provider::ensure(home)?;
+    let provider = Provider::exported().map_or_else(|| Provider::ensure(home), Ok)?;
     Ok(built.insert(provider).clone())
-}
-
-/// Whether there is a Terraform to test with; if not, says so. The lab brings OpenTofu alone: Terraform cannot be had
-/// from source under its licence.
-#[expect(clippy::print_stdout, reason = "what is not shown is said")]
-pub fn has_terraform() -> bool {
-    let is_there = Command::new("terraform").arg("-version").output().is_ok();
-    if !is_there {
-        println!("terraform is not on the PATH: nothing to show");
-    }
-    is_there
 }
 
 impl Desk {

@@ -17,7 +17,7 @@ use serde_json::{Value as Json, json};
 use tests::{Run, desk};
 
 /// Variables of the person who runs the tests that would reach Terragrunt, OpenTofu or a provider.
-const FOREIGN: [&str; 7] = ["TG_", "TF_", "PROXMOX_", "TALOS_", "ETCD_", "AWS_", "SSH_"];
+const FOREIGN: [&str; 6] = ["TG_", "TF_", "PROXMOX_", "TALOS_", "ETCD_", "SSH_"];
 
 /// A copy of the examples of its own, with an environment of its own.
 pub(crate) struct Tree {
@@ -31,7 +31,7 @@ impl Tree {
     /// A fresh copy, and credentials that nobody asks for in a plan.
     pub(crate) fn new() -> Result<Self, Box<dyn Error>> {
         let home = Home::open()?;
-        let provider = installed(&home)?;
+        let provider = desk::provider(&home)?;
         let directory = tempfile::tempdir()?;
         let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../terragrunt-examples");
         for name in ["live", "modules"] {
@@ -254,22 +254,6 @@ impl Tree {
 pub(crate) const SHARED_ISO: &str = "resources:iso/talos-v1.11.5.iso";
 /// The same for the installer.
 pub(crate) const SHARED_INSTALLER: &str = "factory.test/nocloud-installer/2c80398a:v1.11.5";
-
-/// The provider that the lab has installed for these tests, or else the one that is built now.
-fn installed(home: &Home) -> Result<Provider, Box<dyn Error>> {
-    let Some(binary) = std::env::var_os("ETCD_PROVIDER_PATH").map(PathBuf::from) else {
-        return desk::provider(home);
-    };
-    let mirror = binary
-        .ancestors()
-        .find(|directory| directory.join("cli.tfrc").is_file())
-        .ok_or_else(|| format!("{} lies in no mirror", binary.display()))?;
-    Ok(Provider {
-        cli_config: mirror.join("cli.tfrc"),
-        helper: PathBuf::new(),
-        binary,
-    })
-}
 
 fn run(command: &mut Command) -> Result<Run, Box<dyn Error>> {
     Ok(command.output()?.into())

@@ -108,6 +108,8 @@ pub enum Part {
 pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
     prerequisite::for_hosts(home)?;
     let archives = archive::ensure(home)?;
+    // Figures are comparable only with the pinned version.
+    program::Program::newest("tofu")?.ensure(home)?;
     let provider = Provider::released(home)?;
     let mut figures = Figures::default();
     for number in 1..=runs {

@@ -73,6 +73,25 @@ fn hosts_of_all_releases_answer_at_their_only_address() -> Outcome {
 }
 
 #[test]
+fn nothing_on_a_host_may_query_the_instance_metadata_service() -> Outcome {
+    let hosts = one_of_each_release(|spec| spec.access(Access::Sudo("ops".to_owned())));
+    let lab = Lab::up(&Home::open()?, &Spec::ephemeral(&name("aws"), hosts))?;
+    let print = "printenv AWS_EC2_METADATA_DISABLED";
+    for host in lab.hosts() {
+        for prefix in ["", "sudo -n", "sudo -n systemd-run --quiet --pipe"] {
+            let value = text(host.ssh().arg(format!("{prefix} {print}")));
+            assert_eq!(
+                value.ok().as_deref(),
+                Some("true"),
+                "{}: {prefix}",
+                host.host_name()
+            );
+        }
+    }
+    Ok(lab.down()?)
+}
+
+#[test]
 fn hosts_added_later_have_what_they_were_asked_for() -> Outcome {
     let home = Home::open()?;
     let name = name("added");

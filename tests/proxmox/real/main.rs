@@ -1,8 +1,7 @@
 //! The real provider bpg/proxmox 0.80 and a real CLI against the server: what was written for
 //! Proxmox VE itself works here, and meets here what it meets there.
 //!
-//! `PROXMOX_PROVIDER_PATH` names the provider's program, `ETCD_LAB_PROGRAMS` the directory in which
-//! the CLI lies as `tofu-<version>-<hash>/bin/tofu`.
+//! `PROXMOX_PROVIDER_PATH` names the provider's program, and `ETCD_LAB_TOFU` the CLI.
 
 mod site;
 mod soak;

@@ -55,17 +55,7 @@ fn variable(name: &str) -> Result<PathBuf, Failure> {
 }
 
 fn tofu() -> Result<PathBuf, Failure> {
-    let programs = variable("ETCD_LAB_PROGRAMS")?;
-    let mut found: Vec<_> = fs::read_dir(&programs)?
-        .flatten()
-        .filter(|entry| entry.file_name().to_string_lossy().starts_with("tofu-"))
-        .map(|entry| entry.path().join("bin/tofu"))
-        .filter(|path| path.is_file())
-        .collect();
-    found.sort();
-    found
-        .pop()
-        .ok_or_else(|| format!("there is no tofu in {}", programs.display()).into())
+    variable("ETCD_LAB_TOFU")
 }
 
 impl Site {

@@ -59,6 +59,7 @@ impl Start {
             Trust::Plaintext => None,
         };
         let mut command = Command::new(binary);
+        lab::command::isolate_from_aws(command.as_std_mut());
         for name in FOREIGN {
             command.env_remove(name);
         }

@@ -63,7 +63,7 @@ impl Archive {
         let top = match program {
             "etcd" => name.replace(".tar.gz", "/"),
             "step" => format!("step_{version}/bin/"),
-            _ => format!("{program}_{version}/"),
+            _ => String::new(),
         };
         let sums = fs::read_to_string(sums).expect("a checksum file");
         let sha256 = sums.split_whitespace().next().expect("a checksum");

@@ -1,0 +1,49 @@
+//! What a test reports to the runner besides its exit code.
+
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+
+/// Names the file to which a test appends its notes, one per line.
+pub(super) const VARIABLE: &str = "ETCD_LAB_TEST_NOTES";
+
+const BOOTED_HOSTS: &str = "booted-hosts";
+const SKIPPED: &str = "skipped ";
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Note {
+    BootedHosts,
+    Skipped(String),
+}
+
+/// Reports that this test does not run in full. The runner counts it as skipped and lists the reason.
+pub fn skip(reason: &str) {
+    let line = format!("{SKIPPED}{reason}");
+    if !append(&line) {
+        // Not `eprintln!`, whose output libtest hides for a test that passes.
+        writeln!(io::stderr(), "{line}").expect("standard error is open");
+    }
+}
+
+/// Reports that this test boots hosts, which allows one retry.
+pub(crate) fn boots_hosts() {
+    append(BOOTED_HOSTS);
+}
+
+/// Returns `false` outside the runner.
+fn append(line: &str) -> bool {
+    let Some(path) = std::env::var_os(VARIABLE) else {
+        return false;
+    };
+    let file = OpenOptions::new().append(true).open(path);
+    file.and_then(|mut file| file.write_all(format!("{line}\n").as_bytes()))
+        .expect("the runner created the file for notes");
+    true
+}
+
+pub(super) fn read(text: &str) -> Vec<Note> {
+    let note = |line: &str| match line.strip_prefix(SKIPPED) {
+        Some(reason) => Some(Note::Skipped(reason.to_owned())),
+        None => (line == BOOTED_HOSTS).then_some(Note::BootedHosts),
+    };
+    text.lines().filter_map(note).collect()
+}
