@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    facts::{Fact, HostFacts},
+    admission::OLDEST_SYSTEMD,
+    facts::{Fact, HostFacts, UnitFact},
     name::NodeKey,
 };
 
@@ -29,6 +30,9 @@ pub(crate) fn is_same(
 fn steady(host: &HostFacts) -> HostFacts {
     let mut host = host.clone();
     host.now_ms = 0;
+    // An upgrade of the operating system matters only if it is too old.
+    host.os.clear();
+    host.systemd_version = host.systemd_version.min(OLDEST_SYSTEMD);
     // Whether the address of a node is among them shows in the plan, and so do those that a certificate lacks.
     host.addresses.clear();
     host.sources.clear();
@@ -45,7 +49,15 @@ fn steady(host: &HostFacts) -> HostFacts {
             file.sha256.clear();
         }
     }
-    for unit in host.units.values_mut() {
+    let timers = host
+        .units
+        .keys()
+        .filter_map(|name| name.strip_suffix(".timer"));
+    let triggered: Vec<String> = timers.map(|stem| format!("{stem}.service")).collect();
+    for (name, unit) in &mut host.units {
+        if triggered.contains(name) {
+            forget_run(unit);
+        }
         unit.active_since_ms = unit.active_since_ms.min(1);
         unit.reason.clear();
     }
@@ -64,4 +76,14 @@ fn steady(host: &HostFacts) -> HostFacts {
         etcd.storage_version.clear();
     }
     host
+}
+
+/// Resets a service that a timer starts to its state between two runs. That the last run failed is kept.
+fn forget_run(service: &mut UnitFact) {
+    if service.active_state != "failed" {
+        "inactive".clone_into(&mut service.active_state);
+    }
+    service.active_since_ms = 0;
+    service.executable_sha256.clear();
+    service.runs_as.clear();
 }

@@ -18,8 +18,43 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{desired, host_mut, lose, observed},
-        facts::HostFacts,
+        facts::{HostFacts, UnitFact},
     };
+
+    #[test]
+    fn a_running_renewal_check_or_an_os_upgrade_leaves_private_state_unchanged() {
+        let desired = desired(3);
+        let service = "step-renew-k8s-peer.service";
+        let mut before = observed(&desired);
+        let idle = UnitFact {
+            load_state: "loaded".to_owned(),
+            active_state: "inactive".to_owned(),
+            ..UnitFact::default()
+        };
+        host_mut(&mut before, "2")
+            .units
+            .insert(service.to_owned(), idle.clone());
+        let is_same_after = |change: &dyn Fn(&mut HostFacts)| {
+            let mut now = before.clone();
+            change(host_mut(&mut now, "2"));
+            is_same(&desired, &now, &before)
+        };
+        let is_same_while = |state: &str| {
+            let running = UnitFact {
+                active_state: state.to_owned(),
+                active_since_ms: 1,
+                executable_sha256: "f00d".to_owned(),
+                runs_as: "root".to_owned(),
+                ..idle.clone()
+            };
+            is_same_after(&|host| drop(host.units.insert(service.to_owned(), running.clone())))
+        };
+        assert!(is_same_while("activating") && is_same_while("deactivating"));
+        assert!(!is_same_while("failed"), "a failed renewal is a warning");
+        assert!(is_same_after(&|host| host.os = "debian 14".to_owned()));
+        assert!(is_same_after(&|host| host.systemd_version += 5));
+        assert!(!is_same_after(&|host| host.systemd_version = 219));
+    }
 
     #[test]
     fn what_changes_by_itself_is_the_same() {
