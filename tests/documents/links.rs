@@ -63,6 +63,7 @@ fn every_link_leads_somewhere() {
     let places = [
         "README.md",
         "CHANGELOG.md",
+        "CONTRIBUTING.md",
         ".github",
         "docs",
         "terragrunt-examples",
