@@ -31,10 +31,7 @@ fn embed(path: &Path, out: &Path) -> Result<String, Box<dyn Error>> {
     let directory = env::var("CARGO_MANIFEST_DIR")?;
     let src = Path::new(&directory).parent().ok_or("no directory above")?;
     let wanted = format!("{}{}", sources::MARK, sources::digest(src)?);
-    if !program
-        .windows(wanted.len())
-        .any(|bytes| bytes == wanted.as_bytes())
-    {
+    if !String::from_utf8_lossy(&program).contains(&wanted) {
         return Err(format!(
             "{} is built from other sources than these; build it anew with `cargo build --bin \
              etcd-node`, with the same profile and target",
@@ -52,7 +49,12 @@ fn embed(path: &Path, out: &Path) -> Result<String, Box<dyn Error>> {
         }
     };
     let gzip = out.join("etcd-node.gz");
-    let mut encoder = GzEncoder::new(fs::File::create(&gzip)?, Compression::best());
+    // The best compression takes seconds, which an unoptimised build would add to every edit of the helper.
+    let level = match env::var("OPT_LEVEL")?.as_str() {
+        "0" => Compression::fast(),
+        _ => Compression::best(),
+    };
+    let mut encoder = GzEncoder::new(fs::File::create(&gzip)?, level);
     std::io::Write::write_all(&mut encoder, &program)?;
     encoder.finish()?;
     let sha256 = hex::encode(Sha256::digest(&program));

@@ -38,6 +38,20 @@ const MASKED: [&str; 10] = [
     "systemd-networkd-wait-online.service",
     "systemd-random-seed.service",
 ];
+/// Generators for hardware and boot options that a container lacks. systemd would run each of them at every reload.
+const MASKED_GENERATORS: [&str; 11] = [
+    "bless-boot",
+    "cryptsetup",
+    "debug",
+    "getty",
+    "gpt-auto",
+    "hibernate-resume",
+    "integritysetup",
+    "run",
+    "system-update",
+    "tpm2",
+    "veritysetup",
+];
 
 /// A base root could not be made.
 #[derive(Debug, thiserror::Error)]
@@ -286,6 +300,7 @@ fn recipe() -> String {
     let mut hash = Sha256::new();
     hash.update(RECIPE);
     hash.update(MASKED.join(","));
+    hash.update(MASKED_GENERATORS.join(","));
     hex::encode(hash.finalize())[..8].to_owned()
 }
 
@@ -392,6 +407,12 @@ fn prepare(release: Release, root: &Path) -> Result<(), Error> {
     )?;
     for unit in MASKED {
         link("/dev/null", &format!("etc/systemd/system/{unit}"))?;
+    }
+    for name in MASKED_GENERATORS {
+        link(
+            "/dev/null",
+            &format!("etc/systemd/system-generators/systemd-{name}-generator"),
+        )?;
     }
     // Hundreds of megabytes that no host looks at.
     for directory in ["var/cache/apt/archives", "var/lib/apt/lists"] {

@@ -1,9 +1,6 @@
 //! A sample provider under the real CLIs: what they enforce, in the order in which they call.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{fs, path::PathBuf};
 
 use lab::{
     Home,

@@ -43,12 +43,13 @@ fn all(lives: u64, live: fn(u64) -> Result<(), String>) {
     }
 }
 
+/// A sample that an unoptimised build runs in about a minute. The soak runs these seeds and all up to 10,000.
 #[test]
 fn a_cluster_survives_whatever_happens() {
-    all(300, cluster::live);
+    all(50, cluster::live);
 }
 
-/// Each of these has shown a fault of the provider, beyond the first 300.
+/// Each of these seeds exposed a bug in the provider.
 #[test]
 fn lives_that_once_failed_end_well() {
     for seed in [

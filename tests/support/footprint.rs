@@ -1,6 +1,6 @@
 //! Everything on a host that could be somebody's, to compare before and after.
 
-use std::error::Error;
+use std::{collections::HashSet, error::Error};
 
 use lab::Host;
 
@@ -33,13 +33,12 @@ pub fn footprint(host: &Host) -> Result<Vec<String>, Box<dyn Error>> {
 
 /// Lines that one has and the other has not.
 pub fn difference(before: &[String], after: &[String]) -> Vec<String> {
-    let gone = before
-        .iter()
-        .filter(|line| !after.contains(line))
-        .map(|line| format!("- {line}"));
-    let new = after
-        .iter()
-        .filter(|line| !before.contains(line))
-        .map(|line| format!("+ {line}"));
-    gone.chain(new).collect()
+    let only_in = |one: &[String], other: &[String], sign: char| {
+        let other: HashSet<&String> = other.iter().collect();
+        let lines = one.iter().filter(|line| !other.contains(line));
+        lines
+            .map(|line| format!("{sign} {line}"))
+            .collect::<Vec<_>>()
+    };
+    [only_in(before, after, '-'), only_in(after, before, '+')].concat()
 }
