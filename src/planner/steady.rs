@@ -66,6 +66,9 @@ fn steady(host: &HostFacts) -> HostFacts {
         certificate.not_before_ms = 0;
         certificate.not_after_ms = 0;
         certificate.chain_not_after_ms = 0;
+        // A renewal test that fails for long enough shows in the drift.
+        certificate.renewal_error.clear();
+        certificate.renewal_fails_since_ms = 0;
     }
     if let Some(etcd) = &mut host.etcd {
         etcd.leader_id = etcd.leader_id.min(1);
@@ -78,11 +81,10 @@ fn steady(host: &HostFacts) -> HostFacts {
     host
 }
 
-/// Resets a service that a timer starts to its state between two runs. That the last run failed is kept.
+/// Resets a service that a timer starts to its state between two runs. Each refresh warns about a failed run from fresh
+/// facts.
 fn forget_run(service: &mut UnitFact) {
-    if service.active_state != "failed" {
-        "inactive".clone_into(&mut service.active_state);
-    }
+    "inactive".clone_into(&mut service.active_state);
     service.active_since_ms = 0;
     service.executable_sha256.clear();
     service.runs_as.clear();

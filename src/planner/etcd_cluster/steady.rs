@@ -50,7 +50,19 @@ mod tests {
             is_same_after(&|host| drop(host.units.insert(service.to_owned(), running.clone())))
         };
         assert!(is_same_while("activating") && is_same_while("deactivating"));
-        assert!(!is_same_while("failed"), "a failed renewal is a warning");
+        assert!(is_same_while("failed"));
+        let is_same_after_failing_for = |minutes: i64| {
+            is_same_after(&|host| {
+                let certificate = host
+                    .certificates
+                    .values_mut()
+                    .next()
+                    .expect("a certificate");
+                "connection refused".clone_into(&mut certificate.renewal_error);
+                certificate.renewal_fails_since_ms = host.now_ms - minutes * 60_000;
+            })
+        };
+        assert!(is_same_after_failing_for(5) && !is_same_after_failing_for(90));
         assert!(is_same_after(&|host| host.os = "debian 14".to_owned()));
         assert!(is_same_after(&|host| host.systemd_version += 5));
         assert!(!is_same_after(&|host| host.systemd_version = 219));
