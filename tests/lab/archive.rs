@@ -1,4 +1,4 @@
-//! A mirror of release archives: the makers' own where they were downloaded, otherwise the built programs in the same
+//! A mirror of release archives: upstream's own where they were downloaded, otherwise the built programs in the same
 //! layout. The same programs give the same bytes.
 //!
 //! `etcd/v3.5.35/{etcd-v3.5.35-linux-amd64.tar.gz,SHA256SUMS}`,

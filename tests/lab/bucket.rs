@@ -142,6 +142,7 @@ fn spawn(
     server
         .arg(directory.join("objects"))
         .env_clear()
+        .envs([crate::command::NO_AWS_METADATA])
         .env("ROOT_ACCESS_KEY_ID", KEY)
         .env("ROOT_SECRET_ACCESS_KEY", SECRET)
         .stdin(Stdio::null())

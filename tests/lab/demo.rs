@@ -153,7 +153,7 @@ pub fn make(home: &Home) -> Result<Demo, Error> {
         binary,
         directory: home.demo(),
     };
-    // Where the lab could download the makers' releases, the provider downloads them too, as it does for a user.
+    // Where the lab could download the upstream releases, the provider downloads them too, as it does for a user.
     let mut is_online = Download::uses_default_origin();
     for program in &programs {
         is_online &= program.release_archive(home)?.is_some();

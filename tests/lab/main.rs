@@ -216,7 +216,12 @@ fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
     } else if is_init {
         provider::forget_lock(&module)?;
     }
-    let mut command = provider.command(home, cli, &directory)?;
+    // The same OpenTofu as the demo uses.
+    let mut command = if cli == Cli::Tofu && cli.is_on_path() {
+        provider.command_of(home, cli.name().as_ref(), &directory)
+    } else {
+        provider.command(home, cli, &directory)?
+    };
     command
         .args(arguments)
         .stdin(std::process::Stdio::inherit());

@@ -1,4 +1,4 @@
-//! Binaries that their makers or conda-forge have built, which save a build from source.
+//! Binaries from upstream releases and conda-forge, which save a build from source.
 
 use std::fs::{self, File};
 use std::io;
@@ -55,7 +55,7 @@ pub(crate) struct Download {
 }
 
 impl Download {
-    /// The makers' archive of a program, if the lab knows one.
+    /// The upstream archive of a program, if the lab knows one.
     pub(crate) fn of(name: &str, version: &str) -> Option<Self> {
         let origin = std::env::var(RELEASES_VARIABLE);
         let origin = origin.as_deref().unwrap_or("https://github.com");

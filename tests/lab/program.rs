@@ -1,4 +1,4 @@
-//! The real programs, installed once in the lab's home: the makers' release if it can be downloaded, otherwise a build
+//! The real programs, installed once in the lab's home: the upstream release if it can be downloaded, otherwise a build
 //! from the pinned sources.
 //!
 //! Each is a Go module below `programs/` that names main packages of upstream as its tools; `go.sum` pins every source.
@@ -166,13 +166,13 @@ impl Program {
         Ok(exact.join("bin"))
     }
 
-    /// The makers' archive, if the installed binaries came from it.
+    /// The upstream archive, if the installed binaries came from it.
     pub(crate) fn release_archive(&self, home: &Home) -> Result<Option<PathBuf>, Error> {
         let path = self.directory(home)?.join(prebuilt::ARCHIVE);
         Ok(path.is_file().then_some(path))
     }
 
-    /// Downloads the makers' release if necessary, and returns whether this version is installed.
+    /// Downloads the upstream release if necessary, and returns whether this version is installed.
     fn download(&self, home: &Home) -> Result<bool, Error> {
         let directory = self.directory(home)?;
         match Download::of(&self.name, &self.version) {

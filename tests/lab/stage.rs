@@ -11,7 +11,7 @@ use crate::archive;
 use crate::base::{self, Release};
 use crate::cli::Cli;
 use crate::command;
-use crate::home::Home;
+use crate::home::{self, Home};
 use crate::lab;
 use crate::prerequisite;
 use crate::pristine::{self, Pristine};
@@ -56,6 +56,9 @@ const WORKERS_PER_CORE: NonZero<usize> = NonZero::new(2).expect("it is not zero"
 /// A stage could not be run or has failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    /// The lab's home.
+    #[error(transparent)]
+    Home(#[from] home::Error),
     /// What the stage needs of the machine.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
@@ -345,6 +348,7 @@ impl Run<'_> {
         let provider = Provider::install(home, &built.provider, &built.helper)?;
         let proxmox = upstream::ensure(home)?;
         let tofu = Cli::Tofu.binary(home)?;
+        progress::say(&format!("{} tests, with {}", tests.len(), tofu.display()));
         let cores = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
         let workers = cores.saturating_mul(WORKERS_PER_CORE);
         finished.extend(suite::run_each(
@@ -365,6 +369,7 @@ impl Run<'_> {
     /// Installs the base roots and the real programs. The soak uses exactly the pinned versions.
     fn install_peers(&self) -> Result<(), Error> {
         let home = self.home;
+        let _lock = home.lock("peers")?;
         prerequisite::for_hosts(home)?;
         let is_soak = self.selection.is_soak();
         thread::scope(|scope| {

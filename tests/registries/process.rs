@@ -66,6 +66,8 @@ impl Process {
         let mut child = Command::new(program(name))
             .args(arguments)
             .env_clear()
+            // The registry and the Image Factory link the AWS SDK.
+            .env("AWS_EC2_METADATA_DISABLED", "true")
             .envs(environment.iter().copied())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())

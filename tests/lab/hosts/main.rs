@@ -226,14 +226,16 @@ fn a_full_disk_and_a_cut_network_are_as_bad_as_they_sound_and_can_be_undone() ->
 
 #[test]
 fn what_a_killed_run_left_is_removed_and_nothing_else() -> Outcome {
+    if let Ok(name) = std::env::var(KILLED_LAB) {
+        return bring_a_lab_up_and_wait(&name);
+    }
     let home = Home::open()?;
     let name = name("killed");
     // Another process brings a lab up that is to end with it, and is killed with its hosts on.
     let mut other = Command::new(std::env::current_exe()?)
         .args([
             "--exact",
-            "brings_a_lab_up_and_waits",
-            "--ignored",
+            "what_a_killed_run_left_is_removed_and_nothing_else",
             "--nocapture",
         ])
         .env(KILLED_LAB, &name)
@@ -278,14 +280,11 @@ fn what_a_killed_run_left_is_removed_and_nothing_else() -> Outcome {
 /// Set for the process that is killed.
 const KILLED_LAB: &str = "ETCD_LAB_KILLED_LAB";
 
-#[test]
-#[ignore = "it is the other process of another test"]
-fn brings_a_lab_up_and_waits() -> Outcome {
-    let name = std::env::var(KILLED_LAB)?;
+fn bring_a_lab_up_and_wait(name: &str) -> Outcome {
     let home = Home::open()?;
     let lab = Lab::up(
         &home,
-        &Spec::ephemeral(&name, vec![HostSpec::new(Release::Bookworm)]),
+        &Spec::ephemeral(name, vec![HostSpec::new(Release::Bookworm)]),
     )?;
     fs::write(lab.directory().join("ready"), "")?;
     // Until it is killed, or the test that started it has ended.

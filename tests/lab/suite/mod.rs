@@ -86,7 +86,9 @@ impl Test<'_> {
 
     /// Runs the test once, and returns whether it booted hosts. With `streams`, its output is shown as it is written.
     fn attempt(&self, prepare: Prepare<'_>, streams: bool) -> Result<(Finished, bool), Error> {
-        let mut command = prepare(start(self.program, &["--exact", &self.path, "--nocapture"]));
+        // An ignored test would exit with code 0 and count as passed.
+        let arguments = ["--exact", &self.path, "--include-ignored", "--nocapture"];
+        let mut command = prepare(start(self.program, &arguments));
         let argv = command::shown(&command);
         let failed = |source| Error::Run {
             argv: argv.clone(),
