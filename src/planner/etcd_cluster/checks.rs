@@ -1,5 +1,9 @@
 //! All checks of a cluster, each with the moments at which it runs.
 
+mod preflight;
+mod preview;
+
+pub(super) use self::preview::Preview;
 use super::{
     admission::{admit, admit_elsewhere, check_name},
     begun::check_begun,
@@ -45,13 +49,13 @@ fn with(view: &View, answers: &Observed) -> Observed {
 
 /// What stands against a cluster at this moment, and what a person should know of it.
 pub(super) fn check(stage: Stage, view: &View) -> Problems {
-    check::run(&CHECKS, stage, view)
+    check::run(CHECKS, stage, view)
 }
 
 const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
 const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 
-const CHECKS: [Check<View>; 30] = [
+const CHECKS: &[Check<View>] = &[
     // The apply of a plan that was refused for these never comes.
     row(PLANS, |view, problems| {
         check_settings(view.before.as_ref(), &view.wanted, problems);
@@ -249,6 +253,7 @@ const CHECKS: [Check<View>; 30] = [
             check_seen(&view.wanted, &view.seen, problems);
         }
     }),
+    row(&[Stage::PlanChange], preflight::check),
     row(&[Stage::Read], |view, problems| {
         if !view.seen.is_gone() {
             warnings(&view.wanted, &view.seen, problems);

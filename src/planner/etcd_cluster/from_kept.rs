@@ -7,8 +7,7 @@ use super::{
     observed::Observed,
     plan::plan,
     role::Role,
-    safety::tolerance,
-    step::Step,
+    safety::voters::later_restart,
 };
 use crate::{item::Item, name::NodeKey};
 
@@ -47,12 +46,10 @@ pub(super) fn announce(desired: &Desired, observed: &Observed) -> Vec<String> {
             steps.push(format!(
                 "let all members accept certificates of {issuer} alone"
             ));
-            let restarts = desired.nodes.keys().map(|key| Step::RestartMember {
-                node: key.clone(),
-                tolerance: tolerance(desired),
-                user: None,
-                version: None,
-            });
+            let restarts = desired
+                .nodes
+                .keys()
+                .map(|key| later_restart(desired, observed, key, None));
             steps.extend(restarts.map(|step| step.to_string()));
         }
     }

@@ -11,6 +11,7 @@ use super::{
     former::Former,
     membership::{Standing, listed_former, standing},
     observed::Observed,
+    safety::voters::is_unreachable,
     safety::{Unsafe, agreed, healthy_ids, quorum, told, voters},
     step::Step,
     step::mended,
@@ -67,9 +68,14 @@ pub(super) fn joining(before: &Desired, wanted: &Desired) -> Desired {
 }
 
 /// What a cluster tolerates before it grows, and after each promotion; `None` if it does not grow.
-pub(super) fn growth(before: &Desired, wanted: &Desired) -> Option<String> {
+pub(super) fn growth(before: &Desired, wanted: &Desired, observed: &Observed) -> Option<String> {
     let (from, to) = (before.nodes.len(), wanted.nodes.len());
-    let tolerated = (from..=to).map(|voters| format!("{} of {voters}", voters - quorum(voters)));
+    let keys = wanted.nodes.keys();
+    let down = keys.filter(|key| is_unreachable(observed, key)).count();
+    let tolerated = (from..=to).map(|voters| {
+        let failures = voters.saturating_sub(quorum(voters) + down);
+        format!("{failures} of {voters}")
+    });
     let tolerated = tolerated.collect::<Vec<_>>().join(", then ");
     (from < to)
         .then(|| format!("grow to {to} voters, one at a time; failures tolerated: {tolerated}"))

@@ -20,8 +20,8 @@ use super::{
     refusal::Refusal,
     render::parse,
     role::Role,
+    safety::voters::later_restart,
     safety::{nobody_serves, quorum, tolerance},
-    step::Step,
 };
 use crate::{
     facts::{Fact, HostFacts},
@@ -257,7 +257,8 @@ pub(super) fn announce(desired: &Desired, observed: &Observed) -> Outlook {
                     steps.push(format!("let all members trust {next} alone"));
                     let silent: Vec<&NodeKey> = silent(desired, observed).collect();
                     let others = stage.nodes.keys().filter(|key| !silent.contains(key));
-                    steps.extend(others.map(|key| restart(stage, key)));
+                    let restarts = others.map(|key| later_restart(stage, observed, key, None));
+                    steps.extend(restarts.map(|step| step.to_string()));
                 }
             }
         }
@@ -330,16 +331,6 @@ pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
             quorum(members)
         ),
     );
-}
-
-fn restart(desired: &Desired, key: &NodeKey) -> String {
-    let restart = Step::RestartMember {
-        node: key.clone(),
-        tolerance: tolerance(desired),
-        user: None,
-        version: None,
-    };
-    restart.to_string()
 }
 
 /// What hosts do not need any more when the way is done.

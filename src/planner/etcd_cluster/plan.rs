@@ -21,6 +21,7 @@ use super::{
     render::fingerprint,
     restore,
     role::Role,
+    safety::voters::count_observed_health,
     safety::{may_disrupt, may_disrupt_later, nobody_serves, quorum, tolerance, voters},
     step::{Plan, Step, mended},
     takeover,
@@ -67,6 +68,7 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
     let mut plan = plan_for(desired, observed, findings::all(desired, observed));
     plan.steps.splice(0..0, takeover::upkeep(desired, observed));
+    count_observed_health(desired, observed, &mut plan.steps);
     plan
 }
 
@@ -75,7 +77,9 @@ pub fn plan_without_ca(desired: &Desired, observed: &Observed) -> Plan {
     if !observed.bootstrapped() {
         return Plan::default();
     }
-    plan_for(desired, observed, findings::without_ca(desired, observed))
+    let mut plan = plan_for(desired, observed, findings::without_ca(desired, observed));
+    count_observed_health(desired, observed, &mut plan.steps);
+    plan
 }
 
 fn plan_for(

@@ -6,27 +6,27 @@ use super::{
     admission::Registered,
     adoption::Adoption,
     begun::identified,
-    checks::{View, check},
+    checks::{Preview, View, check},
     desired::Desired,
     drift::drift,
     from_kept,
     kept::Trust,
-    leave::{former, growth, is_saved, joining, knowing, moves},
+    leave::{former, growth, is_saved, moves},
     membership::{Standing, standing},
     not_applied::not_applied,
     observed::Observed,
     other_ca::announce,
-    plan::{announce_creation, plan},
+    plan::announce_creation,
     readdress::former_places,
     refusal::Refusal,
-    renewing::{PROOF, renewing},
+    renewing::PROOF,
     restored::Restore,
     safety::quorum,
     status::status,
     steady::is_same,
     takeover,
     trust::reissued,
-    upgrade::{announced, at, path},
+    upgrade::{announced, at},
 };
 use crate::{
     backup,
@@ -204,9 +204,8 @@ impl OnHosts for Desired {
             let steps = from_kept::announce(&view.wanted, &view.seen.without_leader());
             return Outlook::of(&steps, Vec::new());
         }
-        let wanted = &knowing(renewing(&view.wanted, &view.seen), &view.known);
-        let path = match path(wanted, &view.seen) {
-            Ok(path) => path,
+        let preview = match Preview::of(view) {
+            Ok(preview) => preview,
             Err(Refusal { why, hint }) => {
                 let detail = format!("{why}. Nothing is changed before that.\nHint: {hint}");
                 let summary = format!("etcd {} cannot be reached now", view.wanted.version);
@@ -216,21 +215,11 @@ impl OnHosts for Desired {
                 };
             }
         };
-        // The leader changes by itself: a plan must not.
-        let mut seen = view.seen.without_leader();
-        if let Some(before) = before {
-            // A host that is made in the same apply has nothing yet.
-            for key in joining(before, &view.wanted).nodes.keys() {
-                if !view.joining.contains(key) {
-                    seen.hosts
-                        .insert(key.clone(), Fact::Known(HostFacts::default()));
-                }
-            }
-        }
-        let plan = plan(&at(wanted, &path[0]), &seen);
+        let plan = preview.plan();
+        let Preview { wanted, seen, path } = &preview;
         let later = path[1..].iter();
-        let later = later.flat_map(|version| announced(&at(wanted, version)));
-        let growth = before.and_then(|before| growth(before, wanted));
+        let later = later.flat_map(|version| announced(&at(wanted, version), seen));
+        let growth = before.and_then(|before| growth(before, wanted, seen));
         let proof = (!wanted.replaced.is_empty()).then(|| PROOF.to_owned());
         let not_applied = before.map(|before| before.not_applied(&view.wanted, &view.seen));
         Outlook {

@@ -14,6 +14,7 @@ use super::{
     refusal::Refusal,
     render::{Phase, fingerprint},
     restored::Restored,
+    status::status,
     step::{Plan, Step},
 };
 use crate::{facts::Fact, name::NodeKey};
@@ -63,13 +64,7 @@ impl Run {
                     .to_owned(),
             });
         }
-        match self.unannounced(&plan) {
-            Some(step) => Err(Refusal {
-                why: format!("the facts changed since the plan: it did not say \"{step}\""),
-                hint: "run plan again, read what it says now, and apply that.".to_owned(),
-            }),
-            None => Ok(plan),
-        }
+        self.check_consent(desired, observed, plan)
     }
 
     /// Whether these are the hosts that it began on, and what is on them is this cluster.
@@ -107,11 +102,47 @@ impl Run {
         Ok(())
     }
 
-    /// A disruptive step that no plan announced.
-    fn unannounced(&self, plan: &Plan) -> Option<Step> {
-        let announced = self.announced.as_ref()?;
-        let mut wave = plan.wave().into_iter();
-        wave.find(|step| step.needs_consent() && !announced.contains(&step.to_string()))
+    /// Refuses a disruptive step that the plan did not announce, and blocks one that has become riskier than announced.
+    /// A cluster that has become healthier since the plan needs no new consent.
+    fn check_consent(
+        &self,
+        desired: &Desired,
+        observed: &Observed,
+        plan: Plan,
+    ) -> Result<Plan, Refusal> {
+        let Some(announced) = &self.announced else {
+            return Ok(plan);
+        };
+        let most = desired.nodes.len() + desired.former.len();
+        for step in plan.wave().iter().filter(|step| step.needs_consent()) {
+            let mut tolerances = std::iter::once(None).chain((0..=most).map(Some));
+            let is_announced =
+                |tolerance: &_| announced.contains(&step.with_tolerance(*tolerance).to_string());
+            let Some(promised) = tolerances.find(is_announced) else {
+                return Err(Refusal {
+                    why: format!("the facts changed since the plan: it did not say \"{step}\""),
+                    hint: "run plan again, read what it says now, and apply that.".to_owned(),
+                });
+            };
+            // Stopping a member that does not serve costs no fault tolerance.
+            if let Some((node, tolerance)) = step.outage()
+                && tolerance < promised
+                && observed.is_healthy(node)
+            {
+                // Blocked and not refused, so that the apply waits for a host that is unreachable only briefly.
+                let reason = format!(
+                    "the facts changed since the plan: it announced \"{}\", but the cluster now tolerates fewer failures \
+                     ({}). Repair the cluster, or run plan again and apply that",
+                    step.with_tolerance(promised),
+                    status(desired, observed)
+                );
+                return Ok(Plan {
+                    steps: Vec::new(),
+                    blocked: vec![reason],
+                });
+            }
+        }
+        Ok(plan)
     }
 }
 

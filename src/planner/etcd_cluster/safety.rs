@@ -1,5 +1,7 @@
 //! May a voting member be disrupted now? Unknown health is never healthy.
 
+pub(super) mod voters;
+
 use std::collections::BTreeSet;
 
 use super::{
@@ -14,7 +16,8 @@ pub(crate) fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// Failures that the others tolerate while one member is away; `None` if they are no quorum.
+/// Failures that a healthy cluster tolerates while one member is down; `None` if the others are no quorum. This is an
+/// upper bound: `voters::count_observed_health` lowers it for each step of a plan.
 pub(super) fn tolerance(desired: &Desired) -> Option<usize> {
     let members = desired.nodes.len();
     let passage = desired.passage.as_ref();

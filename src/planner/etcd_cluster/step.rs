@@ -433,6 +433,42 @@ impl Step {
         self.about().class == Class::Disrupts
     }
 
+    /// The node whose member is out of service during this step, and the further failures tolerated meanwhile.
+    pub(super) fn outage(&self) -> Option<(&NodeKey, Option<usize>)> {
+        match self {
+            Self::Defragment { node, tolerance }
+            | Self::TakeOver {
+                node, tolerance, ..
+            }
+            | Self::RestartMember {
+                node, tolerance, ..
+            }
+            | Self::RemoveMember {
+                node,
+                why: Removal::Relocated(tolerance),
+                ..
+            } => Some((node, *tolerance)),
+            _ => None,
+        }
+    }
+
+    /// The same step with another fault tolerance, if it states one.
+    pub(super) fn with_tolerance(&self, failures: Option<usize>) -> Self {
+        let mut step = self.clone();
+        match &mut step {
+            Self::Defragment { tolerance, .. }
+            | Self::TakeOver { tolerance, .. }
+            | Self::RestartMember { tolerance, .. }
+            | Self::RemoveMember {
+                why: Removal::Relocated(tolerance),
+                ..
+            } => *tolerance = failures,
+            Self::RetireMember { tolerance, .. } => *tolerance = failures.unwrap_or_default(),
+            _ => {}
+        }
+        step
+    }
+
     /// The next wave needs facts from after it.
     pub(super) fn ends_wave(&self) -> bool {
         self.about().class != Class::Quiet

@@ -12,6 +12,7 @@ use super::{
     names,
     observed::Observed,
     refusal::Refusal,
+    safety::voters::later_restart,
     safety::{nobody_serves, tolerance},
     step::Step,
     unseen::why_unseen,
@@ -213,12 +214,13 @@ pub fn at(desired: &Desired, version: &Version) -> Desired {
 }
 
 /// What is said of a version that comes after others on the way.
-pub(super) fn announced(desired: &Desired) -> Vec<String> {
+pub(super) fn announced(desired: &Desired, observed: &Observed) -> Vec<String> {
     let version = desired.version.to_string();
     let first =
         format!("go on to etcd {version} in the same way when all members run the one before");
     let restarts = desired.nodes.keys();
-    let restarts = restarts.map(|key| restart(desired, key, Some(version.clone())));
+    let restarts = restarts
+        .map(|key| later_restart(desired, observed, key, Some(version.clone())).to_string());
     std::iter::once(first).chain(restarts).collect()
 }
 

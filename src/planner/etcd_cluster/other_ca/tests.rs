@@ -1,6 +1,7 @@
 use expect_test::expect;
 
 use super::*;
+use crate::etcd_cluster::Step;
 use crate::{
     etcd_cluster::{
         fixture::{desired, edit, host_mut, id, key, lines, lose, observed, silence},

@@ -307,17 +307,17 @@ fn a_restart_waits_for_a_quorum() {
         |seen| lose(seen, "3"),
         &expect![[r#"
             write configuration and units on 2
-            restart 2; 1 further failure tolerated meanwhile
+            restart 2; 0 further failures tolerated meanwhile
             wait until 2 is healthy
             write configuration and units on 4
-            restart 4; 1 further failure tolerated meanwhile
+            restart 4; 0 further failures tolerated meanwhile
             wait until 4 is healthy
             write configuration and units on 5
-            restart 5; 1 further failure tolerated meanwhile
+            restart 5; 0 further failures tolerated meanwhile
             wait until 5 is healthy
             write configuration and units on 1
             move leadership from 1 to 2
-            restart 1; 1 further failure tolerated meanwhile
+            restart 1; 0 further failures tolerated meanwhile
             wait until 1 is healthy
         "#]],
     );

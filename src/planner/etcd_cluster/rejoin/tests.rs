@@ -180,10 +180,10 @@ fn a_learner_that_runs_with_other_options_is_restarted_first() {
         5,
         edited,
         &expect![[r#"
-        write configuration and units on 2
-        restart 2; 1 further failure tolerated meanwhile
-        promote 2 when it has caught up
-    "#]],
+            write configuration and units on 2
+            restart 2; 0 further failures tolerated meanwhile
+            promote 2 when it has caught up
+        "#]],
     );
 }
 
