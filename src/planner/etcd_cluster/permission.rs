@@ -10,6 +10,10 @@ use super::{
 };
 use crate::{facts::Fact, problem::Problems};
 
+/// The consequence of the commands that [`denied`] gives: the provider has no identity of its own.
+pub(super) const GRANT_CAVEAT: &str = "All client certificates of this cluster have that common name, so the grant makes every \
+    client that has one an etcd root user, which can read and write all keys and run `auth disable`.";
+
 /// Why members cannot be changed, and the commands that let them; `None` if they can.
 pub(super) fn denied(desired: &Desired, observed: &Observed) -> Option<[String; 2]> {
     let members = observed.hosts.values().filter_map(Fact::known);
@@ -46,7 +50,7 @@ pub(super) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
             ),
             format!(
                 "{}. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.\nHint: As a user of etcd \
-                 with the role root, {way}.",
+                 with the role root, {way}. {GRANT_CAVEAT}",
                 why.replacen('a', "A", 1)
             ),
         );
@@ -81,11 +85,11 @@ mod tests {
         expect![[r#"
             Cluster k8s: etcd lets this provider change no members
             Authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
-            Hint: As a user of etcd with the role root, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`."#]].assert_eq(&told("etcdserver: user name not found"));
+            Hint: As a user of etcd with the role root, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&told("etcdserver: user name not found"));
         expect![[r#"
             Cluster k8s: etcd lets this provider change no members
             Authentication is on, and etcd's user k8s.client.etcd.internal, as which this provider calls it, lacks the role root (etcdserver: permission denied). Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
-            Hint: As a user of etcd with the role root, run `etcdctl user grant-role k8s.client.etcd.internal root`."#]].assert_eq(&told("etcdserver: permission denied"));
+            Hint: As a user of etcd with the role root, run `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&told("etcdserver: permission denied"));
     }
 
     #[test]
