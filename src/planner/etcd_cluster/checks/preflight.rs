@@ -1,10 +1,22 @@
 //! Checks of the steps that a change would take, so that the plan reports what the apply would run into.
 
+use semver::Version;
+
 use crate::etcd_cluster::{
-    checks::Preview, desired::Desired, safety::tolerance, safety::voters::later_restart,
-    status::status, step::Step,
+    checks::Preview,
+    desired::Desired,
+    membership::{Standing, standing},
+    permission::{GRANT_CAVEAT, denied},
+    safety::voters::{Voters, later_restart},
+    safety::{quorum, tolerance},
+    status::{status, why_not_healthy},
+    step::{Plan, Removal, Step},
+    upgrade::running,
 };
-use crate::{on_hosts::View, problem::Problems};
+use crate::{
+    on_hosts::{OnHosts as _, View},
+    problem::Problems,
+};
 
 /// Runs them all.
 pub(super) fn check(view: &View<Desired>, problems: &mut Problems) {
@@ -24,6 +36,151 @@ pub(super) fn check(view: &View<Desired>, problems: &mut Problems) {
     };
     let plan = preview.plan();
     warn_no_tolerance(view, &plan.steps, problems);
+    let mut refusals = Problems::default();
+    check_root_role(&preview, &plan, &mut refusals);
+    check_joins(&preview, &plan, &mut refusals);
+    // A destroy first plans an update to the unchanged configuration, and must remain possible.
+    let is_unchanged = view
+        .before
+        .as_ref()
+        .is_some_and(|before| !before.is_other(wanted));
+    for mut refusal in refusals.0 {
+        if is_unchanged && view.is_forgiving {
+            refusal.is_error = false;
+        } else if is_unchanged {
+            refusal.detail.push_str(
+                "\nTo destroy the cluster instead, set forget_unreachable = true, which turns this error into a warning.",
+            );
+        }
+        problems.0.push(refusal);
+    }
+}
+
+/// Refuses a change that etcd's authentication would reject.
+fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
+    let Some([why, way]) = denied(&preview.wanted, &preview.seen) else {
+        return;
+    };
+    if let Some(action) = needs_root_role(preview, plan) {
+        problems.error(
+            &[],
+            format!(
+                "Cluster {}: this change needs the etcd role root",
+                preview.wanted.name
+            ),
+            format!(
+                "The apply cannot {action}: {why}. Nothing was changed.\nHint: As an etcd user with the role root, {way}. \
+                 {GRANT_CAVEAT}"
+            ),
+        );
+    }
+}
+
+/// The first action of a change that needs the role. The role cannot be granted without quorum, so a change that may
+/// restore quorum has none.
+fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
+    let Preview { wanted, seen, path } = preview;
+    if seen.members().is_none() {
+        // Some releases report even their health only to that role, and then every disruptive step is blocked.
+        let mut hosts = wanted
+            .nodes
+            .keys()
+            .filter_map(|key| seen.host(key)?.etcd.as_ref());
+        let is_hidden = hosts.any(|etcd| !etcd.reachable && !etcd.denied.is_empty());
+        let starts = |step: &Step| matches!(step, Step::StartMembers { .. });
+        let is_stuck = !plan.blocked.is_empty() && !plan.steps.iter().any(starts);
+        return (is_hidden && is_stuck).then(|| "check the health of the members".to_owned());
+    }
+    // The planner leaves out steps that are not permitted, so plan as if they were.
+    let mut permitted = preview.clone();
+    for etcd in permitted.seen.answers_mut() {
+        etcd.denied.clear();
+    }
+    let needs_role = |step: &Step| match step {
+        Step::PromoteLearner { node, .. } => {
+            !matches!(standing(wanted, seen, node), Standing::Voter(_))
+        }
+        Step::AddLearner { .. }
+        | Step::RemoveMember { .. }
+        | Step::RetireMember { .. }
+        | Step::UpdateMember { .. }
+        | Step::KeepSnapshot { .. }
+        | Step::ChangeFormat { .. }
+        | Step::Defragment { .. }
+        | Step::Disarm { .. }
+        | Step::DisarmCorrupt { .. } => true,
+        _ => false,
+    };
+    let step = permitted.plan().steps.into_iter().find(needs_role);
+    step.map(|step| step.to_string()).or_else(|| {
+        let next = path.get(1)?;
+        Some(format!("take a snapshot before etcd {next}"))
+    })
+}
+
+/// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in `etcdserver/server.go`).
+fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
+    let Preview { wanted, seen, .. } = preview;
+    if seen.members().is_none() {
+        return;
+    }
+    let healthy = wanted.nodes.keys().filter(|key| seen.is_healthy(key));
+    let newest = healthy.filter_map(|key| running(wanted, seen, key)).max();
+    let strict = newest.filter(needs_all_voters);
+    let mut voters = Voters::observed(wanted, seen);
+    // An apply removes all members that have lost their data before it adds one.
+    for step in &plan.steps {
+        if matches!(
+            step,
+            Step::RemoveMember {
+                why: Removal::Lost,
+                ..
+            }
+        ) {
+            voters.apply(step);
+        }
+    }
+    for step in &plan.steps {
+        let Step::AddLearner { node } = step else {
+            voters.apply(step);
+            continue;
+        };
+        let (healthy, total) = (voters.healthy(), voters.total());
+        let needed = if strict.is_some() || total == 1 {
+            total
+        } else {
+            quorum(total + 1)
+        };
+        if healthy >= needed {
+            continue;
+        }
+        let rule = strict.map_or_else(
+            || format!("etcd adds a member only while {needed} are, which is a quorum of the larger cluster"),
+            |version| format!("etcd {version} adds a member only while all are"),
+        );
+        let reasons = voters
+            .unhealthy()
+            .map(|key| why_not_healthy(wanted, seen, key));
+        let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
+        return problems.error(
+            &["nodes", node.as_str()],
+            format!(
+                "Cluster {}: too many members are down to add {}",
+                wanted.name,
+                wanted.called(node)
+            ),
+            format!(
+                "{healthy} of {total} voting members are known to be healthy, and {}. Nothing was changed.\nHint: Bring \
+                 the unhealthy members back first. If a host is lost for good, remove its node or give it another host.",
+                facts.join("; ")
+            ),
+        );
+    }
+}
+
+/// Whether a release adds a member only while every voter is connected. 3.5.30 and 3.6.11 relaxed this to a quorum.
+fn needs_all_voters(version: &Version) -> bool {
+    matches!((version.minor, version.patch), (5, ..30) | (6, ..11))
 }
 
 /// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have some.

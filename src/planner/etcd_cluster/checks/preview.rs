@@ -18,6 +18,7 @@ use crate::{
 };
 
 /// The inputs from which a change is announced.
+#[derive(Clone)]
 pub(in crate::etcd_cluster) struct Preview {
     /// The desired cluster, with its former members and the certificates to replace.
     pub(in crate::etcd_cluster) wanted: Desired,

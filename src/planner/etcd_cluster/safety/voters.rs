@@ -95,6 +95,12 @@ impl Voters {
         all.filter(|is_healthy| **is_healthy).count()
     }
 
+    /// Nodes whose members vote and are not known to be healthy.
+    pub(in crate::etcd_cluster) fn unhealthy(&self) -> impl Iterator<Item = &NodeKey> {
+        let nodes = self.nodes.iter();
+        nodes.filter_map(|(key, is_healthy)| (!is_healthy).then_some(key))
+    }
+
     /// Further failures that the cluster tolerates while `node` is down; `None` if it has no quorum then.
     fn tolerance_without(&self, node: &NodeKey) -> Option<usize> {
         let own = usize::from(self.nodes.get(node) == Some(&true));

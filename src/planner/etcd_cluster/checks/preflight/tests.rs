@@ -2,7 +2,10 @@ use crate::{
     check::Stage,
     etcd_cluster::{
         Desired, Observed, Run, View,
-        fixture::{desired, host_mut, key, lose, observed, stop},
+        fixture::{
+            desired, etcd_mut, host_mut, key, lose, lose_data, observed, silence, stop,
+            without_quorum,
+        },
     },
     on_hosts::OnHosts as _,
 };
@@ -107,4 +110,100 @@ fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
         degraded.blocked[0].contains("now tolerates fewer failures"),
         "{degraded:?}"
     );
+}
+
+fn running(members: usize, version: &str) -> Desired {
+    Desired {
+        version: version.parse().expect("a version"),
+        ..desired(members)
+    }
+}
+
+#[test]
+fn adding_a_member_fails_at_plan_while_too_many_are_down() {
+    let grow = |members: usize, version: &str, fault: &dyn Fn(&mut Observed)| {
+        let (before, wanted) = (running(members, version), running(members + 1, version));
+        reported(&view(&before, wanted, fault))
+    };
+    assert_eq!(
+        grow(3, "3.5.35", &|seen| lose(seen, "3")),
+        ["error: Cluster k8s: too many members are down to add 4 (10.0.1.14)"]
+    );
+    assert_eq!(grow(1, "3.5.35", &|_| {}), [""; 0]);
+    assert_eq!(grow(3, "3.5.35", &|seen| stop(seen, "3")), [""; 0]);
+    for (version, errors) in [("3.5.29", 1), ("3.5.30", 0), ("3.6.10", 1), ("3.6.11", 0)] {
+        let found = grow(5, version, &|seen| lose(seen, "3"));
+        assert_eq!(found.len(), errors, "{version}: {found:?}");
+    }
+}
+
+#[test]
+fn replacing_dead_members_passes_because_they_leave_first() {
+    let before = running(3, "3.5.21");
+    let mut wanted = running(4, "3.5.21");
+    wanted.nodes.remove(&key("3"));
+    let replaced = view(&before, wanted, |seen| lose(seen, "3"));
+    announces(&replaced, "add 4 as a learner");
+    assert_eq!(reported(&replaced), [""; 0]);
+    let five = running(5, "3.5.21");
+    let wiped = view(&five, five.clone(), |seen| {
+        lose_data(&five, seen, "4");
+        lose_data(&five, seen, "5");
+    });
+    announces(&wiped, "add 5 as a learner");
+    assert_eq!(reported(&wiped), [""; 0]);
+}
+
+const NEEDS_ROLE: &str = "Cluster k8s: this change needs the etcd role root";
+
+fn deny(seen: &mut Observed) {
+    etcd_mut(seen, "1").denied = "etcdserver: user name not found".to_owned();
+}
+
+#[test]
+fn a_missing_role_fails_only_plans_that_need_it() {
+    let before = running(3, "3.6.16");
+    let found = |wanted: Desired| reported(&view(&before, wanted, deny));
+    for wanted in [
+        running(4, "3.6.16"),
+        running(2, "3.6.16"),
+        running(3, "3.6.15"),
+        running(3, "3.7.3"),
+    ] {
+        assert_eq!(found(wanted), [format!("error: {NEEDS_ROLE}")]);
+    }
+    assert_eq!(found(before.clone()), [""; 0]);
+    assert_eq!(reported(&view(&desired(3), tuned(3), deny)), [""; 0]);
+}
+
+#[test]
+fn a_missing_role_prevents_neither_a_destroy_nor_the_return_of_quorum() {
+    let cluster = desired(3);
+    let mut wiped = view(&cluster, cluster.clone(), |seen| {
+        lose_data(&cluster, seen, "3");
+        deny(seen);
+    });
+    assert_eq!(reported(&wiped), [format!("error: {NEEDS_ROLE}")]);
+    wiped.is_forgiving = true;
+    assert_eq!(reported(&wiped), [format!("warning: {NEEDS_ROLE}")]);
+    let stopped = view(&cluster, cluster.clone(), |seen| {
+        lose_data(&cluster, seen, "3");
+        stop(seen, "2");
+        without_quorum(seen);
+        deny(seen);
+    });
+    assert_eq!(reported(&stopped), [""; 0]);
+}
+
+#[test]
+fn a_restart_fails_at_plan_where_health_is_reported_only_to_root() {
+    let hide = |seen: &mut Observed| {
+        silence(seen, "1");
+        deny(seen);
+    };
+    assert_eq!(
+        reported(&view(&desired(1), tuned(1), hide)),
+        [format!("error: {NEEDS_ROLE}")]
+    );
+    assert_eq!(reported(&view(&desired(1), desired(1), hide)), [""; 0]);
 }
