@@ -1,5 +1,6 @@
 use super::*;
 use crate::etcd_cluster::{
+    Restore,
     fixture::{desired, lose, lose_data, observed, relist, unlist, without_quorum},
     fixture::{id, key},
 };
@@ -132,5 +133,93 @@ fn a_cluster_that_is_being_made_is_not_disrupted() {
     assert_eq!(
         found,
         ["restart 1; 0 further failures tolerated meanwhile: the cluster has had no quorum yet"]
+    );
+}
+
+/// The rule that `step` breaks in a cluster of three that is to be restored `from` a source, if one is given.
+fn restore_violation(
+    from: Option<(&str, &[&str])>,
+    change: impl Fn(&mut Desired, &mut Observed),
+    step: &Step,
+) -> Option<String> {
+    let mut desired = desired(3);
+    let mut observed = observed(&desired);
+    desired.restore = from.map(|(from, gone)| Restore {
+        from: from.to_owned(),
+        trigger: Some("now".to_owned()),
+        gone: gone.iter().map(ToString::to_string).collect(),
+        ..Restore::default()
+    });
+    change(&mut desired, &mut observed);
+    broken(&desired, &observed, step)
+}
+
+#[test]
+fn a_restore_is_requested_once_and_reaches_every_member() {
+    let restore = |nodes: &[&str], stops| Step::RestoreMembers {
+        nodes: nodes.iter().map(|node| key(node)).collect(),
+        from: "latest".to_owned(),
+        stops,
+    };
+    let (all, two) = (restore(&["1", "2", "3"], true), restore(&["1", "2"], true));
+    let latest = Some(("latest", &[][..]));
+    assert_eq!(restore_violation(latest, |_, _| {}, &all), None);
+    let third_is_gone = Some(("latest", &["3"][..]));
+    let lose_third = |_: &mut Desired, seen: &mut Observed| lose(seen, "3");
+    assert_eq!(restore_violation(third_is_gone, lose_third, &two), None);
+    let finish = |desired: &mut Desired, _: &mut Observed| {
+        desired.restore.as_mut().expect("a restore").is_over = true;
+    };
+    let lose_two = |_: &mut Desired, seen: &mut Observed| {
+        lose(seen, "2");
+        lose(seen, "3");
+    };
+    let two_are_gone = Some(("latest", &["2", "3"][..]));
+    let found = [
+        restore_violation(None, |_, _| {}, &all),
+        restore_violation(latest, finish, &all),
+        restore_violation(latest, lose_third, &two),
+        restore_violation(two_are_gone, lose_two, &restore(&["1"], true)),
+        restore_violation(latest, |_, _| {}, &two),
+        restore_violation(latest, |_, _| {}, &restore(&["1"], false)),
+    ];
+    assert_eq!(
+        found.map(Option::unwrap_or_default),
+        [
+            "the configuration does not request this restore",
+            "this trigger was applied already",
+            "a member that cannot be stopped may keep serving its old data",
+            "the restored members would be no quorum",
+            "a member would keep its old data",
+            "it would replace data without stopping the members",
+        ]
+    );
+}
+
+#[test]
+fn a_new_cluster_is_forced_only_when_quorum_cannot_return() {
+    let step = Step::GoOnAlone { node: key("1") };
+    let lose_two = |_: &mut Desired, seen: &mut Observed| {
+        without_quorum(seen);
+        lose(seen, "2");
+        lose(seen, "3");
+    };
+    let first = Some(("member:1", &["2", "3"][..]));
+    assert_eq!(restore_violation(first, lose_two, &step), None);
+    let wipe = |desired: &mut Desired, seen: &mut Observed| lose_data(desired, seen, "1");
+    let found = [
+        restore_violation(Some(("member:2", &[])), lose_two, &step),
+        restore_violation(first, wipe, &step),
+        restore_violation(first, |_, _| {}, &step),
+        restore_violation(Some(("member:1", &["3"])), lose_two, &step),
+    ];
+    assert_eq!(
+        found.map(Option::unwrap_or_default),
+        [
+            "the configuration does not name it as the surviving member",
+            "it is not known to have data",
+            "the cluster has quorum",
+            "members that may still have their data would be a quorum",
+        ]
     );
 }
