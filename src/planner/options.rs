@@ -24,6 +24,8 @@ pub struct EtcdOption {
     name: &'static str,
     /// Its name in the files of 3.5, 3.6 and 3.7; `None` where there is no such option.
     names: [Option<&'static str>; 3],
+    /// The first patch release of 3.5 that reads it from the file.
+    first_patch: u64,
     given: Given,
     value: Value,
     /// What is written by default, as it stands in the file; without one, etcd's own default holds.
@@ -80,6 +82,7 @@ impl EtcdOption {
         Self {
             name,
             names: [Some(name); 3],
+            first_patch: 0,
             given,
             value,
             default: None,
@@ -101,6 +104,12 @@ impl EtcdOption {
             self.names[line] = None;
             line += 1;
         }
+        self
+    }
+
+    /// 3.5.`patch` introduced it.
+    const fn since_patch(mut self, patch: u64) -> Self {
+        self.first_patch = patch;
         self
     }
 
@@ -261,7 +270,8 @@ const OPTIONS: &[EtcdOption] = &[
         "max-concurrent-streams",
         Value::Number(100, u32::MAX as u64),
         "Most calls and watches of one connection; clients begin with up to 100 before they know it.",
-    ),
+    )
+    .since_patch(5),
     extra("max-wals", NUMBER, "Files of the write-ahead log to keep; `0` keeps all."),
     extra("max-snapshots", NUMBER, "Snapshots of raft to keep; `0` keeps all."),
     extra(
@@ -331,7 +341,8 @@ const OPTIONS: &[EtcdOption] = &[
         "tls-max-version",
         Value::Word(&["TLS1.2", "TLS1.3"]),
         "Newest TLS that is spoken.",
-    ),
+    )
+    .since_patch(8),
     extra(
         "compaction-batch-limit",
         NUMBER,
@@ -343,7 +354,8 @@ const OPTIONS: &[EtcdOption] = &[
         Value::Duration(0),
         "Pause of a compaction after each batch.",
     )
-    .formerly("experimental-compaction-sleep-interval"),
+    .formerly("experimental-compaction-sleep-interval")
+    .since_patch(16),
     extra(
         "corrupt-check-time",
         Value::Duration(0),
@@ -355,7 +367,8 @@ const OPTIONS: &[EtcdOption] = &[
         Value::Duration(1),
         "Time between two comparisons of the members' hashes of compactions.",
     )
-    .formerly("experimental-compact-hash-check-time"),
+    .formerly("experimental-compact-hash-check-time")
+    .since_patch(5),
     extra(
         "warning-apply-duration",
         Value::Duration(0),
@@ -379,7 +392,8 @@ const OPTIONS: &[EtcdOption] = &[
         NUMBER,
         "Entries that are kept for a slow follower after a snapshot.",
     )
-    .formerly("experimental-snapshot-catch-up-entries"),
+    .formerly("experimental-snapshot-catch-up-entries")
+    .since_patch(14),
     extra(
         "bootstrap-defrag-threshold-megabytes",
         NUMBER,
@@ -411,13 +425,15 @@ const OPTIONS: &[EtcdOption] = &[
         Value::Number(0, 1_000_000),
         "Traces to keep of a million.",
     )
-    .formerly("experimental-distributed-tracing-sampling-rate"),
+    .formerly("experimental-distributed-tracing-sampling-rate")
+    .since_patch(11),
     extra(
         "StopGRPCServiceOnDefrag",
         Value::Bool,
         "Sends clients to other members while this one is defragmented.",
     )
-    .formerly("experimental-stop-grpc-service-on-defrag"),
+    .formerly("experimental-stop-grpc-service-on-defrag")
+    .since_patch(14),
     extra(
         "TxnModeWriteWithSharedBuffer",
         Value::Bool,
@@ -435,7 +451,8 @@ const OPTIONS: &[EtcdOption] = &[
         Value::Bool,
         "Keeps it over restarts too; needs `LeaseCheckpoint`.",
     )
-    .formerly("experimental-enable-lease-checkpoint-persist"),
+    .formerly("experimental-enable-lease-checkpoint-persist")
+    .since_patch(2),
     extra(
         "SetMemberLocalAddr",
         Value::Bool,

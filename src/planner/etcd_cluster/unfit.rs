@@ -16,6 +16,20 @@ const CHECKS_NAMES: Version = Version::new(3, 5, 15);
 /// Collects what is wrong with `wanted`: errors, and warnings where `before` has the same fault.
 pub(super) fn check_settings(before: Option<&Desired>, wanted: &Desired, problems: &mut Problems) {
     let stands = before.map(faults).unwrap_or_default().0;
+    let leaves_takeover =
+        before.is_some_and(|before| before.trust == Trust::Kept) && wanted.trust == Trust::Issuer;
+    if leaves_takeover && wanted.version < CHECKS_NAMES {
+        problems.error(
+            &["take_over"],
+            format!("Removing take_over requires etcd {CHECKS_NAMES} or later"),
+            format!(
+                "Without take_over, members are configured with a list in allowed-hostname. etcd 3.5.14 does not start \
+                 with that list, and earlier releases ignore it and accept clients of other clusters. Nothing was \
+                 changed.\nHint: Keep take_over, set version = \"{}\" and apply. Then remove take_over.",
+                version::default_version()
+            ),
+        );
+    }
     for mut fault in faults(wanted).0 {
         // A cluster of another tool runs its version already.
         let is_found =
@@ -28,6 +42,7 @@ pub(super) fn check_settings(before: Option<&Desired>, wanted: &Desired, problem
 fn faults(desired: &Desired) -> Problems {
     let mut faults = Problems::default();
     desired.options.check_use(&mut faults);
+    desired.options.check_patch(&desired.version, &mut faults);
     if desired.version < CHECKS_NAMES {
         let newest = version::default_version();
         faults.error(

@@ -121,9 +121,11 @@ fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool
     is_on_the_way || versions.any(|version| version.minor <= next.minor)
 }
 
-/// Each minor line between, the last one first.
+/// Each minor line between, the last one first. A patch that may not run beside the next minor line is reached through the
+/// newest patch of its own line.
 fn down(highest: &Version, wanted: &Version) -> Vec<Version> {
-    let between = (wanted.minor + 1..highest.minor).rev();
+    let is_early = version::line(wanted).is_some_and(|line| wanted.patch < line.leaves);
+    let between = (wanted.minor + u64::from(!is_early)..highest.minor).rev();
     let newest = |minor| version::line(&Version::new(3, minor, 0)).map(Line::newest_version);
     between.filter_map(newest).chain([wanted.clone()]).collect()
 }
@@ -362,6 +364,9 @@ mod tests {
     fn the_way_down_goes_over_each_minor_line_too() {
         let of = |running, wanted| way(running, wanted).expect("a way");
         assert_eq!(of(["3.7.3"; 3], "3.6.14"), ["3.6.14"]);
+        assert_eq!(of(["3.7.3"; 3], "3.6.5"), ["3.6.16", "3.6.5"]);
+        assert_eq!(of(["3.6.16"; 3], "3.5.21"), ["3.5.35", "3.5.21"]);
+        assert_eq!(of(["3.6.16"; 3], "3.6.5"), ["3.6.5"]);
         assert_eq!(of(["3.7.3"; 3], "3.5.35"), ["3.6.16", "3.5.35"]);
         assert_eq!(
             of(["3.6.16", "3.7.3", "3.7.3"], "3.5.35"),

@@ -1,5 +1,7 @@
 //! Values that etcd takes, and with which a member does not start or is of no use.
 
+use semver::Version;
+
 use super::{Given, Options, find, token::Token};
 use crate::problem::Problems;
 
@@ -7,6 +9,23 @@ use crate::problem::Problems;
 const NEEDED_SUITE: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
 
 impl Options {
+    /// Collects the options that this patch release of 3.5 would silently ignore.
+    pub(crate) fn check_patch(&self, version: &Version, problems: &mut Problems) {
+        for option in self.chosen().filter_map(|(name, _)| find(name)) {
+            let (name, first) = (option.name, Version::new(3, 5, option.first_patch));
+            if *version < first {
+                problems.error(
+                    &["extra_options", name],
+                    "Option of a later version",
+                    format!(
+                        "etcd {version} ignores {name} in its configuration file. Set version to {first} or later, or \
+                         remove the option."
+                    ),
+                );
+            }
+        }
+    }
+
     /// Collects them, each at its place.
     pub(crate) fn check_use(&self, problems: &mut Problems) {
         let mut refuse = |name: &str, summary: &str, detail: String| {

@@ -16,6 +16,7 @@ use crate::etcd_cluster::{
 use crate::{
     on_hosts::{OnHosts as _, View},
     problem::Problems,
+    version,
 };
 
 /// Runs them all.
@@ -36,6 +37,7 @@ pub(super) fn check(view: &View<Desired>, problems: &mut Problems) {
     };
     let plan = preview.plan();
     warn_no_tolerance(view, &plan.steps, problems);
+    warn_force_new_cluster(wanted, &plan, problems);
     let mut refusals = Problems::default();
     check_root_role(&preview, &plan, &mut refusals);
     check_joins(&preview, &plan, &mut refusals);
@@ -53,6 +55,28 @@ pub(super) fn check(view: &View<Desired>, problems: &mut Problems) {
             );
         }
         problems.0.push(refusal);
+    }
+}
+
+/// Warns of releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or learners (3.5.25 and 3.6.6) in
+/// the member list. It is no error, because a newer release may not be at hand during an outage.
+fn warn_force_new_cluster(wanted: &Desired, plan: &Plan, problems: &mut Problems) {
+    let runs = &wanted.version;
+    let is_affected = matches!((runs.minor, runs.patch), (5, ..25) | (6, ..6));
+    let forces = |step: &Step| matches!(step, Step::GoOnAlone { .. });
+    if let Some(line) = version::line(runs)
+        && is_affected
+        && plan.steps.iter().any(forces)
+    {
+        problems.warning(
+            &["version"],
+            format!("Recovery from quorum loss can fail with etcd {runs}"),
+            format!(
+                "In this release, force-new-cluster can leave old members or learners in the member list, which prevents \
+                 quorum or keeps the other nodes from joining.\nHint: Set version = \"{}\" in the same apply.",
+                line.newest_version()
+            ),
+        );
     }
 }
 

@@ -158,3 +158,36 @@ fn refuses_a_token_whose_keys_etcd_cannot_read() {
     lose(&mut seen, "3");
     assert_eq!(check(&seen), [""; 0]);
 }
+
+#[test]
+fn take_over_stays_until_members_can_read_allowed_hostname() {
+    let is_refused = |version: &str| {
+        let wanted = with(version, &[]);
+        let before = Desired {
+            trust: Trust::Kept,
+            ..wanted.clone()
+        };
+        let mut unchanged = Problems::default();
+        check_settings(Some(&before), &before, &mut unchanged);
+        assert!(!unchanged.has_errors(), "{unchanged:?}");
+        let mut problems = Problems::default();
+        check_settings(Some(&before), &wanted, &mut problems);
+        problems.has_errors()
+    };
+    assert_eq!(
+        ["3.5.13", "3.5.14", "3.5.15"].map(is_refused),
+        [true, true, false]
+    );
+}
+
+#[test]
+fn refuses_an_option_that_the_patch_release_ignores() {
+    let option = [("compaction-sleep-interval", "20ms")];
+    assert_eq!(
+        check("3.5.15", &option),
+        ["error extra_options.compaction-sleep-interval: Option of a later version"]
+    );
+    for version in ["3.5.16", "3.6.0"] {
+        assert_eq!(check(version, &option), [""; 0]);
+    }
+}

@@ -1,7 +1,7 @@
 use crate::{
     check::Stage,
     etcd_cluster::{
-        Desired, Observed, Run, View,
+        Desired, Observed, Restore, Run, View,
         fixture::{
             desired, etcd_mut, host_mut, key, lose, lose_data, observed, silence, stop,
             without_quorum,
@@ -206,4 +206,39 @@ fn a_restart_fails_at_plan_where_health_is_reported_only_to_root() {
         [format!("error: {NEEDS_ROLE}")]
     );
     assert_eq!(reported(&view(&desired(1), desired(1), hide)), [""; 0]);
+}
+
+#[test]
+fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves() {
+    let recover = |version: &str| {
+        let restore = Restore {
+            from: "member:1".to_owned(),
+            trigger: Some("now".to_owned()),
+            gone: vec!["2".to_owned(), "3".to_owned()],
+            ..Restore::default()
+        };
+        let wanted = Desired {
+            restore: Some(restore),
+            ..running(3, version)
+        };
+        view(&running(3, "3.5.21"), wanted, |seen| {
+            without_quorum(seen);
+            lose(seen, "2");
+            lose(seen, "3");
+        })
+    };
+    assert_eq!(
+        reported(&recover("3.5.21")),
+        ["warning: Recovery from quorum loss can fail with etcd 3.5.21"]
+    );
+    let upgraded = recover("3.5.35");
+    assert_eq!(reported(&upgraded), [""; 0]);
+    let steps = Desired::outlook(&upgraded).steps;
+    assert_eq!(steps[0], "install etcd 3.5.35 on 1");
+    assert!(
+        steps
+            .last()
+            .is_some_and(|step| step.starts_with("let 1 go on alone")),
+        "{steps:?}"
+    );
 }
