@@ -243,11 +243,12 @@ fn paragraph(parts: &[String]) -> String {
 
 /// Blocks that stand at most once, a name follows; and an attribute that each has, because Core does not
 /// find the line of a block itself.
-const BLOCKS: [(&str, &str); 7] = [
+const BLOCKS: [(&str, &str); 8] = [
     ("builder", "host"),
     ("final_snapshot", "recipients"),
     ("installer", "repository"),
     ("overlay", "image"),
+    ("rehearsal", "node"),
     ("restore", "from"),
     ("retention", "days"),
     ("s3", "bucket"),

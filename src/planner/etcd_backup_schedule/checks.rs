@@ -1,10 +1,11 @@
 //! All checks of a backup schedule, each with the moments at which it runs.
 
-use super::{desired::Desired, findings::record};
+use super::{desired::Desired, findings::record, install::time_zones, time_zone};
 use crate::{
     admission,
     backup::job_file,
     check::{self, ALL_WRITES, CREATIONS, Check, Stage, row},
+    observed::Observed,
     on_hosts::{self, OnHosts as _},
     place,
     problem::Problems,
@@ -18,19 +19,18 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CHECKS: [Check<View>; 8] = [
+const CHECKS: [Check<View>; 9] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan: the same apply may make the new machine.
     row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
     row(CREATIONS, on_hosts::warn_resumed),
+    row(&[Stage::PlanChange], |view, problems| {
+        check_hosts(&view.wanted, &view.answers, problems);
+    }),
     // Hosts may have changed since the plan.
     row(ALL_WRITES, |view, problems| {
-        for (key, node) in &view.wanted.nodes {
-            if let (Some(path), Some(host)) = (&view.wanted.directory, view.seen.host(key)) {
-                place::is_roots("directory", path, &node.host, host, problems);
-            }
-        }
+        check_hosts(&view.wanted, &view.seen, problems);
     }),
     row(&[Stage::Read, Stage::Removal], |view, problems| {
         let what = format!("Backup schedule {}", view.wanted.name);
@@ -55,6 +55,26 @@ const CHECKS: [Check<View>; 8] = [
         }
     }),
 ];
+
+/// Refuses a directory or a time zone that a host cannot use, before a working timer is replaced.
+fn check_hosts(wanted: &Desired, seen: &Observed, problems: &mut Problems) {
+    for (key, node) in &wanted.nodes {
+        let Some(host) = seen.host(key) else { continue };
+        if let Some(path) = &wanted.directory {
+            place::is_roots("directory", path, &node.host, host, problems);
+        }
+        for (place, zone) in time_zones(wanted, key) {
+            if time_zone::is_missing(&zone, host) {
+                problems.error(
+                    place,
+                    format!("Host {} does not have the time zone {zone}", node.host),
+                    "systemd on that host would reject the timer. Nothing was changed.\nHint: Use UTC or a name that \
+                     `timedatectl list-timezones` prints there, or install the tzdata package.",
+                );
+            }
+        }
+    }
+}
 
 /// Changes that would leave files behind on hosts, or mix the backups of two clusters.
 fn refuse(view: &View, problems: &mut Problems) {

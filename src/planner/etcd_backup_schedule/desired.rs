@@ -161,7 +161,7 @@ impl Desired {
             Some(_) => ("5m", 365),
             None => ("30m", 90),
         };
-        let calendar = schedule::read(config.schedule.as_deref().unwrap_or(often), problems);
+        let calendar = schedule::read(config.schedule.as_deref().unwrap_or(often));
         let destination = Destination::read(
             config.s3.as_ref(),
             config.directory.clone(),
@@ -203,7 +203,7 @@ impl Desired {
             id: String::new(),
             nodes,
             cluster,
-            calendar: calendar?,
+            calendar,
             is_enabled: config.enabled.unwrap_or(true),
             encryption,
             s3,
@@ -245,9 +245,7 @@ fn read_rehearsal(
         let detail = format!("\"{wanted}\" is no key of nodes.");
         problems.error(&["rehearsal", "node"], "No such node", detail);
     }
-    let (when, mut found) = (config.rehearsal_schedule.as_deref(), Problems::default());
-    let calendar = schedule::read(when.unwrap_or("Sun 04:00"), &mut found);
-    problems.extend_in("rehearsal", found);
+    let calendar = schedule::read(config.rehearsal_schedule.as_deref().unwrap_or("Sun 04:00"));
     if cluster.ca_directory.is_none() && cluster.members.len() < 3 {
         let detail = "A rehearsal takes memory and disk of a host, and members of so small a cluster have none to spare. Restore a \
                       backup on another machine now and then.";
@@ -257,7 +255,7 @@ fn read_rehearsal(
         let detail = "It restores what is in the bucket. Add a block s3.";
         problems.error(&["rehearsal"], "Nothing to rehearse", detail);
     }
-    key.zip(calendar)
+    Some((key?, calendar))
 }
 
 fn read_retention(config: &Config, days: i64, problems: &mut Problems) -> Option<Retention> {
@@ -346,15 +344,17 @@ mod tests {
         };
         assert_eq!(rehearse("3", |_| {}), Vec::<String>::new());
         assert_eq!(rehearse("9", |_| {}), ["rehearsal.node: No such node"]);
-        let never = rehearse("3", |config| {
-            config.rehearsal_schedule = Some("never".to_owned());
-        });
-        assert_eq!(never, ["rehearsal.schedule: Invalid schedule"]);
         let nowhere = rehearse("3", |config| {
             config.s3 = None;
             config.directory = Some("/var/lib/etcd/backups".to_owned());
         });
         assert_eq!(nowhere, ["rehearsal: Nothing to rehearse"]);
+    }
+
+    #[test]
+    fn a_state_with_an_invalid_schedule_stays_readable() {
+        let cron = told(|config| config.schedule = Some("0 3 * * *".to_owned()));
+        assert_eq!(cron, [""; 0]);
     }
 
     #[test]

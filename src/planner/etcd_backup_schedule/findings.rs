@@ -132,7 +132,7 @@ fn backup(desired: &Desired, seen: &Observed, key: &NodeKey, host: &HostFacts) -
             "no backup was taken with the present destination, keys and credentials".to_owned(),
         ),
         Some(newest_ms) => {
-            let limit_ms = (interval_s(&desired.calendar)? * MISSED + SLACK_S) * 1000;
+            let limit_ms = (interval_s(&desired.calendar) * MISSED + SLACK_S) * 1000;
             let is_old = host.now_ms - newest_ms > limit_ms;
             is_old.then(|| format!("there was no backup since {}", instant(newest_ms)))
         }

@@ -1,8 +1,10 @@
 //! What a host gets.
 
 use super::{
+    calendar::Calendar,
     desired::{Cluster, Desired},
-    schedule::{DAY_S, interval_s},
+    schedule::interval_bound_days,
+    time_zone,
 };
 use crate::{
     backup::{
@@ -94,8 +96,22 @@ fn rehearsal<'a>(desired: &'a Desired, key: &NodeKey) -> Option<&'a str> {
 
 /// Most days between two rehearsals on the host of a node, if it has any.
 pub(super) fn rehearsal_days(desired: &Desired, key: &NodeKey) -> Option<u32> {
-    let days = interval_s(rehearsal(desired, key)?).map_or(366, |seconds| seconds / DAY_S);
-    u32::try_from(days.max(1)).ok()
+    rehearsal(desired, key).map(interval_bound_days)
+}
+
+/// The time zones that the timers on the host of a node need, each with the attribute that names it.
+pub(super) fn time_zones(
+    desired: &Desired,
+    key: &NodeKey,
+) -> Vec<(&'static [&'static str], String)> {
+    let schedules: [(&[&str], _); 2] = [
+        (&["schedule"], Some(desired.calendar.as_str())),
+        (&["rehearsal", "schedule"], rehearsal(desired, key)),
+    ];
+    let zones = schedules
+        .into_iter()
+        .filter_map(|(place, calendar)| Some((place, Calendar::parse(calendar?).ok()?.time_zone?)));
+    zones.collect()
 }
 
 /// One backup on the host of a node, in the directory that is there for backups.
@@ -247,6 +263,9 @@ pub fn observed_paths(desired: &Desired, key: &NodeKey) -> Vec<String> {
     if let Some(directory) = &desired.directory {
         paths.extend(parents(directory).map(str::to_owned));
         paths.push(directory.clone());
+    }
+    for (_, zone) in time_zones(desired, key) {
+        paths.extend(time_zone::observed_paths(&zone));
     }
     paths
 }

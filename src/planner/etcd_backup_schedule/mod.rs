@@ -1,6 +1,8 @@
 //! Backups of a cluster by timers on its hosts.
 
+mod calendar;
 mod checks;
+mod cron;
 mod desired;
 mod findings;
 #[cfg(test)]
@@ -10,10 +12,12 @@ mod plan;
 mod resource;
 mod schedule;
 mod step;
+mod time_zone;
 
 pub use checks::View;
 pub use desired::{Cluster, Config, Desired, Member};
 pub use findings::newest;
 pub use install::{installed, observed_paths, once, service, timers};
 pub use plan::plan;
+pub use schedule::check as check_schedule;
 pub use step::{Manifest, Step};

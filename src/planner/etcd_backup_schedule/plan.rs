@@ -177,6 +177,31 @@ mod tests {
     }
 
     #[test]
+    fn the_age_of_backups_is_checked_for_every_schedule() {
+        for (calendar, fresh_days, stale_days) in [
+            ("*-*-* *:00:00", 0, 1),
+            ("Mon..Fri 04:00", 8, 10),
+            ("Sun *-*-1..7 04:00", 100, 110),
+            ("2026..2040-*-* 04:00", 2, 4),
+            ("*-02-30", 2, 4),
+            ("0 3 * * *", 2, 4),
+        ] {
+            let is_drift = |days: i64| {
+                let wanted = Desired {
+                    calendar: calendar.to_owned(),
+                    ..desired()
+                };
+                let mut hosts = applied(&wanted);
+                hosts.get_mut(&key("1")).expect("a host").now_ms =
+                    1_797_845_400_000 + days * 86_400_000;
+                let drift = drift(&wanted, &observe(hosts));
+                drift.iter().any(|line| line.contains("no backup since"))
+            };
+            assert!(!is_drift(fresh_days) && is_drift(stale_days), "{calendar}");
+        }
+    }
+
+    #[test]
     fn another_bucket_gets_a_backup_at_once() {
         let other = |wanted: &mut Desired| {
             "other".clone_into(&mut wanted.s3.as_mut().expect("a bucket").bucket);

@@ -24,7 +24,8 @@ impl OnHosts for Desired {
     const KIND: &'static str = "etcd_backup_schedule";
     const WHAT: &'static str = "backup schedule";
     const MAY_LEAVE: bool = true;
-    type Answers = ();
+    /// Hosts as observed at plan, if the change needs paths that the refresh did not observe.
+    type Answers = Observed;
 
     fn name(&self) -> &Name {
         &self.name

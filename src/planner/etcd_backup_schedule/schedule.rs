@@ -1,11 +1,15 @@
 //! When backups are taken, as systemd says it.
 
+use super::{
+    calendar::{Calendar, Error},
+    cron, time_zone,
+};
 use crate::{duration, problem::Problems};
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 
-pub(super) const DAY_S: i64 = 24 * 3600;
+const DAY_S: i64 = 24 * 3600;
 
 /// Calendar expressions by name (systemd.time(7)), each with the most seconds between two of its moments.
 const NAMED: [(&str, i64); 8] = [
@@ -19,38 +23,90 @@ const NAMED: [(&str, i64); 8] = [
     ("yearly", 366 * DAY_S),
 ];
 
-/// The calendar expression of a schedule: one that is given as it is, or what an interval comes to. All hosts begin at
-/// the same moment, so an interval must divide the hour or the day.
-pub(super) fn read(text: &str, problems: &mut Problems) -> Option<String> {
-    let error = |problems: &mut Problems, detail: String| {
-        problems.error(&["schedule"], "Invalid schedule", detail);
-        None
-    };
-    if let Some(milliseconds) = duration::milliseconds(text) {
-        return calendar(milliseconds).or_else(|| {
-            let detail = format!(
-                "\"{text}\" does not divide an hour or a day, so the hosts would drift apart. Choose \"10m\", \"30m\", \
-                 \"1h\", \"6h\" or \"24h\", say, or a calendar expression of systemd, such as \"*:0/30\"."
-            );
-            error(problems, detail)
-        });
-    }
-    let plain = |letter: char| letter.is_ascii_alphanumeric() || " *,./:~-_+".contains(letter);
-    let has_digits = text.contains(|letter: char| letter.is_ascii_digit() || letter == '*');
-    if (has_digits && text.chars().all(plain) && text.len() <= 100)
-        || NAMED.iter().any(|(name, _)| *name == text)
-    {
-        return Some(text.to_owned());
-    }
-    let detail = format!(
-        "\"{text}\" is neither an interval, such as \"30m\", nor a calendar expression of systemd, such as \
-         \"*:0/30\" or \"Mon..Fri 04:00\"."
-    );
-    error(problems, detail)
+/// The calendar expression of a schedule: an interval is converted, anything else is returned as it is.
+///
+/// It validates nothing, because a state can hold an expression that an earlier release accepted and systemd does not,
+/// and that state must stay readable. [`check`] validates configurations.
+pub(super) fn read(text: &str) -> String {
+    let interval = duration::milliseconds(text).and_then(calendar);
+    interval.unwrap_or_else(|| text.to_owned())
 }
 
-/// Most seconds between two moments of a calendar expression; none for one that names a month or a year.
-pub(super) fn interval_s(calendar: &str) -> Option<i64> {
+/// Problems with the value of an attribute `schedule`. They do not depend on the cluster, which may be unknown.
+pub fn check(text: &str) -> Problems {
+    let mut problems = Problems::default();
+    match Calendar::parse(&read(text)) {
+        Err(error) => problems.error(&["schedule"], "Invalid schedule", explain(text, &error)),
+        Ok(calendar) if calendar.never_elapses() => problems.warning(
+            &["schedule"],
+            "The schedule never runs",
+            format!(
+                "No date matches {text:?}, so the timer has no next run. Choose a date that exists."
+            ),
+        ),
+        Ok(calendar) => {
+            if let Some(year) = calendar.last_year() {
+                problems.warning(
+                    &["schedule"],
+                    format!("The schedule ends in {year}"),
+                    format!("After the last date that matches {text:?}, the timer has no next run. Use * as the year."),
+                );
+            }
+        }
+    }
+    problems
+}
+
+fn explain(text: &str, error: &Error) -> String {
+    // All hosts start at the same moment, so an interval must divide the hour or the day.
+    if duration::milliseconds(text).is_some() {
+        return format!(
+            "The interval {text:?} is not a whole number of minutes that divides an hour, or of hours that divides a \
+             day.\nHint: Use \"10m\", \"30m\", \"1h\", \"6h\" or \"24h\", for example, or a systemd calendar expression."
+        );
+    }
+    let cron = format!("{text:?} is cron syntax, which systemd timers do not accept.\nHint:");
+    match cron::translate(text).as_deref() {
+        Some([calendar]) => return format!("{cron} The equivalent is {calendar:?}."),
+        Some([by_date, by_weekday]) => {
+            return format!(
+                "{cron} It has no single equivalent, because cron runs when the day or the weekday matches. Choose \
+                 {by_date:?} or {by_weekday:?}."
+            );
+        }
+        _ => {}
+    }
+    let hint = match error {
+        Error::TimeZone(word) => format!(
+            "Use a name from `timedatectl list-timezones`, such as {}.",
+            time_zone::suggestion(word).unwrap_or("Europe/Berlin")
+        ),
+        _ => "Use \"30m\", \"*:0/30\" or \"Mon..Fri 04:00\", for example. `systemd-analyze calendar` tests an expression."
+            .to_owned(),
+    };
+    format!(
+        "{text:?} is neither an interval nor a systemd calendar expression: {error}.\nHint: {hint}"
+    )
+}
+
+/// The longest time between two runs. A schedule that does not repeat counts as daily, so that the age of its backups is
+/// checked too.
+pub(super) fn interval_s(calendar: &str) -> i64 {
+    let calendar = Calendar::parse(calendar).ok();
+    let gap_s = calendar.and_then(|calendar| calendar.longest_gap_s());
+    gap_s.unwrap_or(DAY_S)
+}
+
+/// An upper bound for the days between two runs, from 1 to 366. It is written to hosts, so it must not change for an
+/// existing schedule: that would plan an update.
+pub(super) fn interval_bound_days(calendar: &str) -> u32 {
+    let bound_s = estimate_s(calendar).unwrap_or(i64::MAX);
+    let days = bound_s.max(interval_s(calendar)) / DAY_S;
+    u32::try_from(days).unwrap_or(u32::MAX).clamp(1, 366)
+}
+
+/// The interval by the shape of an expression alone; `None` if it names a month or a year.
+fn estimate_s(calendar: &str) -> Option<i64> {
     if let Some((_, seconds)) = NAMED.iter().find(|(name, _)| *name == calendar) {
         return Some(*seconds);
     }
@@ -97,7 +153,7 @@ mod tests {
 
     #[test]
     fn intervals_become_moments_that_all_hosts_share() {
-        let of = |text| read(text, &mut Problems::default());
+        let of = |text| (!check(text).has_errors()).then(|| read(text));
         for (text, calendar) in [
             ("30m", "*:0/30"),
             ("1h", "hourly"),
@@ -117,26 +173,43 @@ mod tests {
             "often",
             "*:0\nExecStart=x",
             "48h",
+            "0 3 * * *",
+            "25:00",
         ] {
             assert_eq!(of(text), None, "{text}");
         }
     }
 
     #[test]
-    fn calendars_have_a_longest_pause() {
-        for (calendar, days) in [
-            ("04:00", Some(1)),
-            ("*-*-* 04:00 UTC", Some(1)),
-            ("Mon..Fri 04:00", Some(7)),
-            ("weekly", Some(7)),
-            ("*-*-31 04:00", Some(62)),
-            ("*-02-29", None),
+    fn problems_name_the_cause_and_the_fix() {
+        for (text, is_error, expected) in [
+            ("0 3 * * *", true, "The equivalent is \"*-*-* 03:00\"."),
+            ("0 3 1 * 1", true, "no single equivalent"),
+            ("25:00", true, "\"25\" is not a valid hour"),
+            ("03:00 Europe/Lisbn", true, "such as Europe/Lisbon."),
+            ("*-02-30", false, "No date matches"),
+            ("2030-*-* 03:00", false, "Use * as the year."),
         ] {
-            assert_eq!(
-                interval_s(calendar),
-                days.map(|days| days * DAY_S),
-                "{calendar}"
-            );
+            let problem = check(text).0.pop().expect(text);
+            assert_eq!(problem.is_error, is_error, "{text}");
+            assert!(problem.detail.contains(expected), "{}", problem.detail);
+        }
+        assert_eq!(check("2020/2-01-01").0, []);
+    }
+
+    #[test]
+    fn the_bound_that_hosts_store_is_stable() {
+        for (calendar, days) in [
+            ("*:0/30", 1),
+            ("*-*-* 04:00 UTC", 1),
+            ("Mon..Fri 04:00", 7),
+            ("weekly", 7),
+            ("*-*-31 04:00", 62),
+            ("Sun *-*-1..7", 366),
+            ("*-02-29", 366),
+            ("annually", 366),
+        ] {
+            assert_eq!(interval_bound_days(calendar), days, "{calendar}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use planner::{
     backup::Secrets,
-    etcd_backup_schedule::{Cluster, Config, Desired},
+    etcd_backup_schedule::{Cluster, Config, Desired, check_schedule},
     name::NodeKey,
     problem::Problems,
 };
@@ -62,7 +62,14 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
 
 /// What is wrong with a configuration that the planner does not find.
 pub(super) fn check(values: &Value) -> Diagnostics {
-    let mut diagnostics = report::problems(bucket::check(values));
+    let mut problems = bucket::check(values);
+    if let Some(schedule) = text(values, "schedule") {
+        problems.0.extend(check_schedule(&schedule).0);
+    }
+    if let Some(schedule) = text(values.get("rehearsal"), "schedule") {
+        problems.extend_in("rehearsal", check_schedule(&schedule));
+    }
+    let mut diagnostics = report::problems(problems);
     let (cluster, issuer) = (values.get("cluster"), values.get("issuer"));
     // What is not known yet may turn out to be null.
     let is_known = !cluster.is_unknown() && !issuer.is_unknown();

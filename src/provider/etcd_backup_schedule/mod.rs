@@ -10,7 +10,7 @@ use planner::{
     archives::Archives,
     backup::record_file,
     check::Stage,
-    etcd_backup_schedule::{Desired, Step, observed_paths, plan, timers},
+    etcd_backup_schedule::{Desired, Step, View, observed_paths, plan, timers},
     name::NodeKey,
     observed::Observed,
     on_hosts::OnHosts as _,
@@ -19,7 +19,7 @@ use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 use crate::{
     executor::{Ensure, Limits},
-    on_hosts::{Job, Kind, Ran, Read, Steps, Target, take_all},
+    on_hosts::{Job, Kind, Ran, Read, Steps, Target, observe::probe, take_all},
     report::HostError,
 };
 
@@ -71,6 +71,31 @@ impl Kind for EtcdBackupSchedule {
             units: timers(desired, key),
             owners: vec![desired.owner()],
             ..ObserveRequest::default()
+        }
+    }
+
+    async fn ask(
+        target: &Target<Desired>,
+        stage: Stage,
+        view: &mut View,
+        _config: &Value,
+        _diagnostics: &mut Diagnostics,
+    ) {
+        let (Some(before), wanted) = (&view.before, &view.wanted) else {
+            return;
+        };
+        let needs_other_paths = |key| observed_paths(before, key) != observed_paths(wanted, key);
+        if wanted.nodes.keys().any(needs_other_paths) {
+            let request = |key: &_| Self::request(wanted, key, stage);
+            // The refresh has reported hosts that cannot be reached.
+            let facts = probe(
+                &target.hosts,
+                &wanted.owner(),
+                request,
+                &mut Diagnostics::new(),
+            )
+            .await;
+            view.answers = Observed::of(facts);
         }
     }
 

@@ -53,7 +53,8 @@ pub(super) fn attributes() -> Vec<Attribute> {
         text(
             "schedule",
             "When: an interval that divides an hour or a day, such as `30m`, or a calendar expression of systemd, such \
-             as `*:0/30` or `Mon..Fri 04:00`. Default: `30m`.",
+             as `*:0/30` or `Mon..Fri 04:00 Europe/Berlin`. Without a time zone, that of each host applies. Cron syntax is \
+             refused; the error gives the equivalent. Default: `30m`.",
         ),
         Attribute::optional(
             "enabled",
