@@ -210,7 +210,8 @@ fn service_file(desired: &Desired, duty: Duty, rehearses: bool) -> String {
          IOSchedulingPriority=7\n\
          {}{}",
         cluster.called(),
-        // The member beside it needs its memory. What belongs to files can be taken back.
+        // The member beside it needs its memory. What belongs to files can be taken back. With cgroup v1 systemd ignores
+        // this; MemoryLimit= would work there, but kills the restore test instead of slowing it.
         if rehearses { "MemoryHigh=1G\n" } else { "" },
         sandbox("CAP_DAC_READ_SEARCH", &writable),
     )
