@@ -5,6 +5,7 @@
 
 mod configurations;
 mod lives;
+mod local_file;
 mod scene;
 mod secrets;
 mod soak;

@@ -45,7 +45,10 @@ impl Agreed<'_> {
             Step::EnsureSchematic { .. } | Step::FetchImage { .. } | Step::AskInstaller { .. } => {
                 true
             }
-            Step::Build { .. } => self.any(|known| known == step),
+            Step::Build { .. } | Step::WriteLocal { .. } | Step::RemoveLocal { .. } => self.any(|known| known == step),
+            Step::AdoptLocal { path } => self.any(|known| {
+                known == step || matches!(known, Step::WriteLocal { path: to } if to == path)
+            }),
             Step::AdoptFile(place) => self.file(place, |_| true),
             Step::Upload { place, replaces } | Step::DownloadByNode { place, replaces } => {
                 // Of a file that a killed run wrote, only an apply learns whether it is whole.

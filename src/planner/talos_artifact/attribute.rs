@@ -21,6 +21,13 @@ pub fn attribute(desired: &Desired, step: &Step) -> Place {
             origin: Origin::Artifact(_),
             ..
         } => at(&["artifact_repository"]),
+        Step::FetchImage {
+            origin: Origin::Path(_),
+            ..
+        }
+        | Step::WriteLocal { .. }
+        | Step::AdoptLocal { .. }
+        | Step::RemoveLocal { .. } => at(&["local_file"]),
         Step::Build { .. } => at(&["builder", "imager"]),
         Step::AdoptFile(place)
         | Step::Upload { place, .. }

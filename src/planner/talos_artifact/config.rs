@@ -45,6 +45,8 @@ pub struct Config {
     pub image_format: Option<String>,
     /// Name of the file.
     pub file_name: Option<String>,
+    /// Path of a copy of the image on the machine that runs the provider.
+    pub local_file: Option<String>,
     /// Repository for the image as an artifact.
     pub artifact_repository: Option<String>,
     /// Replace a file of the same name and other content.
@@ -124,6 +126,8 @@ pub struct Handle {
     pub url: Option<String>,
     /// The image as an artifact: repository and digest, or repository and tag while it is not known.
     pub oci: Option<String>,
+    /// The artifact's `local_file`, on the machine that applied it.
+    pub path: Option<String>,
     /// SHA-256 of the file.
     pub sha256: Option<String>,
     /// Bytes of the file.
@@ -144,6 +148,8 @@ impl Handle {
 pub struct CopyConfig {
     /// What is copied.
     pub source: Handle,
+    /// Path of a copy of the image on the machine that runs the provider.
+    pub local_file: Option<String>,
     /// Name of the file, if not the source's.
     pub file_name: Option<String>,
     /// Replace a file of the same name and other content.

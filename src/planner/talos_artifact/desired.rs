@@ -26,6 +26,8 @@ pub struct Desired {
     pub format: Format,
     /// Name of the file; empty without an image.
     pub file_name: String,
+    /// Path of a copy of the image on the machine that runs the provider.
+    pub local_file: Option<String>,
     /// The image as an artifact in a registry.
     pub artifact: Option<Tagged>,
     /// The installer in a registry.
@@ -229,9 +231,22 @@ impl Desired {
         }
     }
 
+    /// The local file that a copy depends on because its source has no URL and no registry.
+    pub fn only_source_path(&self) -> Option<&String> {
+        match &self.source {
+            Source::Copy(Handle {
+                url: None,
+                oci: None,
+                path,
+                ..
+            }) => path.as_ref(),
+            _ => None,
+        }
+    }
+
     /// Whether bytes of the image have to pass through this machine to get everywhere.
     pub(super) fn keeps_bytes(&self) -> bool {
         let uploads = |target: &Target| target.transfer == Transfer::Upload;
-        self.artifact.is_some() || self.targets.iter().any(uploads)
+        self.local_file.is_some() || self.artifact.is_some() || self.targets.iter().any(uploads)
     }
 }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Absent, Begun, BuilderConfig, Bytes, Config, CopyConfig, Desired, Done, Handle, ImagerOutput,
-    InstallerConfig, Observed, Origin, ProxmoxConfig, Recorded, Source, Step, StorageSeen, TagSeen,
-    drift, findings::findings, plan, queries, schematic_at, status, tags, unannounced, wave,
+    InstallerConfig, LocalSeen, Observed, Origin, ProxmoxConfig, Recorded, Source, Step,
+    StorageSeen, TagSeen, drift, findings::findings, plan, queries, schematic_at, status, tags,
+    unannounced, wave,
 };
 use crate::{
     facts::Fact,
@@ -92,6 +93,7 @@ pub(super) fn handle(desired: &Desired, world: &World) -> Handle {
         format: desired.format.to_string(),
         file_name: Some(desired.file_name.clone()),
         url: desired.image_url(),
+        path: desired.local_file.clone(),
         sha256: bytes.as_ref().map(|bytes| bytes.sha256.clone()),
         size_bytes: bytes.map(|bytes| bytes.size_bytes),
         installer_image: desired.installer_image(),
@@ -137,6 +139,8 @@ pub(super) struct World {
     pub(super) registry_is_down: bool,
     /// Manifests by `REPOSITORY@DIGEST`.
     pub(super) manifests: BTreeMap<String, TagSeen>,
+    /// Files on this machine by path.
+    pub(super) local: BTreeMap<String, Bytes>,
     /// Times that the factory lost what it had built: it makes other bytes each time.
     pub(super) rebuilds: u64,
     /// Runs of the imager so far: no two make the same bytes.
@@ -247,6 +251,16 @@ impl World {
         if !self.registry_is_down {
             observed.kept = self.manifests.keys().cloned().collect();
         }
+        let recorded = self.recorded.local.iter().map(|local| &local.path);
+        let configured = desired.local_file.iter().chain(desired.only_source_path());
+        for path in configured.chain(recorded) {
+            let seen = self.local.get(path).map(|file| LocalSeen {
+                size_bytes: file.size_bytes,
+                sha256: Some(file.sha256.clone()),
+                ..LocalSeen::default()
+            });
+            observed.local.insert(path.clone(), Fact::Known(seen));
+        }
         observed
     }
 
@@ -325,6 +339,7 @@ impl World {
             } => {
                 let found = match origin {
                     Origin::Factory(url) => self.served(url),
+                    Origin::Path(path) => self.local[path].clone(),
                     Origin::Handle => {
                         let Source::Copy(handle) = &desired.source else {
                             panic!("no copy")
@@ -425,6 +440,23 @@ impl World {
             Step::RestoreTag { place, digest } => {
                 let manifest = self.manifests[&format!("{}@{digest}", place.repository)].clone();
                 self.tags.insert(place.to_string(), manifest);
+            }
+            Step::WriteLocal { path } => {
+                assert_eq!(self.at_hand, self.observe(desired).bytes(desired));
+                let is_ours = self.recorded.local(path).is_some_and(|local| local.is_ours);
+                let image = self.at_hand.clone().expect("an image");
+                let replaced = self.local.insert(path.clone(), image);
+                assert!(replaced.is_none() || is_ours || desired.overwrite, "{step}");
+                done.bytes.clone_from(&self.at_hand);
+            }
+            Step::AdoptLocal { path } => {
+                done.bytes = self.observe(desired).bytes(desired);
+                assert_eq!(done.bytes.as_ref(), Some(&self.local[path]));
+                done.is_changed = false;
+            }
+            Step::RemoveLocal { path } => {
+                assert!(self.recorded.local(path).is_some_and(|local| local.is_ours));
+                assert!(self.local.remove(path).is_some(), "{step}");
             }
             Step::RemoveOld {
                 storage,

@@ -35,14 +35,18 @@ pub use imager::{
     ImagerInputs, ImagerLayout, ImagerOutput, ImagerOverlay, ImagerRun, default_base_installer,
     default_imager,
 };
-pub use observed::{Absent, Begun, Bytes, Observed, Refused, StorageSeen, TagSeen, schematic_at};
+pub use observed::{
+    Absent, Begun, Bytes, LocalSeen, Observed, Refused, StorageSeen, TagSeen, schematic_at,
+};
 pub use offer::{Offer, check_offer};
 pub use plan::{
     Plan, Query, announce_creation, drift, left_by_removal, plan, plan_removal, queries, sentences,
     status, tags,
 };
 pub use platform::{Architecture, PLATFORMS, Platform};
-pub use recorded::{Recorded, RecordedFile, RecordedImage, RecordedInstaller, RecordedTag};
+pub use recorded::{
+    Recorded, RecordedFile, RecordedImage, RecordedInstaller, RecordedLocal, RecordedTag,
+};
 pub use reference::{
     FactoryUrl, PUBLIC_FACTORY, Variant, artifact_tag, default_tag, factory_installer, is_digest,
 };

@@ -33,6 +33,9 @@ pub struct Observed {
     pub kept: BTreeSet<String>,
     /// Digest of the factory's own installer, if it was asked for.
     pub source_installer: Option<Fact<String>>,
+    /// Files on this machine by path; `None` if there is no such file.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub local: BTreeMap<String, Fact<Option<LocalSeen>>>,
     /// The image that lies ready on this machine in this run; by its SHA-256.
     #[serde(skip)]
     pub at_hand: Option<String>,
@@ -124,6 +127,31 @@ impl TagSeen {
             sha256: self.sha256.clone()?,
             size_bytes: self.size_bytes?,
         })
+    }
+}
+
+/// A file on the machine that runs the provider.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LocalSeen {
+    /// The path is a directory.
+    #[serde(default)]
+    pub is_directory: bool,
+    /// Length of the file.
+    pub size_bytes: u64,
+    /// `None` for a directory, and in states of builds that compared only sizes during a refresh.
+    pub sha256: Option<String>,
+    /// Seconds and nanoseconds of the inode's last change. While it is the same, the file is not hashed again.
+    #[serde(default)]
+    pub changed_at: Option<(i64, i64)>,
+}
+
+impl LocalSeen {
+    /// Whether the file has these bytes, as far as it was observed.
+    pub(super) fn matches(&self, bytes: &Bytes) -> bool {
+        let sha256 = self.sha256.as_ref();
+        !self.is_directory
+            && self.size_bytes == bytes.size_bytes
+            && sha256.is_none_or(|sha256| *sha256 == bytes.sha256)
     }
 }
 

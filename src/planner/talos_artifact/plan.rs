@@ -137,7 +137,12 @@ pub fn sentences(steps: &[Step]) -> Vec<String> {
 /// them.
 pub fn plan_removal(observed: &Observed) -> Vec<Step> {
     let files = observed.recorded.files.iter().filter(|file| file.is_ours);
-    files.filter_map(|file| remove(observed, file)).collect()
+    let local = observed.recorded.local.iter().filter(|local| local.is_ours);
+    let local = local.map(|local| Step::RemoveLocal {
+        path: local.path.clone(),
+    });
+    let files = files.filter_map(|file| remove(observed, file));
+    files.chain(local).collect()
 }
 
 /// Files that a removal leaves because others were put in their places, as sentences.

@@ -28,6 +28,9 @@ pub struct Recorded {
     pub files: Vec<RecordedFile>,
     /// Tags in registries.
     pub tags: Vec<RecordedTag>,
+    /// Files on the machine that ran the apply.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub local: Vec<RecordedLocal>,
     /// The factory's own installer, where it is used as it is.
     #[serde(default)]
     pub factory_installer: Option<RecordedInstaller>,
@@ -76,6 +79,20 @@ pub struct RecordedFile {
     pub seen_from: BTreeSet<String>,
 }
 
+/// A file on the machine that ran the apply.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordedLocal {
+    /// As configured in `local_file`.
+    pub path: String,
+    /// The image's [`Desired::content`].
+    pub content: String,
+    /// Its checksum and size.
+    pub bytes: Bytes,
+    /// Whether this resource wrote it. An adopted file is never removed.
+    #[serde(default)]
+    pub is_ours: bool,
+}
+
 /// A tag in a registry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedTag {
@@ -119,6 +136,11 @@ impl Recorded {
         self.tags.iter().find(|tag| tag.place == *place)
     }
 
+    /// The local file at this path.
+    pub fn local(&self, path: &str) -> Option<&RecordedLocal> {
+        self.local.iter().find(|local| local.path == path)
+    }
+
     /// Whether an apply of ours left the image in the registry.
     pub(super) fn has_artifact(&self, desired: &Desired) -> bool {
         let tag = desired.artifact.as_ref().and_then(|place| self.tag(place));
@@ -133,7 +155,11 @@ impl Recorded {
             .iter()
             .map(|image| (&image.content, &image.bytes));
         let files = self.files.iter().map(|file| (&file.content, &file.bytes));
-        let mut known = image.chain(files);
+        let local = self
+            .local
+            .iter()
+            .map(|local| (&local.content, &local.bytes));
+        let mut known = image.chain(files).chain(local);
         let (_, bytes) = known.find(|(known, _)| *known == content)?;
         Some(bytes.clone())
     }
@@ -217,6 +243,18 @@ impl Recorded {
                 };
                 self.tagged(place, content, &done);
             }
+            Step::WriteLocal { path } | Step::AdoptLocal { path } => {
+                if let Some(bytes) = self.bytes_of(desired, done) {
+                    self.local.retain(|local| local.path != *path);
+                    self.local.push(RecordedLocal {
+                        path: path.clone(),
+                        content: desired.content(),
+                        bytes,
+                        is_ours: matches!(step, Step::WriteLocal { .. }),
+                    });
+                }
+            }
+            Step::RemoveLocal { path } => self.local.retain(|local| local.path != *path),
             Step::RemoveOld {
                 storage,
                 node,
@@ -234,6 +272,10 @@ impl Recorded {
             let is_gone = matches!(fact, Some(Fact::Known(storage))
                 if storage.files.get(&file.volume) != Some(&file.bytes.size_bytes));
             desired.wants(file) || !is_gone
+        });
+        self.local.retain(|local| {
+            let is_missing = matches!(seen.local.get(&local.path), Some(Fact::Known(None)));
+            desired.local_file.as_ref() == Some(&local.path) || (local.is_ours && !is_missing)
         });
         if self.files.is_empty() {
             self.cluster = None;

@@ -94,6 +94,21 @@ pub enum Step {
         /// Where it should lead.
         digest: String,
     },
+    /// Writes the image to a file on this machine.
+    WriteLocal {
+        /// As configured in `local_file`.
+        path: String,
+    },
+    /// Adopts a file on this machine that has the image's checksum. Writes nothing.
+    AdoptLocal {
+        /// As configured in `local_file`.
+        path: String,
+    },
+    /// Removes a file on this machine that this resource wrote.
+    RemoveLocal {
+        /// As it was configured in `local_file`.
+        path: String,
+    },
     /// Removes a file that we wrote and no longer want.
     RemoveOld {
         /// Id of the storage.
@@ -146,7 +161,9 @@ pub enum Origin {
     Factory(String),
     /// Our artifact in a registry, by `REPOSITORY@DIGEST`.
     Artifact(String),
-    /// What the handle of a copy names: its artifact or URL, whichever is there.
+    /// A file on this machine.
+    Path(String),
+    /// What the handle of a copy names: its file, artifact or URL, whichever is there.
     Handle,
 }
 
@@ -169,7 +186,7 @@ impl Step {
             Self::FetchImage { .. } | Self::Build { .. } => 1,
             // Where it lasts comes first: storages get what is there then.
             Self::PublishArtifact { .. } | Self::PushInstaller { .. } => 2,
-            Self::RemoveOld { .. } => 4,
+            Self::RemoveOld { .. } | Self::RemoveLocal { .. } => 4,
             _ => 3,
         }
     }
@@ -191,6 +208,9 @@ impl Step {
             | Self::AdoptTag { place, .. }
             | Self::RestoreTag { place, .. } => place.to_string(),
             Self::AskInstaller { from } => from.clone(),
+            Self::WriteLocal { path } | Self::AdoptLocal { path } | Self::RemoveLocal { path } => {
+                path.clone()
+            }
         }
     }
 }
@@ -231,6 +251,7 @@ impl fmt::Display for Origin {
         match self {
             Self::Factory(url) => formatter.write_str(url),
             Self::Artifact(reference) => formatter.write_str(reference),
+            Self::Path(path) => formatter.write_str(path),
             Self::Handle => formatter.write_str("its source"),
         }
     }
@@ -302,6 +323,9 @@ impl fmt::Display for Step {
             Self::RestoreTag { place, digest } => {
                 write!(formatter, "let {place} lead to {digest} again")
             }
+            Self::WriteLocal { path } => write!(formatter, "write the image to {path}"),
+            Self::AdoptLocal { path } => write!(formatter, "adopt {path}, if it is the image"),
+            Self::RemoveLocal { path } => write!(formatter, "remove {path}"),
             Self::RemoveOld {
                 storage,
                 node,

@@ -24,6 +24,21 @@ pub(super) fn config(config: &Config, desired: &Desired, problems: &mut Problems
     bootloader(desired, problems);
     reach(config, desired, problems);
     installer(config, desired, problems);
+    unpublished_build(desired, problems);
+}
+
+/// Warns if a build could be lost, because neither a registry nor a local file keeps it.
+fn unpublished_build(desired: &Desired, problems: &mut Problems) {
+    let is_kept = desired.artifact.is_some() || desired.local_file.is_some();
+    if matches!(desired.source, Source::Imager(_)) && !desired.targets.is_empty() && !is_kept {
+        problems.warning(
+            &["artifact_repository"],
+            "The image is kept on Proxmox storages only",
+            "An image cannot be downloaded from a storage, and no two builds have the same bytes. If a file is \
+             lost or a node is added, the image is rebuilt and replaced on every storage. Set artifact_repository \
+             or local_file to keep it.",
+        );
+    }
 }
 
 /// Arguments with the place where the user wrote them.

@@ -107,6 +107,7 @@ pub(super) fn artifact(
         builder: builder_config(values.get("builder")),
         image_format: text(values, "image_format"),
         file_name: text(values, "file_name"),
+        local_file: text(values, "local_file"),
         artifact_repository: text(values, "artifact_repository"),
         overwrite: flag(values, "overwrite"),
         keep_previous: keeps(values),
@@ -144,6 +145,7 @@ pub(super) fn copy(values: &Value, diagnostics: &mut Diagnostics) -> Read {
     }
     let config = CopyConfig {
         source: handle(source),
+        local_file: text(values, "local_file"),
         file_name: text(values, "file_name"),
         overwrite: flag(values, "overwrite"),
         keep_previous: keeps(values),
@@ -182,6 +184,7 @@ fn handle(source: &Value) -> Handle {
         file_name: member("file_name"),
         url: member("url"),
         oci: place("oci"),
+        path: member("path"),
         sha256: member("sha256"),
         size_bytes: source
             .get("size_bytes")

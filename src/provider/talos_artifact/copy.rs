@@ -20,8 +20,8 @@ pub(super) fn schema() -> Schema {
         Attribute::computed("id", Type::String, "Uid, made at creation."),
         Attribute::required(
             "source",
-            handle::ty(),
-            "The image: what `image` of a `talos_artifact` says, here or in another unit.",
+            handle::source_ty(),
+            "The image: what `image` of a `talos_artifact` says, here or in another unit. `path` may be omitted.",
         ),
     ];
     attributes.extend(shared::target_attributes());

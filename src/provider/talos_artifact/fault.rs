@@ -186,7 +186,9 @@ impl Fault {
                 _ => "talos_version",
             })),
             Self::Factory(factory::Error::Write { .. }) => None,
-            Self::Factory(_) | Self::Refused { place: None, .. } => of_step(),
+            Self::Factory(_)
+            | Self::Refused { place: None, .. }
+            | Self::Image(images::Error::Local { .. }) => of_step(),
             Self::Proxmox(error) => match error.kind() {
                 proxmox::Kind::Name { .. } | proxmox::Kind::Exists { .. } => {
                     Some(Path::attribute("file_name"))

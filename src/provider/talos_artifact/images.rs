@@ -25,6 +25,9 @@ pub(crate) enum Error {
     /// The system refuses.
     #[error("using {path} failed", path = path.display())]
     File { path: PathBuf, source: io::Error },
+    /// A file that the user configured cannot be read, written or removed.
+    #[error("accessing {path} failed", path = path.display())]
+    Local { path: PathBuf, source: io::Error },
     /// Another process has it in hand.
     #[error("{by} works with the same image on this machine")]
     Busy {
@@ -49,6 +52,12 @@ impl Error {
                 "see that there is space and permission at {}; XDG_CACHE_HOME names another place.",
                 path.display()
             ),
+            Self::Local { path, .. } => {
+                format!(
+                    "check the permissions and the free space at {}.",
+                    path.display()
+                )
+            }
             Self::Busy { .. } => "wait until that is done, or end it.".to_owned(),
             Self::Checksum { place, .. } => {
                 format!(
@@ -375,7 +384,7 @@ fn unpack(from: &Path, to: &Path) -> io::Result<Fetched> {
     Ok(writer.end())
 }
 
-async fn blocking<T: Send + 'static>(
+pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     tokio::task::spawn_blocking(work)

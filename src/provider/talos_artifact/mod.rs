@@ -10,6 +10,7 @@ mod function;
 mod handle;
 mod images;
 mod life;
+mod local_file;
 mod observe;
 mod places;
 mod progress;

@@ -15,7 +15,7 @@ use registry::{Reference, Registries};
 use super::{
     factory::Factory,
     fault::Fault,
-    images,
+    images, local_file,
     publish::{CONTENT, content_of},
 };
 use crate::{context::Context, services::Services};
@@ -38,12 +38,13 @@ pub(super) async fn all(
 ) -> Observed {
     let services = &context.services;
     let tags = planner_artifact::tags(desired);
-    let (schematics, cluster, (storages, lacking, refused), tags, kept) = tokio::join!(
+    let (schematics, cluster, (storages, lacking, refused), tags, kept, local) = tokio::join!(
         schematics(services, desired),
         cluster(services, desired, before),
         storages(services, desired, before),
         look_at_tags(services, &tags),
         kept(services, desired, before),
+        local_file::observe(desired, before),
     );
     let source_installer = match depth {
         Depth::Plan => None,
@@ -55,6 +56,7 @@ pub(super) async fn all(
         tags,
         kept,
         source_installer,
+        local,
         at_hand: before.at_hand.clone(),
         installer_at_hand: before.installer_at_hand.clone(),
         begun: images::begun(&desired.content(), cluster.as_deref()),

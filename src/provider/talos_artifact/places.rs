@@ -14,6 +14,15 @@ use tokio::sync::{RwLock, RwLockReadGuard};
 
 use crate::common::held;
 
+/// Where an image file is stored.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Place {
+    /// On a Proxmox storage.
+    Volume(Begun),
+    /// At a path on this machine.
+    Local(String),
+}
+
 /// What an object has at a place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Has {
@@ -24,9 +33,9 @@ struct Has {
 #[derive(Debug, Default)]
 struct Table {
     /// Content that is wanted at a place, by resource.
-    wanted: BTreeMap<Begun, BTreeMap<String, String>>,
+    wanted: BTreeMap<Place, BTreeMap<String, String>>,
     /// Files that objects have, by their ids.
-    had: BTreeMap<Begun, BTreeMap<String, Has>>,
+    had: BTreeMap<Place, BTreeMap<String, Has>>,
 }
 
 /// Files by the objects of this run.
@@ -49,14 +58,14 @@ impl Places {
         &self,
         who: &str,
         content: &str,
-        places: BTreeSet<Begun>,
-    ) -> Option<Begun> {
+        places: BTreeSet<Place>,
+    ) -> Option<Place> {
         let _nothing_goes = self.removals.write().await;
         let mut table = self.table();
         for wanted in table.wanted.values_mut() {
             wanted.remove(who);
         }
-        let is_taken = |place: &&Begun| {
+        let is_taken = |place: &&Place| {
             let wanted = table.wanted.get(*place).into_iter().flatten();
             wanted.into_iter().any(|(_, other)| other != content)
         };
@@ -80,14 +89,29 @@ impl Places {
                 inherited.insert(place.clone());
             }
         }
-        for file in &mut recorded.files {
-            let place = file.begun();
+        let files = recorded.files.iter_mut();
+        let files = files.map(|file| {
+            (
+                Place::Volume(file.begun()),
+                &file.content,
+                &mut file.is_ours,
+            )
+        });
+        let local = recorded.local.iter_mut();
+        let local = local.map(|file| {
+            (
+                Place::Local(file.path.clone()),
+                &file.content,
+                &mut file.is_ours,
+            )
+        });
+        for (place, content, is_ours) in files.chain(local) {
             let had = table.had.get(&place).into_iter().flat_map(BTreeMap::values);
-            let mut same = had.filter(|has| has.is_ours && has.content == file.content);
-            file.is_ours |= inherited.contains(&place) || same.next().is_some();
+            let mut same = had.filter(|has| has.is_ours && has.content == *content);
+            *is_ours |= inherited.contains(&place) || same.next().is_some();
             let has = Has {
-                content: file.content.clone(),
-                is_ours: file.is_ours,
+                content: content.clone(),
+                is_ours: *is_ours,
             };
             table
                 .had
@@ -105,12 +129,16 @@ impl Places {
                 .any(|(other, has)| other != id && has.is_ours && has.content == content)
         };
         let written = table.had.iter().filter(|(_, had)| is_written(had));
-        written.map(|(place, _)| place.clone()).collect()
+        let volumes = written.filter_map(|(place, _)| match place {
+            Place::Volume(volume) => Some(volume.clone()),
+            Place::Local(_) => None,
+        });
+        volumes.collect()
     }
 
     /// Gives up what an object has at a place. True if another object of this run has it or wants it:
     /// then the file stays, and is that one's.
-    pub(super) fn leave(&self, id: &str, place: &Begun) -> bool {
+    pub(super) fn leave(&self, id: &str, place: &Place) -> bool {
         let mut table = self.table();
         let is_wanted = table
             .wanted
@@ -139,16 +167,18 @@ impl Places {
 }
 
 /// Where the wanted files lie, as far as storages told which of them are shared.
-pub(super) fn places(desired: &Desired, seen: &Observed) -> BTreeSet<Begun> {
+pub(super) fn places(desired: &Desired, seen: &Observed) -> BTreeSet<Place> {
     let mut places = BTreeSet::new();
     for target in desired.targets.iter().filter(|_| desired.has_image()) {
         for node in &target.nodes {
             let seen = seen.storage(&target.storage, node);
             let is_shared = seen.is_some_and(|fact| fact.known().is_some_and(|it| it.is_shared));
-            let on = |node: &str| Begun {
-                storage: target.storage.clone(),
-                node: node.to_owned(),
-                volume: desired.volume(),
+            let on = |node: &str| {
+                Place::Volume(Begun {
+                    storage: target.storage.clone(),
+                    node: node.to_owned(),
+                    volume: desired.volume(),
+                })
             };
             places.insert(on(node));
             if is_shared {
@@ -156,6 +186,7 @@ pub(super) fn places(desired: &Desired, seen: &Observed) -> BTreeSet<Begun> {
             }
         }
     }
+    places.extend(desired.local_file.clone().map(Place::Local));
     places
 }
 
@@ -165,8 +196,8 @@ mod tests {
 
     use super::*;
 
-    fn place() -> Begun {
-        file(true).begun()
+    fn place() -> Place {
+        Place::Volume(file(true).begun())
     }
 
     fn file(is_ours: bool) -> RecordedFile {

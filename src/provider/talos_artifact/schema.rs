@@ -90,8 +90,8 @@ fn attributes() -> Vec<Attribute> {
         text(
             "artifact_repository",
             "Repository of a registry in which the image is kept as an OCI artifact. The next machine \
-             that wants the same image finds it there, instead of building it again. Mode `imager` needs \
-             it, because no two runs of the imager make the same bytes.",
+             that wants the same image finds it there, instead of building it again. Recommended in mode \
+             `imager`, because no two builds have the same bytes.",
         ),
     ];
     attributes.extend(shared::target_attributes());

@@ -12,6 +12,14 @@ pub(super) fn target_attributes() -> Vec<Attribute> {
              `talos-VERSION-PLATFORM-ARCHITECTURE-ID.FORMAT`, where the beginning of the id makes that \
              another content has another name.",
         ),
+        text(
+            "local_file",
+            "Absolute path for a copy of the image on the machine that runs the apply, for example to boot bare \
+             metal. Missing directories are created. The file is replaced when the image changes and removed on \
+             destroy; a file that this resource did not write is adopted if it is the image, and never removed. A \
+             missing file is written again only if it is the sole destination and needs no build. Otherwise a plan \
+             warns, so that machines that share a state do not each download or build the image.",
+        ),
         Attribute::optional(
             "overwrite",
             Type::Bool,

@@ -1,6 +1,6 @@
 //! From what is configured and what was seen to a state.
 
-use planner::talos_artifact::{Desired, Observed, Step, drift, status};
+use planner::talos_artifact::{Desired, ImagerOutput, Observed, Step, drift, status};
 use tf_plugin::Value;
 
 use super::{handle, life::Kind, schema};
@@ -36,6 +36,11 @@ pub(super) fn set_planned(
     });
     if pushes {
         set_open(state, &["installer_image_digest"]);
+    }
+    // A rebuild has other bytes than the recorded build, and no registry decides which of the two counts.
+    let builds_image = |step: &Step| matches!(step, Step::Build { output, .. } if *output != ImagerOutput::Installer);
+    if desired.artifact.is_none() && steps.iter().any(builds_image) {
+        set_open(state, &["sha256", "size_bytes"]);
     }
     let publishes = steps
         .iter()
@@ -175,6 +180,7 @@ fn set_outputs(state: &mut Value, kind: Kind, desired: &Desired, observed: &Obse
         ("file_name", text(file_name)),
         ("url", text(desired.image_url())),
         ("oci", text(oci)),
+        ("path", text(desired.local_file.clone())),
         ("sha256", sha256),
         ("size_bytes", size),
         ("installer_image", installer),

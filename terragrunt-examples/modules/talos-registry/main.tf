@@ -19,6 +19,7 @@ variable "image" {
     file_name              = string
     url                    = optional(string)
     oci                    = optional(string)
+    path                   = optional(string)
     sha256                 = optional(string)
     size_bytes             = optional(number)
     installer_image        = optional(string)

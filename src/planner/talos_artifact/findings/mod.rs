@@ -3,6 +3,7 @@
 //! Drift, plan and status are made from this one list, so that no sentence is without an answer.
 
 mod file;
+mod local;
 mod old;
 mod supply;
 mod tag;
@@ -134,10 +135,12 @@ pub(super) fn findings(desired: &Desired, observed: &Observed) -> Vec<Finding> {
         for (index, target) in desired.targets.iter().enumerate() {
             file::files(desired, observed, index, target, &mut found);
         }
+        found.extend(local::local_file(desired, observed));
     }
     found.extend(tag::installer(desired, observed));
     found.extend(tag::factory_installer(desired, observed));
     supply::supply(desired, observed, &mut found);
+    found.extend(local::missing_source(desired, observed, &found));
     old::old(desired, observed, &mut found);
     found
 }

@@ -24,6 +24,14 @@ pub(super) fn old(desired: &Desired, observed: &Observed, found: &mut Vec<Findin
             }));
         }
     }
+    for local in observed.recorded.local.iter().filter(|local| local.is_ours) {
+        let is_configured = desired.local_file.as_ref() == Some(&local.path);
+        let seen = observed.local.get(&local.path);
+        if !is_configured && matches!(seen, None | Some(Fact::Known(Some(_)))) {
+            let path = local.path.clone();
+            found.push(Finding::step(Step::RemoveLocal { path }));
+        }
+    }
 }
 
 /// What is said of a file that was ours and is another one by now.

@@ -14,9 +14,18 @@ use crate::{
 /// Brings the bytes that other steps need, or takes these steps away.
 pub(super) fn supply(desired: &Desired, observed: &Observed, found: &mut Vec<Finding>) {
     let steps = || found.iter().flat_map(|finding| &finding.steps);
-    let needs_bytes =
-        |step: &Step| matches!(step, Step::Upload { .. } | Step::PublishArtifact { .. });
-    let needs_hash = |step: &Step| matches!(step, Step::DownloadByNode { .. } | Step::AdoptFile(_));
+    let needs_bytes = |step: &Step| {
+        matches!(
+            step,
+            Step::Upload { .. } | Step::WriteLocal { .. } | Step::PublishArtifact { .. }
+        )
+    };
+    let needs_hash = |step: &Step| {
+        matches!(
+            step,
+            Step::DownloadByNode { .. } | Step::AdoptFile(_) | Step::AdoptLocal { .. }
+        )
+    };
     // The hash is an output, also where nothing is put anywhere: a factory does not tell it.
     let is_refused = found.iter().any(|finding| finding.refusal.is_some());
     let is_factory = matches!(desired.source, Source::Factory { .. });
@@ -47,6 +56,9 @@ fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
         origin,
         keeps_bytes: desired.keeps_bytes(),
     };
+    if let Some(origin) = in_local_file(desired, observed) {
+        return Ok(fetch(origin));
+    }
     match &desired.source {
         Source::Copy(_) => Ok(fetch(Origin::Handle)),
         Source::Factory { url, id, .. } => match in_registry(desired, observed) {
@@ -75,6 +87,16 @@ fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
             ))
         }
     }
+}
+
+/// A recorded local file that still holds the image. It saves a download or a second, different build.
+fn in_local_file(desired: &Desired, observed: &Observed) -> Option<Origin> {
+    let image = observed.bytes(desired)?;
+    let mut paths = observed.recorded.local.iter().map(|local| &local.path);
+    let path = paths.find(|path| {
+        matches!(observed.local.get(*path), Some(Fact::Known(Some(seen))) if seen.matches(&image))
+    })?;
+    Some(Origin::Path(path.clone()))
 }
 
 /// The artifact in the registry with the bytes that are wanted; an error if it may be there.

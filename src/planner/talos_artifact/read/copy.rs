@@ -52,6 +52,7 @@ impl Desired {
             source: Source::Copy(config.source.clone()),
             format,
             file_name: name.unwrap_or_default(),
+            local_file: config.local_file.clone(),
             artifact: None,
             installer: None,
             targets: targets(&config.proxmox, problems)?,
@@ -60,12 +61,12 @@ impl Desired {
         };
         destinations(&desired, problems);
         members(&config.source, problems);
-        let Handle { url, oci, .. } = &config.source;
-        if url.is_none() && oci.is_none() && format != Format::None {
+        let Handle { url, oci, path, .. } = &config.source;
+        if url.is_none() && oci.is_none() && path.is_none() && format != Format::None {
             problems.error(
                 &["source"],
                 "The source can be fetched from nowhere",
-                "It has no factory and no artifact_repository. Give the artifact that made it one of them.",
+                "It has no url, oci or path. Set artifact_repository or local_file on the talos_artifact that builds it.",
             );
         }
         (!problems.has_errors()).then_some(desired)
@@ -95,6 +96,9 @@ fn members(source: &Handle, problems: &mut Problems) {
         && let Some(fault) = reference::image_fault(oci)
     {
         wrong("oci", oci, &fault);
+    }
+    if let Some(path) = source.path.as_ref().filter(|path| path.trim().is_empty()) {
+        wrong("path", path, "The path is empty.");
     }
     if let Some(sha256) = &source.sha256
         && !reference::is_digest(&format!("sha256:{sha256}"))

@@ -77,6 +77,7 @@ impl Desired {
             kubernetes,
             source: source?,
             format,
+            local_file: config.local_file.clone(),
             artifact,
             installer,
             targets: targets?,

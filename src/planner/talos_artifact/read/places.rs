@@ -145,6 +145,7 @@ pub(super) fn destinations(desired: &Desired, problems: &mut Problems) {
     let is_imager = matches!(desired.source, Source::Imager(_));
     for (attribute, is_set) in [
         ("proxmox", !desired.targets.is_empty()),
+        ("local_file", desired.local_file.is_some()),
         ("artifact_repository", desired.artifact.is_some()),
     ] {
         if is_set && !desired.has_image() {
@@ -154,6 +155,9 @@ pub(super) fn destinations(desired: &Desired, problems: &mut Problems) {
                 format!("image_format is \"none\", so {attribute} has nothing to hold."),
             );
         }
+    }
+    if let Some(path) = &desired.local_file {
+        local_file(path, problems);
     }
     if is_imager {
         imager_destinations(desired, problems);
@@ -181,6 +185,26 @@ pub(super) fn destinations(desired: &Desired, problems: &mut Problems) {
     }
 }
 
+fn local_file(path: &str, problems: &mut Problems) {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    if ["", ".", ".."].contains(&name.trim()) {
+        problems.error(
+            &["local_file"],
+            "Invalid path",
+            format!("\"{path}\" does not end with a file name."),
+        );
+    } else if !path.starts_with('/') {
+        problems.warning(
+            &["local_file"],
+            "The path is relative",
+            format!(
+                "{path} is resolved in the working directory, which Terragrunt deletes with its cache, and ~ is not \
+                 expanded. Use an absolute path: see abspath() and pathexpand()."
+            ),
+        );
+    }
+}
+
 fn imager_destinations(desired: &Desired, problems: &mut Problems) {
     if desired.format == Format::Qcow2 {
         problems.error(
@@ -196,13 +220,14 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
             "Proxmox cannot use that. Take \"iso\", mode \"factory\", or Talos 1.8 and later.",
         );
     }
-    if desired.has_image() && desired.artifact.is_none() {
+    let has_destination =
+        desired.artifact.is_some() || desired.local_file.is_some() || !desired.targets.is_empty();
+    if desired.has_image() && !has_destination {
         problems.error(
             &["artifact_repository"],
             "Nothing would keep the image",
-            "No two runs of the imager make the same bytes, and nothing can fetch an image from a \
-             storage. Name the repository of a registry that keeps it; or set image_format = \"none\" for \
-             an installer alone.",
+            "The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or \
+             set image_format = \"none\" to build only an installer.",
         );
     }
     if !desired.has_image() && desired.installer.is_none() {

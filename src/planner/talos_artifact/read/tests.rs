@@ -265,9 +265,19 @@ fn modes_have_attributes_of_their_own() {
     );
     check(
         imager_config(),
+        |config| {
+            config.artifact_repository = None;
+            config.proxmox.clear();
+        },
+        &expect![[
+            r#"E artifact_repository: Nothing would keep the image: The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or set image_format = "none" to build only an installer."#
+        ]],
+    );
+    check(
+        imager_config(),
         |config| config.artifact_repository = None,
         &expect![
-            r#"E artifact_repository: Nothing would keep the image: No two runs of the imager make the same bytes, and nothing can fetch an image from a storage. Name the repository of a registry that keeps it; or set image_format = "none" for an installer alone."#
+            "W artifact_repository: The image is kept on Proxmox storages only: An image cannot be downloaded from a storage, and no two builds have the same bytes. If a file is lost or a node is added, the image is rebuilt and replaced on every storage. Set artifact_repository or local_file to keep it."
         ],
     );
     check(
@@ -527,7 +537,7 @@ fn a_copy_needs_something_to_copy() {
     check(
         |given| given.url = None,
         expect![
-            "E source: The source can be fetched from nowhere: It has no factory and no artifact_repository. Give the artifact that made it one of them."
+            "E source: The source can be fetched from nowhere: It has no url, oci or path. Set artifact_repository or local_file on the talos_artifact that builds it."
         ],
     );
 }

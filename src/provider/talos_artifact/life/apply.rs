@@ -84,7 +84,7 @@ async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcom
     values.set("id", Value::string(id));
     if let Some(mut diagnostic) = failed {
         let recorded = &observed.recorded;
-        if recorded.files.is_empty() && recorded.tags.is_empty() {
+        if recorded.files.is_empty() && recorded.tags.is_empty() && recorded.local.is_empty() {
             diagnostics.push(diagnostic);
             return Err(diagnostics);
         }

@@ -18,6 +18,7 @@ use crate::{
     talos_artifact::{
         fault,
         observe::{self, Depth},
+        places::Place,
         work::ArtifactWork,
     },
     timeouts::limits,
@@ -26,7 +27,10 @@ use crate::{
 /// Gives up the files of others that an object uses.
 fn release(context: &Context, id: &str, recorded: &Recorded) {
     for file in recorded.files.iter().filter(|file| !file.is_ours) {
-        context.places.leave(id, &file.begun());
+        context.places.leave(id, &Place::Volume(file.begun()));
+    }
+    for local in recorded.local.iter().filter(|local| !local.is_ours) {
+        context.places.leave(id, &Place::Local(local.path.clone()));
     }
 }
 
@@ -52,9 +56,20 @@ pub(in crate::talos_artifact) fn plan_delete(
         if !file.is_ours {
             continue;
         }
-        file.is_ours = !context.places.leave(&id, &file.begun());
+        file.is_ours = !context.places.leave(&id, &Place::Volume(file.begun()));
         let list = if file.is_ours { &mut go } else { &mut stay };
         list.push(format!("{}:{} on {}", file.storage, file.volume, file.node));
+    }
+    for local in observed
+        .recorded
+        .local
+        .iter_mut()
+        .filter(|local| local.is_ours)
+    {
+        local.is_ours = !context.places.leave(&id, &Place::Local(local.path.clone()));
+        if !local.is_ours {
+            stay.push(local.path.clone());
+        }
     }
     if !stay.is_empty() {
         diagnostics.warning(

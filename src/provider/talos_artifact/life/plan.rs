@@ -25,7 +25,7 @@ use crate::{
         config, copy,
         factory::Factory,
         observe::{self, Depth},
-        places::places,
+        places::{Place, places},
         schema, state,
     },
 };
@@ -232,18 +232,19 @@ pub(super) async fn taken(
 ) -> Diagnostics {
     let wanted = places(desired, seen);
     let taken = context.places.want(who, &desired.content(), wanted).await;
-    let Some(file) = taken else {
-        return Diagnostics::new();
+    let (attribute, file) = match taken {
+        None => return Diagnostics::new(),
+        Some(Place::Volume(file)) => ("file_name", format!("{}:{}", file.storage, file.volume)),
+        Some(Place::Local(path)) => ("local_file", path),
     };
     Diagnostic::error(
         "Two resources want one file",
         format!(
             "Another talos_artifact or talos_artifact_copy of this configuration puts other content at \
-             {}:{}.\nHint: Give one of them another file_name.",
-            file.storage, file.volume
+             {file}.\nHint: Give one of them another {attribute}."
         ),
     )
-    .at(Path::attribute("file_name"))
+    .at(Path::attribute(attribute))
     .into()
 }
 

@@ -9,6 +9,7 @@ use crate::talos_artifact::{
     factory::{Factory, Fetched, Keep},
     fault::Fault,
     images::{self, LockedImage},
+    local_file,
     observe::reference,
     progress::Progress,
 };
@@ -46,9 +47,8 @@ impl ArtifactWork<'_> {
     /// Fetches the image into its slot, unless a former run got it there. Where only its hash is wanted,
     /// a factory's image is not kept at all.
     pub(super) async fn fetch(&self, origin: &Origin, keeps_bytes: bool) -> Result<Done, Fault> {
-        let origin = match &self.desired.source {
-            Source::Copy(Handle { oci: Some(oci), .. }) => &Origin::Artifact(oci.clone()),
-            Source::Copy(Handle { url: Some(url), .. }) => &Origin::Factory(url.clone()),
+        let origin = match (&self.desired.source, origin) {
+            (Source::Copy(handle), Origin::Handle) => &origin_of(handle).await?,
             _ => origin,
         };
         if let (Origin::Factory(url), false) = (origin, keeps_bytes) {
@@ -81,6 +81,7 @@ impl ArtifactWork<'_> {
         let (fetched, is_packed) = match origin {
             Origin::Factory(url) => (self.fetch_url(url, &to, &progress).await?, packed(url)),
             Origin::Artifact(text) => (self.fetch_artifact(text, &to, progress).await?, false),
+            Origin::Path(path) => (local_file::read(path, to).await?, false),
             Origin::Handle => return Err(Fault::Wait("a copy has a source".to_owned())),
         };
         Ok(slot.finish(fetched, is_packed).await?)
@@ -187,6 +188,27 @@ impl ArtifactWork<'_> {
             sha256: found.file.digest.hex(),
         })
     }
+}
+
+/// Where a copy gets its image: the source's local file if it is here and intact, else its registry, else its URL.
+async fn origin_of(handle: &Handle) -> Result<Origin, Fault> {
+    let remote = handle.oci.clone().map(Origin::Artifact);
+    let remote = remote.or_else(|| handle.url.clone().map(Origin::Factory));
+    if let Some(path) = &handle.path
+        && let Ok(Some(found)) = local_file::sha256(path).await
+        && (remote.is_none() || handle.sha256.as_ref() == Some(&found))
+    {
+        return Ok(Origin::Path(path.clone()));
+    }
+    remote.ok_or_else(|| Fault::Refused {
+        why: format!(
+            "the image is available only as {}, which cannot be read on this machine",
+            handle.path.as_deref().unwrap_or_default()
+        ),
+        hint: "apply on the machine that has the file, or set artifact_repository on the source."
+            .to_owned(),
+        place: Some("source"),
+    })
 }
 
 /// Whether a factory packs what is at this URL.

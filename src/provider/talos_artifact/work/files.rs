@@ -15,6 +15,7 @@ use crate::{
     talos_artifact::{
         fault::Fault,
         images::{self, Note},
+        places::Place,
         progress::Progress,
     },
 };
@@ -176,7 +177,8 @@ impl ArtifactWork<'_> {
             .last()
             .recorded
             .file(storage, node, volume)
-            .map(RecordedFile::begun);
+            .map(RecordedFile::begun)
+            .map(Place::Volume);
         let _nobody_finds_it = self.context.places.removing().await;
         if place.is_some_and(|place| self.context.places.leave(&self.id, &place)) {
             self.stays(&format!("{storage}:{volume} on {node}"));

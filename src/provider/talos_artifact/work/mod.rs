@@ -3,6 +3,7 @@
 mod build;
 mod fetch;
 mod files;
+mod local;
 mod tags;
 
 use std::{
@@ -232,6 +233,7 @@ fn left_of(steps: &[Step], recorded: &Recorded) -> Next<Step> {
             volume,
             ..
         } => recorded.file(storage, node, volume).is_some(),
+        Step::RemoveLocal { path } => recorded.local(path).is_some(),
         _ => false,
     };
     let left: Vec<Step> = steps.iter().filter(is_left).cloned().collect();
@@ -302,6 +304,12 @@ impl Work for ArtifactWork<'_> {
                     .flatten(),
                 ..Done::default()
             },
+            Step::WriteLocal { path } => self.write_local(path).await?,
+            Step::AdoptLocal { .. } => Done {
+                bytes: Some(self.bytes()?),
+                ..Done::default()
+            },
+            Step::RemoveLocal { path } => self.remove_local(path).await?,
             Step::RestoreTag { place, digest } => self.restore_tag(place, digest).await?,
             Step::RemoveOld {
                 storage,
@@ -315,7 +323,7 @@ impl Work for ArtifactWork<'_> {
         let account = last.recorded.done.get_or_insert_default();
         account.push(step.to_string());
         // What was left to another object is noted as that one's.
-        if !matches!(step, Step::RemoveOld { .. }) {
+        if !matches!(step, Step::RemoveOld { .. } | Step::RemoveLocal { .. }) {
             self.context.places.note(&self.id, &mut last.recorded);
         }
         drop(last);

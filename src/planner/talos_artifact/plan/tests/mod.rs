@@ -2,6 +2,7 @@
 
 mod builds;
 mod former;
+mod local;
 mod names;
 mod silence;
 mod sources;

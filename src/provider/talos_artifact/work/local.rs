@@ -1,0 +1,63 @@
+//! Steps for `local_file`.
+
+use std::io::ErrorKind;
+
+use planner::talos_artifact::{Done, EXCHANGED};
+use tf_plugin::Diagnostic;
+
+use super::ArtifactWork;
+use crate::talos_artifact::{fault::Fault, images, local_file, places::Place};
+
+impl ArtifactWork<'_> {
+    pub(super) async fn write_local(&self, path: &str) -> Result<Done, Fault> {
+        local_file::write(self.image().await?, path).await?;
+        Ok(Done {
+            is_changed: true,
+            bytes: Some(self.bytes()?),
+            ..Done::default()
+        })
+    }
+
+    /// Removes the file unless it is still in use or no longer the one that this resource wrote.
+    pub(super) async fn remove_local(&self, path: &str) -> Result<Done, Fault> {
+        let _removing = self.context.places.removing().await;
+        let place = Place::Local(path.to_owned());
+        if self.context.places.leave(&self.id, &place) {
+            self.stays(path);
+            return Ok(Done::default());
+        }
+        // A new spelling of the path, such as an absolute for a relative one: the file and its ownership stay.
+        if let (None, Some(configured)) = (&self.removal, &self.desired.local_file)
+            && local_file::is_same_file(path, configured)
+        {
+            let mut last = self.last();
+            for local in &mut last.recorded.local {
+                local.is_ours |= local.path == *configured;
+            }
+            return Ok(Done::default());
+        }
+        let written = self.last().recorded.local(path).cloned();
+        let Some(found) = local_file::sha256(path).await? else {
+            return Ok(Done::default());
+        };
+        if written.is_none_or(|written| written.bytes.sha256 != found) {
+            self.warn(Diagnostic::warning(
+                EXCHANGED,
+                format!(
+                    "{path} is no longer the file that this resource wrote, so it was not removed."
+                ),
+            ));
+            return Ok(Done::default());
+        }
+        match tokio::fs::remove_file(path).await {
+            Err(source) if source.kind() != ErrorKind::NotFound => {
+                let path = path.into();
+                Err(images::Error::Local { path, source }.into())
+            }
+            removed => Ok(Done {
+                is_changed: removed.is_ok(),
+                ..Done::default()
+            }),
+        }
+    }
+}
