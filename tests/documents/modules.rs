@@ -18,6 +18,7 @@ fn a_module_passes_on_every_attribute() {
         let directory = root().join("terragrunt-examples/modules").join(module);
         let read = |file: &str| fs::read_to_string(directory.join(file)).expect("a file");
         let (variables, main) = (read("variables.tf"), read("main.tf"));
+        let aliases = read("deprecated.tf");
         let mut found = resources().into_iter();
         let resource = found.find(|resource| resource.type_name() == name);
         let attributes = resource.expect("a resource").schema().block.attributes;
@@ -34,8 +35,14 @@ fn a_module_passes_on_every_attribute() {
                 variables.contains(&format!("variable \"{variable}\" {{")),
                 "{module} lacks {variable}"
             );
+            // A variable with a deprecated alias reaches the resource through a local value of its name.
+            let is_merged = main.contains(&format!(" = local.{variable}\n"))
+                && aliases.lines().any(|line| {
+                    line.starts_with(&format!("  {variable} "))
+                        && line.contains(&format!("var.{variable}"))
+                });
             assert!(
-                main.contains(&format!(" = var.{variable}\n")),
+                main.contains(&format!(" = var.{variable}\n")) || is_merged,
                 "{module} drops {variable}"
             );
         }

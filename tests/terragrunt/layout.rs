@@ -235,6 +235,18 @@ fn one_word_chooses_who_builds_the_images() -> Outcome {
         assert!(pinned.contains(extension), "{extension} is not in {pinned}");
     }
 
+    // A single list of image references works too.
+    tree.edit(schematic, "install_system_extensions =", "unused =")?;
+    tree.edit(
+        schematic,
+        "install_system_extension_images =",
+        "install_system_extensions =",
+    )?;
+    assert_eq!(
+        inputs(&tree)?["system_extensions"],
+        own["system_extensions"]
+    );
+
     tree.edit(
         schematic,
         "build_extension      = false",

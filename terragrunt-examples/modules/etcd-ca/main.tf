@@ -9,7 +9,7 @@ terraform {
 
 resource "etcd_step_ca" "this" {
   name                = var.name
-  nodes               = var.nodes
+  nodes               = local.nodes
   active_node         = var.active_node
   standbys_renew      = var.standbys_renew
   may_issue           = var.may_issue
@@ -19,8 +19,8 @@ resource "etcd_step_ca" "this" {
   min_lifetime        = var.min_lifetime
   default_lifetime    = var.default_lifetime
   max_lifetime        = var.max_lifetime
-  deletion_protection = var.deletion_protection
-  delete_data         = var.delete_data
+  deletion_protection = local.deletion_protection
+  delete_data         = local.delete_data
   forget_unreachable  = var.forget_unreachable
 
   dynamic "timeouts" {

@@ -6,8 +6,9 @@ variable "name" {
 }
 
 variable "nodes" {
-  description = "The CA's hosts by node key, each an object with host and what the resource takes beside it."
+  description = "The CA's hosts by node key, each an object with host and what the resource takes beside it. Required unless the deprecated hosts is set."
   type        = any
+  default     = null
 }
 
 variable "active_node" {

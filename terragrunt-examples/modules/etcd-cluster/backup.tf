@@ -3,12 +3,12 @@ resource "etcd_backup_schedule" "this" {
 
   name                = var.name
   cluster             = etcd_cluster.this.cluster
-  nodes               = var.nodes
+  nodes               = local.nodes
   schedule            = try(coalesce(var.backup_schedule, try(var.backup.schedule, null)), null)
   recipients          = try(var.backup.recipients, null)
   kms_key_id          = try(var.backup.kms_key_id, null)
   directory           = try(var.backup.directory, null)
-  deletion_protection = var.deletion_protection
+  deletion_protection = local.deletion_protection
   forget_unreachable  = var.forget_unreachable
 
   dynamic "s3" {

@@ -17,7 +17,7 @@ resource "etcd_cluster" "this" {
   version                   = var.etcd_version
   issuer                    = var.issuer
   issuer_password           = var.issuer_password
-  nodes                     = var.nodes
+  nodes                     = local.nodes
   client_port               = var.client_port
   peer_port                 = var.peer_port
   metrics_port              = var.metrics_port
@@ -42,8 +42,8 @@ resource "etcd_cluster" "this" {
   auto_compaction_mode      = var.auto_compaction_mode
   auto_compaction_retention = var.auto_compaction_retention
   extra_options             = var.extra_options
-  deletion_protection       = var.deletion_protection
-  delete_data               = var.delete_data
+  deletion_protection       = local.deletion_protection
+  delete_data               = local.delete_data
   forget_unreachable        = var.forget_unreachable
 
   dynamic "restore" {

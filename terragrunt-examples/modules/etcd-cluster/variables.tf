@@ -26,8 +26,9 @@ variable "issuer_password" {
 }
 
 variable "nodes" {
-  description = "The members' hosts by node key, each an object with host and what the resource takes beside it."
+  description = "The members' hosts by node key, each an object with host and what the resource takes beside it. Required unless the deprecated hosts is set."
   type        = any
+  default     = null
 }
 
 variable "api_servers" {

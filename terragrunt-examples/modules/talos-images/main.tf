@@ -13,7 +13,8 @@ resource "talos_artifact" "this" {
   mode               = var.mode
   factory_url        = var.mode == "factory" ? var.factory_url : null
 
-  extensions       = var.mode == "factory" ? var.system_extensions : null
+  # A factory takes names: ghcr.io/siderolabs/crun:1.24@sha256:… is siderolabs/crun.
+  extensions       = var.mode == "factory" ? [for extension in var.system_extensions : try(regex("^[^/]+/(siderolabs/[a-z0-9-]+):", extension)[0], extension)] : null
   extension_images = var.mode == "imager" ? concat(var.system_extensions, var.custom_extensions) : null
   kernel_args      = var.kernel_args
 

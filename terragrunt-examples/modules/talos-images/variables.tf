@@ -35,11 +35,11 @@ variable "factory_url" {
 }
 
 variable "system_extensions" {
-  description = "Official extensions in their order: names for a factory, which takes those of the version of Talos, and images with tag and digest for the imager."
+  description = "Official extensions in their order. The imager needs images with tag and digest. A factory takes names, or images of which only the name counts: it selects the build for the Talos version."
   type        = list(string)
   validation {
-    condition     = var.mode != "factory" || alltrue([for name in var.system_extensions : can(regex("^siderolabs/[a-z0-9-]+$", name))])
-    error_message = "In mode factory, system_extensions are names such as siderolabs/crun; not so: ${join(", ", [for name in var.system_extensions : name if !can(regex("^siderolabs/[a-z0-9-]+$", name))])}"
+    condition     = var.mode != "factory" || alltrue([for name in var.system_extensions : can(regex("^(siderolabs/[a-z0-9-]+|[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64})$", name))])
+    error_message = "In mode factory, system_extensions are names such as siderolabs/crun, or official images with tag and digest; not so: ${join(", ", [for name in var.system_extensions : name if !can(regex("^(siderolabs/[a-z0-9-]+|[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64})$", name))])}"
   }
   validation {
     condition     = var.mode != "imager" || alltrue([for image in var.system_extensions : can(regex("^[^/]+/siderolabs/[a-z0-9-]+:[^@:]+@sha256:[0-9a-f]{64}$", image))])
@@ -100,7 +100,7 @@ variable "installer" {
 }
 
 variable "artifact_repository" {
-  description = "Repository that keeps the boot image by digest, so that nobody builds it again. Mode imager needs one, because no two builds give the same bytes."
+  description = "Repository that keeps the boot image by digest, so that nobody builds it again. Recommended in mode imager, because no two builds give the same bytes."
   type        = string
   default     = null
 }

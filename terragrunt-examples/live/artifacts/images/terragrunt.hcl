@@ -9,6 +9,9 @@ locals {
   schematic = read_terragrunt_config("${local.live}/common/install-schematic.hcl").locals
   ssh       = read_terragrunt_config("${local.live}/common/ssh.hcl").locals
   is_imager = local.schematic.mode == "imager"
+
+  # install_system_extensions may hold image references itself. One list then serves both modes.
+  extension_images = try(local.schematic.install_system_extension_images, local.schematic.install_system_extensions)
 }
 
 terraform {
@@ -47,7 +50,7 @@ inputs = {
 
   mode              = local.schematic.mode
   factory_url       = local.schematic.factory_url
-  system_extensions = local.is_imager ? local.schematic.install_system_extension_images : local.schematic.install_system_extensions
+  system_extensions = local.is_imager ? local.extension_images : local.schematic.install_system_extensions
   kernel_args       = local.schematic.install_kernel_args
 
   # A built extension takes the place of the published one.

@@ -16,3 +16,31 @@ run "a_ca_is_protected_by_itself" {
     error_message = "a CA is not lost by a mistake"
   }
 }
+
+run "deprecated_variables_keep_their_meaning" {
+  command = plan
+  variables {
+    name      = "main"
+    hosts     = { "1" = "10.0.1.10" }
+    protected = false
+  }
+  assert {
+    condition     = etcd_step_ca.this.nodes == { "1" = { host = "10.0.1.10" } }
+    error_message = jsonencode(etcd_step_ca.this.nodes)
+  }
+  assert {
+    condition     = !etcd_step_ca.this.deletion_protection && etcd_step_ca.this.delete_data
+    error_message = "protected = false allows a destroy that deletes the data"
+  }
+  expect_failures = [check.deprecated_variables]
+}
+
+run "rejects_hosts_together_with_nodes" {
+  command = plan
+  variables {
+    name  = "main"
+    nodes = { "1" = { host = "10.0.1.10" } }
+    hosts = { "1" = "10.0.1.10" }
+  }
+  expect_failures = [var.hosts]
+}

@@ -33,7 +33,7 @@ variables {
 
 run "an_api_server_gets_its_flags" {
   assert {
-    condition = output.apiserver_flags == tolist([
+    condition = tolist(output.apiserver_flags) == tolist([
       "--etcd-servers=https://10.0.1.10:2379,https://10.0.1.11:2379",
       "--etcd-cafile=/etc/etcd/ssl/main-root_ca.crt",
       "--etcd-certfile=/etc/etcd/ssl/etcd-k8s-1-client.crt",
@@ -48,7 +48,34 @@ run "hosts_without_a_member_get_a_certificate_of_their_own" {
     api_servers = { "1" = { host = "10.0.1.21" } }
   }
   assert {
-    condition     = output.apiserver_flags == tolist(["--etcd-certfile=/etc/etcd-client/ssl/etcd-k8s-client.crt"])
+    condition     = tolist(output.apiserver_flags) == tolist(["--etcd-certfile=/etc/etcd-client/ssl/etcd-k8s-client.crt"])
     error_message = join(" ", output.apiserver_flags)
   }
+}
+
+run "deprecated_variables_keep_their_meaning" {
+  command = plan
+  variables {
+    nodes     = null
+    hosts     = { "1" = "10.0.1.10" }
+    protected = false
+  }
+  assert {
+    condition     = etcd_cluster.this.nodes == { "1" = { host = "10.0.1.10" } }
+    error_message = jsonencode(etcd_cluster.this.nodes)
+  }
+  assert {
+    condition     = !etcd_cluster.this.deletion_protection && etcd_cluster.this.delete_data
+    error_message = "protected = false allows a destroy that deletes the data"
+  }
+  expect_failures = [check.deprecated_variables]
+}
+
+run "rejects_hosts_together_with_nodes" {
+  command = plan
+  variables {
+    nodes = { "1" = { host = "10.0.1.10" } }
+    hosts = { "1" = "10.0.1.10" }
+  }
+  expect_failures = [var.hosts]
 }

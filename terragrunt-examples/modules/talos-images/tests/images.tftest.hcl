@@ -65,10 +65,21 @@ run "custom_extensions_need_the_imager" {
   expect_failures = [var.custom_extensions]
 }
 
-run "a_factory_is_given_no_digests" {
+run "a_factory_is_given_the_names_of_image_references" {
   command = plan
   variables {
-    system_extensions = ["ghcr.io/siderolabs/crun:1.24@sha256:157f1c563931275443dd46fbc44c854c669f5cf4bbc285356636a57c6d33caed"]
+    system_extensions = ["ghcr.io/siderolabs/crun:1.24@sha256:157f1c563931275443dd46fbc44c854c669f5cf4bbc285356636a57c6d33caed", "siderolabs/ctr"]
+  }
+  assert {
+    condition     = talos_artifact.this.extensions == tolist(["siderolabs/crun", "siderolabs/ctr"])
+    error_message = jsonencode(talos_artifact.this.extensions)
+  }
+}
+
+run "rejects_an_image_reference_without_a_digest" {
+  command = plan
+  variables {
+    system_extensions = ["ghcr.io/siderolabs/crun:1.24"]
   }
   expect_failures = [var.system_extensions]
 }
