@@ -2,7 +2,7 @@
 
 use cloud::Cloud;
 use lab::Home;
-use tests::{Desk, Outcome};
+use tests::{Desk, Outcome, frozen};
 
 #[test]
 fn a_backup_key_is_made_protected_and_given_back() -> Outcome {
@@ -25,6 +25,7 @@ fn a_backup_key_is_made_protected_and_given_back() -> Outcome {
     site.apply()?.expect_ok();
     site.expect_no_change()?;
     assert_eq!(site.state("etcd_backup_key.main")?["arn"], cloud::KEY);
+    frozen::keep_resource(site.directory(), "etcd_backup_key")?;
 
     let refused = site.destroy()?;
     assert!(!refused.is_ok());

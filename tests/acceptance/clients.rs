@@ -1,7 +1,9 @@
 //! A host that only uses a cluster has a certificate that is renewed, mended, taken over, and gone with its resource.
 
 use lab::{Host, HostSpec, Release};
-use tests::{Outcome, Site, cluster::until};
+use tests::{Outcome, Site, cluster::until, frozen};
+
+use crate::backups::Age;
 
 const CERTIFICATE: &str = "etcd_client_certificate.metrics";
 
@@ -56,6 +58,41 @@ resource "etcd_client_certificate" "metrics" {{
     )
 }
 
+/// Adds a schedule and a snapshot, and freezes both and the backup. They go to directories: a bucket needs write-only
+/// credentials, which a fixture cannot supply, and has an address that later runs must not contact.
+fn freeze_backups(site: &Site) -> Outcome {
+    site.member(1)
+        .etcdctl(&["put", "marker", frozen::backup::MARKER])?;
+    let recipient = Age::new(site.directory())?.recipient;
+    let snapshots = site.directory().join("snapshots");
+    let resources = format!(
+        r#"
+resource "etcd_backup_schedule" "demo" {{
+  name                = "demo"
+  cluster             = etcd_cluster.demo.cluster
+  schedule            = "monthly"
+  directory           = "/srv/backups"
+  recipients          = ["{recipient}"]
+  deletion_protection = false
+}}
+resource "etcd_snapshot" "demo" {{
+  cluster    = etcd_cluster.demo.cluster
+  directory  = "{}"
+  recipients = ["{recipient}"]
+}}
+"#,
+        snapshots.display()
+    );
+    site.write("backups.tf", &resources)?;
+    site.apply()?.expect_ok();
+    frozen::keep_resource(site.directory(), "etcd_backup_schedule")?;
+    frozen::keep_resource(site.directory(), "etcd_snapshot")?;
+    frozen::backup::keep_and_check_all(
+        &snapshots.join("demo"),
+        &site.directory().join("identity.txt"),
+    )
+}
+
 fn reloads(host: &Host) -> usize {
     let text = host.root_text(&["cat", "/run/reloads"]).unwrap_or_default();
     text.lines().count()
@@ -72,6 +109,7 @@ fn a_host_that_only_uses_a_cluster_keeps_a_certificate_for_it() -> Outcome {
     site.expect_no_change()?;
     let state = site.state(CERTIFICATE)?;
     assert_eq!(state["status"], "ready");
+    frozen::keep_resource(site.directory(), "etcd_client_certificate")?;
 
     // Its service alone reads the key, and the cluster lets it in.
     let key = ["stat", "-c", "%U %a", "/etc/metrics/client.key"];
@@ -144,6 +182,7 @@ fn a_host_that_only_uses_a_cluster_keeps_a_certificate_for_it() -> Outcome {
         .expect_ok();
     site.expect_no_change()?;
 
+    freeze_backups(&site)?;
     site.destroy()?.expect_ok();
     let left = "ls -d /etc/metrics /etc/etcd-client /etc/etcd /opt/etcd-node /etc/systemd/system/etcd-client-* || true";
     assert_eq!(client.root_text(&["sh", "-c", left])?, "");

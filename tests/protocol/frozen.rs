@@ -5,10 +5,10 @@
 
 use std::{fs, path::Path};
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use tests::{
     Outcome,
     client::{Life, Plugin},
+    frozen::state::{check_update, configuration, load},
 };
 use tf_plugin::Value;
 
@@ -29,20 +29,6 @@ const REPAIRS: [(&str, &str); 6] = [
     ("etcd_step_ca", ": wait until step-ca on "),
 ];
 
-/// Attributes that earlier builds wrote and that are gone since; all others are kept.
-const REMOVED: [&str; 1] = ["local_file"];
-
-/// What a person wrote: the state without what the provider alone computes.
-fn configuration(life: &Life, state: &Value) -> Value {
-    let mut config = state.clone();
-    for attribute in &life.block.attributes {
-        if attribute.computed && !attribute.optional {
-            config.set(&attribute.name, Value::Null);
-        }
-    }
-    config
-}
-
 /// A cluster keeps the version that was the default when it was made.
 async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     let text = fs::read_to_string(fixture)?;
@@ -53,7 +39,7 @@ async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     let told: serde_json::Value = serde_json::from_str(&text.replace(newest, earlier))?;
     let mut life = Life::new(plugin, "etcd_cluster").await?;
     life.stored.state = life.upgrade_from(0, &told["attributes"]).await?;
-    let mut config = configuration(&life, &life.stored.state);
+    let mut config = configuration(&life);
     config.set("version", Value::Null);
     let planned = life.plan(&config).await?.state;
     assert_eq!(planned.get("version").as_str(), Some(earlier));
@@ -61,48 +47,12 @@ async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     Ok(())
 }
 
-/// Whether a value is as it was. Members that objects have got since are null.
-fn keeps(found: &serde_json::Value, value: &serde_json::Value) -> bool {
-    match (found.as_object(), value.as_object()) {
-        (Some(found), Some(value)) => {
-            value.keys().all(|name| found.contains_key(name))
-                && found.iter().all(|(name, found)| match value.get(name) {
-                    Some(value) => keeps(found, value),
-                    None => found.is_null(),
-                })
-        }
-        _ => found == value,
-    }
-}
-
 async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
     let told: serde_json::Value = serde_json::from_str(&fs::read_to_string(fixture)?)?;
     let name = told["type"].as_str().ok_or("a type")?;
     let version = told["schema_version"].as_i64().ok_or("a version")?;
-    let private = told["private"].as_str().ok_or("private data")?;
-    let mut life = Life::new(plugin, name).await?;
-    life.stored.state = life.upgrade_from(version, &told["attributes"]).await?;
-    life.stored.private = STANDARD.decode(private)?;
-    let mut attributes = told["attributes"].clone();
-    for image in ["image", "source"] {
-        // Where a file of this machine was.
-        let image = attributes.get_mut(image);
-        if let Some(members) = image.and_then(serde_json::Value::as_object_mut) {
-            members.remove("path");
-        }
-    }
-    let attributes = attributes.as_object().ok_or("attributes")?;
-    for (attribute, value) in attributes {
-        if !REMOVED.contains(&attribute.as_str()) {
-            let found = &life.state_file()[attribute];
-            assert!(
-                keeps(found, value),
-                "{attribute} of {name} v{version} is lost: {found} for {value}"
-            );
-        }
-    }
-
-    let config = configuration(&life, &life.stored.state);
+    let mut life = load(plugin, &told).await?;
+    let config = configuration(&life);
     let mut planned = life.plan(&config).await?.state;
     let is_old = fixture.to_string_lossy().ends_with("-v0.json");
     if is_old && planned != life.stored.state {
@@ -121,20 +71,7 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
         planned, life.stored.state,
         "{name} v{version}: the same configuration plans nothing"
     );
-    // The facts in it are understood, not just carried: without them a change would not be known.
-    let mut changed = config.clone();
-    let (attribute, value) = match name {
-        "etcd_cluster" => ("snapshot_count", Value::integer(20_000)),
-        "etcd_step_ca" => ("max_lifetime", Value::string("30000h")),
-        "talos_artifact" => ("kernel_args", Value::strings(["a=b".to_owned()])),
-        "talos_artifact_copy" => ("file_name", Value::string("other.iso")),
-        _ => return Err(format!("say what a change of {name} is").into()),
-    };
-    changed.set(attribute, value);
-    let changed = life.plan(&changed).await?.state;
-    let steps = changed.get("change_plan").as_list().unwrap_or_default();
-    assert!(!steps.is_empty(), "{name}: {changed:?}");
-    Ok(())
+    check_update(&mut life).await
 }
 
 #[tokio::test]
