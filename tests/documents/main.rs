@@ -170,6 +170,9 @@ fn every_schema_is_valid_and_described() {
     }
 }
 
+/// Releases that froze four resource types and no backup.
+const PARTLY_FROZEN: [&str; 3] = ["0.1.0", "0.2.0", "0.2.1"];
+
 #[test]
 fn every_release_has_its_frozen_copies() {
     let changelog = fs::read_to_string(root().join("CHANGELOG.md")).expect("the changelog");
@@ -177,8 +180,31 @@ fn every_release_has_its_frozen_copies() {
         .lines()
         .filter_map(|line| line.strip_prefix("## "));
     for (version, _) in sections.filter_map(|section| section.split_once(" - ")) {
-        for file in ["ledger/", "state/etcd_cluster-", "state/talos_artifact-"] {
-            let path = root().join(format!("tests/fixtures/{file}{version}.json"));
+        let fixtures = root().join("tests/fixtures");
+        let interface = format!("interfaces/{version}.txt");
+        let items = fs::read_to_string(fixtures.join(&interface)).unwrap_or_default();
+        let resources = items
+            .lines()
+            .filter_map(|line| line.strip_prefix("resource "));
+        let mut types: Vec<&str> = resources.filter(|item| !item.contains('.')).collect();
+        let mut files = vec![interface, format!("ledger/{version}.json")];
+        if PARTLY_FROZEN.contains(&version) {
+            types = vec![
+                "etcd_cluster",
+                "etcd_step_ca",
+                "talos_artifact",
+                "talos_artifact_copy",
+            ];
+        } else {
+            files.push(format!("backup/{version}/identity.txt"));
+        }
+        files.extend(
+            types
+                .iter()
+                .map(|name| format!("state/{name}-{version}.json")),
+        );
+        for file in files {
+            let path = fixtures.join(file);
             assert!(
                 path.exists(),
                 "{} is missing: run `FREEZE={version} cargo lab test` and commit it",

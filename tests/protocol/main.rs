@@ -6,6 +6,7 @@ mod answers;
 mod clis;
 mod commands;
 mod frozen;
+mod interfaces;
 mod lines;
 mod plan;
 mod process;

@@ -74,3 +74,37 @@ impl Fleet {
         all
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use expect_test::expect_file;
+    use serde_json::Value;
+
+    use super::{Health, Problem};
+    use crate::etcd_status::fixture::{cluster, fleet};
+
+    fn collect_keys(value: &Value, prefix: &str, keys: &mut BTreeSet<String>) {
+        for element in value.as_array().into_iter().flatten() {
+            collect_keys(element, prefix, keys);
+        }
+        for (key, member) in value.as_object().into_iter().flatten() {
+            keys.insert(format!("{prefix}{key}\n"));
+            collect_keys(member, &format!("{prefix}{key}."), keys);
+        }
+    }
+
+    /// `tests/protocol/interfaces.rs` compares the golden file with the keys of every release.
+    #[test]
+    fn json_keys_match_the_golden_file() {
+        let mut fleet = fleet(vec![cluster(|_| {})]);
+        let problem = Problem::new(Health::Warning, "a problem".to_owned());
+        fleet.clusters[0].problems.push(problem.clone());
+        fleet.authorities[0].problems.push(problem.clone());
+        fleet.problems.push(problem);
+        let mut keys = BTreeSet::new();
+        collect_keys(&serde_json::json!(fleet), "", &mut keys);
+        expect_file!["golden/json-keys.txt"].assert_eq(&String::from_iter(keys));
+    }
+}
