@@ -188,6 +188,22 @@ impl Bucket {
         Ok(read)
     }
 
+    /// The start of an object, at least `least` bytes if it has that many, and the size of the whole.
+    ///
+    /// # Errors
+    /// It does not exist, or cannot be read.
+    pub async fn head(&self, path: &str, least: usize) -> Result<(Vec<u8>, u64), Error> {
+        let (mut body, size) = self.stream(path).await?;
+        let broken = |why: String| Error::new(Kind::Unreachable, self.doing("reading", path), why);
+        let mut head = Vec::new();
+        while head.len() < least
+            && let Some(piece) = body.next().await
+        {
+            head.extend_from_slice(&piece.map_err(|error| broken(error.to_string()))?);
+        }
+        Ok((head, size))
+    }
+
     /// An object in pieces, for a reader that blocks.
     ///
     /// # Errors

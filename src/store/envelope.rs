@@ -17,6 +17,20 @@ fn damaged(why: &str) -> Error {
 /// # Errors
 /// KMS does not decrypt its key, or the file was changed.
 pub async fn open_envelope(mut file: Vec<u8>, kms: &Kms) -> Result<Vec<u8>, Error> {
+    let (key, start) = data_key(&file, kms).await?;
+    open(&key, file.split_off(start))
+}
+
+/// Checks that KMS decrypts the data key in the first bytes of a file.
+///
+/// # Errors
+/// The file does not start with a data key, or KMS does not decrypt it.
+pub async fn check_envelope(head: &[u8], kms: &Kms) -> Result<(), Error> {
+    data_key(head, kms).await.map(|_| ())
+}
+
+/// The decrypted data key, and the offset of the message.
+async fn data_key(file: &[u8], kms: &Kms) -> Result<(Vec<u8>, usize), Error> {
     let length = file
         .first_chunk()
         .map(|bytes| u32::from_be_bytes(*bytes) as usize);
@@ -25,8 +39,7 @@ pub async fn open_envelope(mut file: Vec<u8>, kms: &Kms) -> Result<Vec<u8>, Erro
         .ok_or_else(|| damaged("it does not begin with a data key"))?
         .to_vec();
     let start = 4 + key.len();
-    let key = kms.decrypt(None, key, None).await?;
-    open(&key, file.split_off(start))
+    Ok((kms.decrypt(None, key, None).await?, start))
 }
 
 /// `message` begins with its nonce.
@@ -84,6 +97,10 @@ mod tests {
         let kms = Kms::open(&settings, Some(&credentials))
             .await
             .expect("a client");
+        let head = [&length[..], &guarded].concat();
+        assert_eq!(check_envelope(&head, &kms).await, Ok(()));
+        let truncated = &head[..head.len() - 1];
+        assert!(check_envelope(truncated, &kms).await.is_err());
         let opened = open_envelope([&length[..], &guarded, &file].concat(), &kms).await;
         assert_eq!(opened.as_deref(), Ok(&b"a snapshot"[..]));
     }

@@ -6,14 +6,17 @@ use std::{
 };
 
 use age::{
-    Decryptor, Encryptor, Identity, Recipient, pq,
+    Decryptor, Encryptor, Recipient, pq,
     secrecy::ExposeSecret,
     stream::{StreamReader, StreamWriter},
     x25519,
 };
 use tokio::sync::mpsc;
 
-use crate::error::{Error, Kind};
+use crate::{
+    error::{Error, Kind},
+    identity::parse_identities,
+};
 
 /// Why a text cannot be a recipient.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -238,17 +241,18 @@ impl Opened {
         Self::of(Box::new(Pieces::new(pieces)), identities)
     }
 
+    /// Checks that one of these identities decrypts the header in the first bytes of a file.
+    ///
+    /// # Errors
+    /// None of them does, or it is not an `age` file.
+    pub fn check(head: Vec<u8>, identities: &str) -> Result<(), Error> {
+        Self::of(Box::new(io::Cursor::new(head)), identities).map(|_| ())
+    }
+
     fn of(reader: Box<dyn Read + Send>, identities: &str) -> Result<Self, Error> {
         let failed = |kind, why: String| Error::new(kind, "decrypting the backup", why);
-        let lines = identities.lines().map(str::trim);
-        let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
-        let one = |line: &str| -> Result<Box<dyn Identity>, Error> {
-            let classic = x25519::Identity::from_str(line).map(|identity| Box::new(identity) as _);
-            let modern = || pq::Identity::from_str(line).map(|identity| Box::new(identity) as _);
-            let neither = |_| failed(Kind::WrongKey, "a line is no identity of age".to_owned());
-            classic.or_else(|_| modern()).map_err(neither)
-        };
-        let identities: Vec<Box<dyn Identity>> = lines.map(one).collect::<Result<_, _>>()?;
+        let identities = parse_identities(identities)
+            .map_err(|error| failed(Kind::WrongKey, error.to_string()))?;
         let decryptor =
             Decryptor::new(reader).map_err(|error| failed(Kind::Damaged, error.to_string()))?;
         let opened = decryptor.decrypt(identities.iter().map(|identity| &**identity));

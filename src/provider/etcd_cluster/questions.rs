@@ -294,12 +294,13 @@ pub(super) async fn ask_backup(
     let found = match restore::find(config, name, &view.wanted.id, &chosen).await {
         Ok(found) => found,
         Err(error) => {
-            let detail = format!("{} {}", report::sentence(&error.to_string()), error.hint());
+            let (cause, hint) = (report::sentence(&error.to_string()), error.hint());
             let summary = "The backup cannot be used now";
-            // No user agrees to lose data for a missing backup.
-            let told = if is_new {
-                Diagnostic::warning(summary, detail.trim())
+            // The apply that creates a cluster may also create its backup. No user agrees to lose data for a missing one.
+            let told = if is_new && !error.is_permanent() {
+                Diagnostic::warning(summary, format!("{cause} {hint}").trim())
             } else {
+                let detail = format!("{cause} Nothing was changed. {hint}");
                 Diagnostic::error(summary, detail.trim())
             };
             return diagnostics.push(told.at(place));

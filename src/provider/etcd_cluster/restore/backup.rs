@@ -7,7 +7,7 @@ use std::{
 };
 
 use planner::backup::Manifest;
-use store::{Bucket, Kms, Opened, open_envelope};
+use store::{Bucket, Kms, Opened, check_envelope, open_envelope};
 use tokio::{
     io::{AsyncRead, AsyncWriteExt, duplex},
     runtime::Handle,
@@ -47,6 +47,8 @@ pub(in super::super) struct Backup {
     pub(super) key: Key,
     /// What can only be decrypted as a whole.
     pub(super) whole: OnceCell<Arc<[u8]>>,
+    /// Size of the file or object in bytes, once it is verified.
+    pub(super) stored_size: u64,
 }
 
 type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;
@@ -54,11 +56,35 @@ type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;
 impl Backup {
     /// Size of the database in bytes, or nearly that, if it is known before it is read.
     pub(in super::super) fn size(&self) -> u64 {
-        match (&self.manifest, &self.place) {
-            (Some(manifest), _) => manifest.size,
-            (None, Place::File(path)) => std::fs::metadata(path).map_or(0, |facts| facts.len()),
-            (None, Place::Bucket { .. }) => 0,
+        let manifest = self.manifest.as_ref();
+        manifest.map_or(self.stored_size, |manifest| manifest.size)
+    }
+
+    /// Checks what the start of the backup shows: that it exists, that the key decrypts it, and that it has the size in
+    /// its manifest. Hosts check the content before a member is stopped.
+    pub(super) async fn verified(mut self) -> Result<Self, store::Error> {
+        let (head, size) = match &self.place {
+            Place::Bucket { bucket, path } => bucket.head(path, PIECE).await?,
+            Place::File(path) => file_head(path).map_err(|error| unreadable(path, &error))?,
+        };
+        match &self.key {
+            Key::None => {}
+            Key::Identity(identity) => Opened::check(head, identity)?,
+            Key::Envelope(kms) => check_envelope(&head, kms).await?,
         }
+        // A store that sends no Content-Length reports 0.
+        if let Some(manifest) = &self.manifest
+            && ![0, manifest.object_size].contains(&size)
+        {
+            let why = format!(
+                "it has {size} bytes, but its manifest records {}",
+                manifest.object_size
+            );
+            let doing = format!("checking {}", self.name);
+            return Err(store::Error::new(store::Kind::Damaged, doing, why));
+        }
+        self.stored_size = size;
+        Ok(self)
     }
 
     /// SHA-256 of the database; empty if only the snapshot itself says it.
@@ -117,10 +143,9 @@ impl Backup {
     async fn open_whole(&self, kms: &Kms) -> Result<Arc<[u8]>, store::Error> {
         let file = match &self.place {
             Place::Bucket { bucket, path } => bucket.read(path, ENVELOPE).await?,
-            Place::File(path) => tokio::fs::read(path).await.map_err(|error| {
-                let doing = format!("reading {}", path.display());
-                store::Error::new(store::Kind::Other, doing, error.to_string())
-            })?,
+            Place::File(path) => tokio::fs::read(path)
+                .await
+                .map_err(|error| unreadable(path, &error))?,
         };
         open_envelope(file, kms).await.map(Arc::from)
     }
@@ -140,6 +165,19 @@ impl Backup {
             }
         }
     }
+}
+
+fn unreadable(path: &Path, error: &io::Error) -> store::Error {
+    let doing = format!("reading {}", path.display());
+    store::Error::new(store::Kind::Other, doing, error.to_string())
+}
+
+/// The start of a file, and the size of the whole.
+fn file_head(path: &Path) -> io::Result<(Vec<u8>, u64)> {
+    let (file, mut head) = (std::fs::File::open(path)?, Vec::new());
+    let size = file.metadata()?.len();
+    file.take(PIECE as u64).read_to_end(&mut head)?;
+    Ok((head, size))
 }
 
 fn read_file(path: &Path, sender: &mpsc::Sender<io::Result<Vec<u8>>>) -> io::Result<()> {

@@ -79,24 +79,47 @@ pub(super) enum Error {
     /// The configuration.
     #[error("{0}")]
     Config(String),
+    /// The attribute `identity`.
+    #[error("restore.identity is invalid: {0}")]
+    Identity(#[from] store::InvalidIdentity),
 }
 
 impl Error {
     pub(super) fn hint(&self) -> String {
         match self {
+            Self::Store(_) if self.is_permanent() => {
+                "Choose another backup, or the identity of this one.".to_owned()
+            }
             Self::Store(error) => error.hint().to_owned(),
-            Self::Config(_) => String::new(),
+            Self::Config(_) | Self::Identity(_) => String::new(),
+        }
+    }
+
+    /// Whether no other resource of the same apply can fix it, as one that creates a bucket or a file could.
+    pub(super) fn is_permanent(&self) -> bool {
+        match self {
+            Self::Store(error) => {
+                matches!(error.kind, store::Kind::WrongKey | store::Kind::Damaged)
+            }
+            Self::Identity(_) => true,
+            Self::Config(_) => false,
         }
     }
 }
 
-/// Finds the backup `from` in the places of a configuration. `id` is the uid of the cluster, if it exists.
+/// Finds the backup `from` in the places of a configuration, and checks that it can be decrypted. `id` is the uid of the
+/// cluster, if it exists.
 pub(super) async fn find(
     config: &Value,
     own: &Name,
     id: &str,
     from: &str,
 ) -> Result<Backup, Error> {
+    let backup = Box::pin(locate(config, own, id, from)).await?;
+    Ok(Box::pin(backup.verified()).await?)
+}
+
+async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Backup, Error> {
     let block = config.get("restore");
     let s3 = match block.get("s3") {
         Value::Null => return local(block, from).await,
@@ -211,6 +234,7 @@ impl Keys<'_> {
             manifest: None,
             key: Key::Envelope(self.kms("").await?),
             whole: OnceCell::new(),
+            stored_size: 0,
         })
     }
 
@@ -238,7 +262,10 @@ impl Keys<'_> {
                 Key::Identity(self.kms(key_id).await?.reveal(&guarded, context).await?)
             }
             (None, _) if !name.ends_with(SEALED) => Key::None,
-            (_, Some(identity)) => Key::Identity(identity),
+            (_, Some(identity)) => {
+                store::check_identity(&identity, &[])?;
+                Key::Identity(identity)
+            }
             (_, None) => {
                 let why = format!(
                     "{name} is encrypted for recipients of age: give the identity of one, by identity = \
@@ -253,6 +280,7 @@ impl Keys<'_> {
             manifest,
             key,
             whole: OnceCell::new(),
+            stored_size: 0,
         })
     }
 }
