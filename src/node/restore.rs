@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use formats::backup::revision_flags;
 use store::Checked;
 
 use crate::{
@@ -249,6 +250,7 @@ fn make(
     };
     let clear = || as_user(&["rm", "-rf", "--", &unfinished, &wal]);
     clear()?;
+    let [bump, compact] = revision_flags(request.revision_bump);
     let made = as_user(&[
         &request.program,
         "snapshot",
@@ -266,9 +268,8 @@ fn make(
         &request.token,
         "--initial-advertise-peer-urls",
         &request.peer_url,
-        "--bump-revision",
-        &request.revision_bump.to_string(),
-        "--mark-compacted",
+        &bump,
+        &compact,
     ]);
     if made.is_err() {
         clear()?;

@@ -8,6 +8,7 @@ mod manifest;
 mod name;
 mod record;
 mod retention;
+mod revision;
 
 pub use destination::{Destination, Keys, S3Config};
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
@@ -19,3 +20,4 @@ pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
 pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder, instant};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
 pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, rehearsed};
+pub use revision::{REVISION_BUMP, revision_flags};

@@ -11,7 +11,10 @@ use std::{
 };
 
 use formats::{
-    backup::{BackupName, Encryption, Job, Manifest, Sealed, Secrets, complete, folder},
+    backup::{
+        BackupName, Encryption, Job, Manifest, REVISION_BUMP, Sealed, Secrets, complete, folder,
+        revision_flags,
+    },
     name::Name,
 };
 use store::{Bucket, Checked, Guarded, Kms, Opened};
@@ -286,8 +289,36 @@ impl Trial<'_> {
         Ok("its keys sign, and lead to the root".to_owned())
     }
 
-    /// Runs a member on the data, with the options and certificates of the one on this host, on the loopback address.
+    /// Restores twice. The flags of a real restore compact the revision that the manifest describes, so the comparison
+    /// needs a restore without them.
     async fn run(&self, programs: &str) -> Result<String, Failed> {
+        let (fact, keys) = self.serve(programs, &[]).await?;
+        let found = compare(&fact, keys, self.manifest)?;
+        let flags = revision_flags(REVISION_BUMP);
+        let (fact, _) = self.serve(programs, &flags).await.map_err(|mut failed| {
+            failed.0.message = format!(
+                "the backup is intact, but restoring it with {} (etcd 3.5.10 or later) failed: {failed}",
+                flags.join(" ")
+            );
+            failed
+        })?;
+        if fact.revision < REVISION_BUMP {
+            let message = format!(
+                "the restore did not raise the revision: it is {}",
+                fact.revision
+            );
+            return Err(Failed::new(Kind::ProgramFailed, "rehearsal", message));
+        }
+        Ok(found)
+    }
+
+    /// Restores with these extra flags and runs a member on the data, with the options and certificates of the one on this
+    /// host, on the loopback address. Returns its status, and its number of keys at the revision of the manifest.
+    async fn serve(
+        &self,
+        programs: &str,
+        flags: &[String],
+    ) -> Result<(EtcdFact, Option<i64>), Failed> {
         let [client, peer] =
             free_ports().map_err(|error| Failed::io("listening on", self.place, &error))?;
         let peer = format!("https://127.0.0.1:{peer}");
@@ -305,6 +336,7 @@ impl Trial<'_> {
                 format!("--initial-advertise-peer-urls={peer}"),
             ],
         );
+        let words = [words.as_slice(), flags].concat();
         let restored = spawn_blocking(move || {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             program::run_with(&etcdutl, &words, &[HEAP], BASE * 10)
@@ -352,7 +384,8 @@ impl Trial<'_> {
         };
         let keys = source::count_keys(self.root, &query, self.manifest.revision_at_least).await;
         let _ = member.kill().await;
-        compare(&fact, keys, self.manifest)
+        fs::remove_dir_all(&data).map_err(|error| Failed::io("removing", &data, &error))?;
+        Ok((fact, keys))
     }
 }
 

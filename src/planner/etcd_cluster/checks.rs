@@ -21,7 +21,7 @@ use super::{
     readdress,
     refusal::Refusal,
     relocate,
-    restore::unfit,
+    restore::{too_old, unfit},
     takeover,
     trust::reissued,
     unfit::{check_settings, check_token_files},
@@ -93,7 +93,8 @@ const CHECKS: &[Check<View>] = &[
                     detail,
                 );
             }
-            if let Some(refusal) = backup.and_then(|backup| unfit(&view.wanted, backup)) {
+            let refusal = too_old(&view.wanted).or_else(|| unfit(&view.wanted, backup?));
+            if let Some(refusal) = refusal {
                 let Refusal { why, hint } = refusal;
                 problems.error(
                     &["restore", "from"],

@@ -1,5 +1,7 @@
 //! Data out of a backup: for a cluster that is being made, or in place of what a cluster has.
 
+use semver::Version;
+
 use super::{
     desired::Desired,
     leave::leave,
@@ -13,14 +15,19 @@ use super::{
     survivor::go_on_alone,
     unseen::why_unseen,
 };
-use crate::{backup, name::NodeKey, rendered::sha256, version};
+use crate::{
+    backup::{self, REVISION_BUMP as BUMP},
+    name::NodeKey,
+    rendered::sha256,
+    version,
+};
 
 /// Largest request in bytes that etcd takes unless it is told otherwise (`max-request-bytes`).
 const REQUEST: u64 = 3 << 19;
 
-/// Revisions that clients may have seen and no member tells of: a week of 1 500 writes a second (etcd's guide to disaster
-/// recovery).
-const BUMP: i64 = 1_000_000_000;
+/// The first version whose `etcdutl` has [`backup::revision_flags`].
+const FIRST_WITH_BUMP: Version = Version::new(3, 5, 10);
+
 /// More revisions than a cluster ever has. A host that lies cannot make the revision overflow.
 const MOST_BEHIND: i64 = 1 << 48;
 
@@ -228,6 +235,17 @@ pub(super) fn in_place(desired: &Desired, observed: &Observed, quiet: Vec<Step>)
     Some(Plan {
         steps: quiet.into_iter().chain([restore]).chain(start).collect(),
         blocked: Vec::new(),
+    })
+}
+
+/// Why the version of this cluster cannot do the in-place restore that is pending, whatever the backup is.
+pub(super) fn too_old(desired: &Desired) -> Option<Refusal> {
+    (desired.gets_backup() && desired.version < FIRST_WITH_BUMP).then(|| Refusal {
+        why: format!(
+            "etcdutl {} does not have --bump-revision, which a restore needs (added in {FIRST_WITH_BUMP})",
+            desired.version
+        ),
+        hint: format!("set version = \"{}\".", version::default_version()),
     })
 }
 
@@ -500,6 +518,30 @@ mod tests {
         assert!(steps[0].starts_with("remove member"), "{steps:?}");
         assert!(steps.contains(&"move the data directory of 3 aside".to_owned()));
         assert!(steps.contains(&"add 3 as a learner".to_owned()));
+    }
+
+    #[test]
+    fn a_restore_is_refused_at_plan_if_etcdutl_lacks_its_flags() {
+        use crate::{check::Stage, on_hosts::View};
+        let is_refused = |patch, from: &str, trigger| {
+            let mut wanted = wanted(trigger);
+            wanted.version = Version::new(3, 5, patch);
+            from.clone_into(&mut wanted.restore.as_mut().expect("it").from);
+            let before = Desired {
+                restore: None,
+                ..wanted.clone()
+            };
+            let view = View {
+                before: Some(before.clone()),
+                ..View::of(wanted.succeeding(&before), observed(&before))
+            };
+            let mut problems = Desired::check(Stage::PlanChange, &view).0.into_iter();
+            problems.any(|problem| problem.is_error && problem.detail.contains("--bump-revision"))
+        };
+        assert!(is_refused(9, "./snapshot.db", Some("now")));
+        assert!(!is_refused(10, "./snapshot.db", Some("now")));
+        assert!(!is_refused(9, "member:1", Some("now")));
+        assert!(!is_refused(9, "./snapshot.db", None));
     }
 
     #[test]
