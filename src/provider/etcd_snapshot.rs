@@ -20,7 +20,7 @@ use crate::{
     etcd_backups::instant,
     etcd_cluster::handle_type,
     hosts::Hosts,
-    nodes,
+    local_directory, nodes,
     outcome::{created, gone},
     provider::Shared,
     report::{self, ToDiagnostic},
@@ -233,10 +233,12 @@ impl Resource for EtcdSnapshot {
         let is_known = CAUSES
             .iter()
             .all(|name| *name == "cluster" || config.get(name).is_wholly_known());
-        match Place::read(config) {
-            Err(problems) if is_known => report::problems(problems),
-            _ => report::problems(bucket::check_access_keys(config)),
-        }
+        let mut problems = match Place::read(config) {
+            Err(problems) if is_known => problems,
+            _ => bucket::check_access_keys(config),
+        };
+        problems.0.extend(local_directory::check(config).0);
+        report::problems(problems)
     }
 
     async fn read(&self, current: Current) -> Outcome {

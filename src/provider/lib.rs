@@ -29,6 +29,7 @@ mod hosts;
 mod import;
 mod in_state;
 mod issuer;
+mod local_directory;
 mod nodes;
 mod on_hosts;
 mod outcome;

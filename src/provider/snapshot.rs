@@ -1,8 +1,6 @@
 //! Snapshots that are taken by an apply. The helper on a host reads one from a member; it is encrypted and written from
 //! here, so that the hosts need no right to a bucket.
 
-use std::path::Path;
-
 use host::{
     Client,
     proto::{
@@ -25,6 +23,7 @@ use crate::{
     bucket, cluster,
     common::{now_ms, text},
     hosts::Hosts,
+    local_directory,
     report::HostError,
 };
 
@@ -39,7 +38,8 @@ pub(crate) fn attributes() -> Vec<Attribute> {
     let mut attributes = vec![Attribute::optional(
         "directory",
         Type::String,
-        "Directory on the machine that runs this, beside the bucket or instead of one.",
+        "Directory on the machine that runs this, beside the bucket or instead of one. A relative path starts at the \
+         working directory, which under Terragrunt is its cache: use an absolute path there.",
     )];
     attributes.extend(bucket::key_attributes("The caller needs"));
     attributes
@@ -86,8 +86,9 @@ impl Store {
                 None => None,
             },
             folder: folder(prefix, &cluster.name),
-            directory: directory
-                .map(|path| Directory::new(Path::new(path).join(cluster.name.as_str()))),
+            directory: directory.map(|path| {
+                Directory::new(local_directory::resolve(path).join(cluster.name.as_str()))
+            }),
         })
     }
 

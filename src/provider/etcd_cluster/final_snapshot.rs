@@ -13,6 +13,7 @@ use super::observe;
 use crate::{
     bucket, cluster,
     common::now_ms,
+    local_directory,
     on_hosts::Target,
     report::{self, ToDiagnostic},
     snapshot::{self, Store},
@@ -47,6 +48,22 @@ pub(super) fn check(values: &Value) -> Problems {
         && let Err(found) = snapshot::destination(block)
     {
         problems.extend_in(NAME, found);
+    }
+    problems.extend_in(NAME, local_directory::check(block));
+    problems
+}
+
+/// Refuses a removal that would leave the only copy of the data in a cache.
+pub(super) fn check_removal(state: &Value) -> Problems {
+    let (mut problems, block) = (Problems::default(), state.get(NAME));
+    problems.extend_in(NAME, local_directory::check(block));
+    if block.get("s3").is_null() {
+        for problem in &mut problems.0 {
+            problem.is_error = true;
+            problem.detail.push_str(
+                " Apply that change before the destroy, which reads final_snapshot from the state. Nothing was removed.",
+            );
+        }
     }
     problems
 }

@@ -165,6 +165,10 @@ impl Kind for EtcdCluster {
         }
     }
 
+    fn check_removal(state: &Value) -> Diagnostics {
+        report::problems(final_snapshot::check_removal(state))
+    }
+
     async fn before_removal(
         _context: &Arc<Context>,
         target: &Target<Desired>,

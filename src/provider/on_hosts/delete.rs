@@ -21,21 +21,28 @@ use crate::{
 
 /// What stands against a removal that is planned.
 pub(super) async fn plan<K: Kind>(setup: &Setup, state: &Value) -> Diagnostics {
-    let protected = common::protected(state, K::Desired::WHAT);
+    let mut diagnostics = check::<K>(state);
     let Ok(context) = ready(setup) else {
-        return protected;
+        return diagnostics;
     };
-    if protected.has_errors() {
-        return protected;
+    if diagnostics.has_errors() {
+        return diagnostics;
     }
     if let Some(id) = common::text(state, "id") {
         context.in_state.leaves(&id);
     }
     // What is wrong with its hosts is told by the removal itself.
-    match Target::read::<K>(&context, state) {
-        Ok(target) => K::plan_removal(&context, &target).await,
-        Err(_) => Diagnostics::new(),
+    if let Ok(target) = Target::read::<K>(&context, state) {
+        diagnostics.extend(K::plan_removal(&context, &target).await);
     }
+    diagnostics
+}
+
+/// Checks that need no host. They run again at apply: Core does not plan the removal that is part of a replacement.
+fn check<K: Kind>(state: &Value) -> Diagnostics {
+    let mut diagnostics = common::protected(state, K::Desired::WHAT);
+    diagnostics.extend(K::check_removal(state));
+    diagnostics
 }
 
 pub(super) async fn delete<K: Kind>(setup: &Setup, current: Current) -> Outcome {
@@ -45,9 +52,9 @@ pub(super) async fn delete<K: Kind>(setup: &Setup, current: Current) -> Outcome 
 
 async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnostics, Diagnostics> {
     let state = &current.state;
-    let protected = common::protected(state, K::Desired::WHAT);
-    if protected.has_errors() {
-        return Err(protected);
+    let checked = check::<K>(state);
+    if checked.has_errors() {
+        return Err(checked);
     }
     let context = ready(setup)?;
     let target = Target::read::<K>(&context, state)?;

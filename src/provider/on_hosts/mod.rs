@@ -136,6 +136,11 @@ pub(crate) trait Kind: Send + Sync + 'static {
     /// Lets go of what is registered under its name for an earlier creation.
     async fn make_room(_target: &Target<Self::Desired>, _view: &View<Self::Desired>, _id: &str) {}
 
+    /// Problems with a removal that the state alone shows.
+    fn check_removal(_state: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// What stands against its removal when that is planned.
     async fn plan_removal(_context: &Arc<Context>, _target: &Target<Self::Desired>) -> Diagnostics {
         Diagnostics::new()

@@ -15,7 +15,7 @@ use tokio::sync::OnceCell;
 pub(super) use backup::Backup;
 use backup::{Key, Place};
 
-use crate::{bucket, common::text};
+use crate::{bucket, common::text, local_directory};
 
 /// What backups of etcd-ansible end with.
 const ENVELOPE: &str = ".kms";
@@ -171,7 +171,11 @@ async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Back
 async fn local(block: &Value, from: &str) -> Result<Backup, Error> {
     let path = PathBuf::from(from);
     if from == "latest" || !path.is_file() {
-        let why = format!("there is no file {from}, and restore has no block s3 to look in");
+        let path = local_directory::resolve(from);
+        let why = format!(
+            "there is no file {}, and restore has no block s3 to look in",
+            path.display()
+        );
         return Err(Error::Config(why));
     }
     let keys = Keys {
