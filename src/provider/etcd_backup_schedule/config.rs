@@ -11,7 +11,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
 use super::schema;
 use crate::{
     bucket, cluster,
-    common::{integer, record, text},
+    common::{integer, record, text, texts},
     issuer,
     nodes::{self, Nodes},
     on_hosts::Read,
@@ -86,6 +86,43 @@ pub(super) fn check(values: &Value) -> Diagnostics {
         diagnostics.push(Diagnostic::error("The secrets have no version", detail).at(place));
     }
     diagnostics
+}
+
+/// Problems with the secrets that an apply would write to hosts.
+pub(super) fn check_write_only(config: &Value) -> Diagnostics {
+    let mut problems = Problems::default();
+    let blocks = ["s3", "retention", "rehearsal", "ping"];
+    let is_known = blocks.iter().all(|name| config.get(name).is_wholly_known());
+    let version = config.get("secrets_version");
+    let secrets = secrets(config);
+    if is_known && !version.is_null() && !version.is_unknown() && !has_any(&secrets) {
+        problems.error(
+            &["secrets_version"],
+            "secrets_version is set, but there are no secrets",
+            "No write-only attribute of s3, retention, rehearsal or ping has a value. Nothing was changed.\nHint: Remove \
+             secrets_version, or set the secrets. Ephemeral variables need a value in every plan and apply.",
+        );
+    }
+    let (rehearsal, recipients) = (config.get("rehearsal"), texts(config, "recipients"));
+    let cause = match &secrets.identity {
+        _ if recipients.is_empty() || !config.get("recipients").is_wholly_known() => None,
+        Some(identity) => store::check_identity(identity, &recipients)
+            .err()
+            .map(|error| report::sentence(&error.to_string())),
+        None => (rehearsal.as_map().is_some() && rehearsal.get("identity").is_null())
+            .then(|| "rehearsal.identity is not set.".to_owned()),
+    };
+    if let Some(cause) = cause {
+        problems.error(
+            &["rehearsal", "identity"],
+            "The restore test cannot decrypt the backups",
+            format!(
+                "{cause} Nothing was changed.\nHint: Set it to the age private key of one of the recipients, as in \
+                 identity = file(\"identity.txt\")."
+            ),
+        );
+    }
+    report::problems(problems)
 }
 
 /// Whether there is anything to write to hosts.

@@ -54,6 +54,10 @@ impl Kind for EtcdBackupSchedule {
         config::check(values)
     }
 
+    fn check_write_only(config: &Value) -> Diagnostics {
+        config::check_write_only(config)
+    }
+
     fn set_derived(state: &mut Value, desired: &Desired) {
         state.set("location", Value::string(desired.location()));
     }

@@ -85,6 +85,11 @@ pub(crate) trait Kind: Send + Sync + 'static {
         Diagnostics::new()
     }
 
+    /// Problems with write-only attributes, which only the configuration has. Checked when a plan has steps.
+    fn check_write_only(_config: &Value) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// Sets what follows from the configuration alone.
     fn set_derived(state: &mut Value, desired: &Self::Desired);
 

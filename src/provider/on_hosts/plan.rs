@@ -50,6 +50,9 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
             }
         }
     }
+    if planned.get(change_plan::CHANGE_PLAN) != change.prior.get(change_plan::CHANGE_PLAN) {
+        diagnostics.extend(K::check_write_only(&change.config));
+    }
     let identity = import::identity_of(&planned);
     Plan {
         planned,
