@@ -156,7 +156,11 @@ fn computed() -> [Attribute; 7] {
             "etcd_version",
             "Version of etcd on the member that gave it.",
         ),
-        text("sha256", "SHA-256 of the database."),
+        text(
+            "sha256",
+            "SHA-256 of the database, without the 32-byte checksum that ends the snapshot. The `.json` manifest beside the \
+             snapshot has the checksums of the files.",
+        ),
     ]
 }
 

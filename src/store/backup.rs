@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use aws_lc_rs::digest::{Context, SHA256};
 use formats::backup::{BackupName, Credentials, Encryption, Manifest, Sealed};
 use tokio::{sync::mpsc, task::spawn_blocking};
 
@@ -99,6 +100,7 @@ pub async fn back_up(
             None => None,
         },
         size: 0,
+        hash: Context::new(&SHA256),
         lost: None,
     };
     let sealing = spawn_blocking(move || seal(snapshot, encryptor));
@@ -120,6 +122,8 @@ pub async fn back_up(
     let manifest = Manifest {
         size: content.size,
         sha256: content.sha256,
+        snapshot_sha256: content.stream_sha256,
+        object_sha256: hex::encode(copies.hash.finish()),
         object_size: copies.size,
         sealed,
         ..draft
@@ -193,6 +197,7 @@ struct Copies {
     upload: Option<Upload>,
     file: Option<File>,
     size: u64,
+    hash: Context,
     /// Why the bucket gets none.
     lost: Option<Error>,
 }
@@ -202,6 +207,7 @@ impl Copies {
     async fn take(&mut self, mut parts: mpsc::Receiver<Vec<u8>>) -> Result<(), Error> {
         while let Some(part) = parts.recv().await {
             self.size += part.len() as u64;
+            self.hash.update(&part);
             if let Some(file) = &mut self.file {
                 file.write(&part)?;
             }

@@ -12,6 +12,8 @@ pub struct Content {
     pub size: u64,
     /// Hex.
     pub sha256: String,
+    /// SHA-256 of the whole stream, including the checksum at its end; hex.
+    pub stream_sha256: String,
 }
 
 /// A stream whose last bytes are the checksum of all others.
@@ -50,6 +52,8 @@ impl Checked {
     /// # Errors
     /// It holds something else than its checksum says, or was cut off.
     pub fn finish(self) -> Result<Content, String> {
+        let mut stream = self.hash.clone();
+        stream.update(&self.last);
         let sha256 = self.hash.finish();
         if sha256.as_ref() != self.last {
             return Err(format!(
@@ -60,6 +64,7 @@ impl Checked {
         Ok(Content {
             size: self.size,
             sha256: hex::encode(sha256),
+            stream_sha256: hex::encode(stream.finish()),
         })
     }
 }

@@ -33,8 +33,14 @@ pub struct Manifest {
     pub keys: Option<i64>,
     /// Size of the database, without the checksum at its end.
     pub size: u64,
-    /// SHA-256 of the database, hex: what etcd itself appends to it.
+    /// SHA-256 of the database, hex: what etcd itself appends to it. It is not the checksum of any file.
     pub sha256: String,
+    /// What `sha256sum` prints for the decrypted snapshot; empty in manifests before 0.2.2.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub snapshot_sha256: String,
+    /// What `sha256sum` prints for the encrypted object; empty in manifests before 0.2.2.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub object_sha256: String,
     /// Size of the encrypted object.
     pub object_size: u64,
     /// How it was encrypted.
@@ -61,6 +67,8 @@ impl Manifest {
             keys: None,
             size: 0,
             sha256: String::new(),
+            snapshot_sha256: String::new(),
+            object_sha256: String::new(),
             object_size: 0,
             sealed: Sealed::Recipients(Vec::new()),
             limits: BTreeMap::new(),
@@ -83,4 +91,18 @@ pub enum Sealed {
         /// The encryption context, which KMS wants to hear again.
         context: BTreeMap<String, String>,
     },
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_a_manifest_without_file_checksums() {
+        let text = r#"{"format": 1, "written_by": "0.2.0", "cluster": "k8s", "cluster_id": "a", "client_name": "",
+            "member": "1", "taken_ms": 0, "etcd_version": "3.5.21", "revision_at_least": 1, "size": 4096, "sha256": "ab",
+            "object_size": 4400, "sealed": {"recipients": []}, "limits": {}}"#;
+        let manifest: Manifest = serde_json::from_str(text).expect("a manifest");
+        assert_eq!((&*manifest.sha256, &*manifest.object_sha256), ("ab", ""));
+    }
 }

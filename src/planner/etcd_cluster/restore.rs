@@ -559,6 +559,8 @@ mod tests {
             keys: None,
             size: 1000,
             sha256: String::new(),
+            snapshot_sha256: String::new(),
+            object_sha256: String::new(),
             object_size: 1000,
             sealed: backup::Sealed::Recipients(Vec::new()),
             limits: [].into(),

@@ -64,6 +64,11 @@ async fn only_a_whole_snapshot_becomes_a_backup() {
     // Another one of the same second replaces nothing.
     let next = whole(places, 1000).await.expect("a backup");
     assert_eq!(next.name.taken_s, 1_797_845_401);
+    let object = std::fs::read(directory.path(&next.name.snapshot())).expect("the backup");
+    let snapshot = [&[7; 1000], digest(&SHA256, &[7; 1000]).as_ref()].concat();
+    let sha256 = |bytes: &[u8]| hex::encode(digest(&SHA256, bytes));
+    assert_eq!(next.manifest.object_sha256, sha256(&object));
+    assert_eq!(next.manifest.snapshot_sha256, sha256(&snapshot));
     let listed = directory.list().expect("a list");
     assert_eq!(complete(&listed).len(), 2);
 }
@@ -180,29 +185,32 @@ const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
 
 #[tokio::test]
 async fn a_bucket_that_fails_has_no_backup_and_says_why() {
-    let cases = FAULTS.map(|(operation, fault, size, why, hint)| async move {
-        let cloud = Cloud::start();
-        let bucket = bucket(&cloud).await;
-        let places = Places {
-            bucket: Some(&bucket),
-            folder: "k8s/",
-            directory: None,
-        };
-        cloud.fail(operation, fault);
-        let failed = whole(places, size).await.expect_err(why);
-        assert!(failed.to_string().contains(why), "{operation}: {failed}");
-        assert!(
-            failed.hint().contains(hint),
-            "{operation}: {}",
-            failed.hint()
-        );
-        let objects = cloud.objects().into_iter();
-        let names = objects.filter_map(|path| BackupName::parse(&path));
-        assert_eq!(names.filter(|(_, is_manifest)| *is_manifest).count(), 0);
-        assert_eq!(cloud.unfinished_uploads(), 0, "{operation}");
-        cloud.heal();
-        whole(places, size).await.expect("it works again");
-    });
+    // Not `array::map`, which would put all futures on the stack.
+    let cases = FAULTS
+        .into_iter()
+        .map(|(operation, fault, size, why, hint)| async move {
+            let cloud = Cloud::start();
+            let bucket = bucket(&cloud).await;
+            let places = Places {
+                bucket: Some(&bucket),
+                folder: "k8s/",
+                directory: None,
+            };
+            cloud.fail(operation, fault);
+            let failed = whole(places, size).await.expect_err(why);
+            assert!(failed.to_string().contains(why), "{operation}: {failed}");
+            assert!(
+                failed.hint().contains(hint),
+                "{operation}: {}",
+                failed.hint()
+            );
+            let objects = cloud.objects().into_iter();
+            let names = objects.filter_map(|path| BackupName::parse(&path));
+            assert_eq!(names.filter(|(_, is_manifest)| *is_manifest).count(), 0);
+            assert_eq!(cloud.unfinished_uploads(), 0, "{operation}");
+            cloud.heal();
+            whole(places, size).await.expect("it works again");
+        });
     join_all(cases).await;
 }
 
