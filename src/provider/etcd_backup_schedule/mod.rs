@@ -34,6 +34,9 @@ impl Kind for EtcdBackupSchedule {
 
     const MAY: &'static str = "take a backup";
 
+    // Otherwise its timer and credentials would stay on hosts, in no state.
+    const ROLLS_BACK_CREATION: bool = true;
+
     fn schema() -> Schema {
         schema::schema()
     }

@@ -2,6 +2,7 @@
 
 use planner::{
     check::Stage,
+    facts::Fact,
     observed::Observed,
     on_hosts::{OnHosts, View},
 };
@@ -12,8 +13,10 @@ use tf_plugin::{
 
 use super::{Job, Kind, Target, observe::observe, stored};
 use crate::{
+    common,
     context::{Context, Setup, ready},
     creation,
+    executor::Error,
     outcome::created,
     report::{self, errors},
     session::{self, Locked},
@@ -81,6 +84,9 @@ async fn create_locked<K: Kind>(
     session::begin(hosts, &owner, desired.id(), &fingerprint)
         .await
         .map_err(not_begun)?;
+    // A resumed creation may be a working resource whose state was never written.
+    let mut seen = view.seen.hosts.values().filter_map(Fact::known);
+    let rolls_back = K::ROLLS_BACK_CREATION && seen.all(|host| host.owner.is_none());
     let job = Job {
         target,
         desired: &desired,
@@ -106,8 +112,27 @@ async fn create_locked<K: Kind>(
             outcome.state.set("status", Value::string(reason));
             outcome
         }
-        Err(error) => return Err(report::run(&what, &error, &K::given_up(&desired)).into()),
+        Err(error) => {
+            let is_cancelled = matches!(error, Error::Cancelled(_));
+            let next = if rolls_back && !is_cancelled && roll_back(target, &desired, change).await {
+                format!(
+                    "The {} was removed from its hosts again, with its credentials. The next apply starts over.",
+                    K::Desired::WHAT
+                )
+            } else {
+                K::given_up(&desired)
+            };
+            return Err(report::run(&what, &error, &next).into());
+        }
     };
     session::hand_back(hosts, &owner, desired.id(), &fingerprint).await;
     Ok(outcome)
+}
+
+/// Removes a failed creation from its hosts, whose locks are held. Returns whether it is gone from all of them.
+async fn roll_back<D: OnHosts>(target: &Target<D>, desired: &D, change: &Change) -> bool {
+    let state = Value::object([("id", Value::string(desired.id()))]);
+    let limit = timeouts::limit(&change.planned, "delete");
+    let removal = common::remove(&target.hosts, &state, &desired.owner(), limit, "").await;
+    !removal.has_errors()
 }

@@ -19,6 +19,7 @@ use host::proto::ObserveRequest;
 use planner::{
     archives::Archives,
     check::Stage,
+    etcd_cluster::names,
     facts::Fact,
     name::NodeKey,
     observed::Observed,
@@ -64,6 +65,9 @@ pub(crate) trait Kind: Send + Sync + 'static {
 
     /// What a person should know of data that a deletion moves aside.
     const KEPT: &'static str = "";
+
+    /// Whether a failed creation is removed from the hosts again. Only for a resource that holds no data.
+    const ROLLS_BACK_CREATION: bool = false;
 
     fn schema() -> Schema;
 
@@ -134,8 +138,12 @@ pub(crate) trait Kind: Send + Sync + 'static {
     async fn run(job: Job<'_, Self::Desired>, limits: Limits) -> Ran;
 
     /// What a person does about a creation that failed.
-    fn given_up(_desired: &Self::Desired) -> String {
-        "What was made stays on the host; the next apply goes on from there.".to_owned()
+    fn given_up(desired: &Self::Desired) -> String {
+        format!(
+            "What was created stays on the hosts, and the next apply continues from there. It is not in the state, so \
+             no destroy removes it. To abandon it, run on each host\n  {}",
+            names::leave_command(&desired.owner(), desired.id())
+        )
     }
 
     /// Lets go of what is registered under its name for an earlier creation.
