@@ -135,7 +135,8 @@ impl<S: Debug + Display, E: std::error::Error + 'static> Error<S, E> {
         match self {
             Self::Observe(source) => Error::Observe(source),
             Self::Step { step, source, left } => Error::Step {
-                step: step.to_string(),
+                // It becomes the title of the error, so it is the action alone, without the plan's warning.
+                step: format!("{step:#}"),
                 source,
                 left: words(left),
             },

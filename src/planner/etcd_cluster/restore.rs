@@ -378,6 +378,15 @@ mod tests {
     }
 
     #[test]
+    fn the_title_of_a_failed_restore_does_not_claim_data_loss() {
+        let steps = plan(&wanted(Some("now")), &observed(&desired(3))).steps;
+        assert_eq!(
+            format!("{:#}", steps[0]),
+            "restore backup latest on 1, 2, 3"
+        );
+    }
+
+    #[test]
     fn a_restore_that_was_cut_off_goes_on_with_the_same_backup() {
         let wanted = wanted(Some("now"));
         let mut seen = observed(&desired(3));

@@ -475,9 +475,29 @@ impl Step {
     }
 }
 
+/// The sentence of a plan. `{:#}` omits the warning about the step's consequences, which a failed step may not have had.
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.about().sentence)
+        let text = match self {
+            _ if !formatter.alternate() => self.about().sentence,
+            Self::RestoreMembers { nodes, from, .. } => {
+                format!("restore backup {from} on {}", list(nodes))
+            }
+            Self::GoOnAlone { node } => format!("force a new cluster from the data of {node}"),
+            Self::Defragment { node, .. } => format!("defragment the database of {node}"),
+            Self::DisarmCorrupt { .. } => "disarm the CORRUPT alarm".to_owned(),
+            Self::TakeOver { node, unit, .. } => format!("take {node} over from {unit}"),
+            Self::RestartMember { node, version, .. } => match version {
+                Some(version) => format!("restart {node} as etcd {version}"),
+                None => format!("restart {node}"),
+            },
+            Self::RestartTogether { .. } => "restart all members with new certificates".to_owned(),
+            Self::RemoveMember { node, .. } | Self::RetireMember { node, .. } => {
+                format!("remove {node} from the cluster")
+            }
+            _ => self.about().sentence,
+        };
+        formatter.write_str(&text)
     }
 }
 

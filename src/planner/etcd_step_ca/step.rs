@@ -134,6 +134,12 @@ impl Step {
 
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.about().1)
+        match self {
+            // `{:#}` is for error titles, and omits the plan's warning.
+            Self::RestartUnit { node } if formatter.alternate() => {
+                write!(formatter, "restart step-ca on {node}")
+            }
+            _ => formatter.write_str(&self.about().1),
+        }
     }
 }
