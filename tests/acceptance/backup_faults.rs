@@ -191,3 +191,58 @@ fn a_store_with_its_own_ca_and_object_lock_takes_backups() -> Outcome {
     site.expect_no_change()?;
     site.down()
 }
+
+#[test]
+fn a_failed_creation_leaves_nothing_and_unusable_settings_fail_at_plan() -> Outcome {
+    let site = Site::prepared("unusable", vec![HostSpec::new(Release::Bookworm)])?;
+    let cloud = Cloud::start_at(site.lab.network().ok_or("a network")?.gateway(Family::V4));
+    let (host, age) = (&site.hosts()[0], Age::new(site.directory())?);
+    let cluster = site.with("")?;
+    let s3 = format!(
+        "s3 {{\n bucket = \"acme\"\n endpoint = \"{}\"\n access_key_id = \"a\"\n secret_access_key = \"b\"\n }}",
+        cloud.endpoint()
+    );
+    let backups = schedule(&age, &format!("secrets_version = 1\n {s3}"));
+    site.write("backups.tf", &backups)?;
+    cloud.fail("PutObject", Fault::Error(403, "AccessDenied"));
+    let failed = site.apply()?;
+    failed.expect_says("AccessDenied");
+    let left =
+        "ls -d /etc/systemd/system/etcd-backup* /etc/etcd-node/secrets/* 2>/dev/null || true";
+    assert_eq!(host.root_text(&["sh", "-c", left])?, "");
+    failed.expect_says("removed from its hosts");
+    cloud.heal();
+    site.apply()?.expect_ok();
+
+    let refused = |expected: &str| -> Outcome {
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_says(expected);
+        Ok(())
+    };
+    host.root_text(&["rm", "-f", "/usr/share/zoneinfo/Asia/Tokyo"])?;
+    site.write("backups.tf", &backups.replace("yearly", "03:00 Asia/Tokyo"))?;
+    refused("does not have the time zone Asia/Tokyo")?;
+    site.write("backups.tf", &backups)?;
+
+    let restore = |from: &str, identity: &str| -> Outcome {
+        site.write("main.tf", &cluster)?;
+        let block = format!(
+            "restore {{\n from = \"{from}\"\n trigger = \"now\"\n identity = file(\"{identity}\")\n {s3}\n }}"
+        );
+        site.write("main.tf", &site.with(&block)?)
+    };
+    restore("missing.db.kms", "identity.txt")?;
+    refused("s3://acme/missing.db.kms")?;
+    fs::create_dir(site.directory().join("other"))?;
+    Age::new(&site.directory().join("other"))?;
+    restore("latest", "other/identity.txt")?;
+    refused("not made for this identity")?;
+    // As Notepad saves it.
+    let identity = fs::read_to_string(site.directory().join("identity.txt"))?;
+    let saved = format!("\u{feff}{}", identity.replace('\n', "\r\n"));
+    site.write("identity.txt", &saved)?;
+    restore("latest", "identity.txt")?;
+    site.plan()?.expect_says("Cluster demo gets the data of 20");
+    site.down()
+}

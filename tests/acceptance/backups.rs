@@ -77,7 +77,13 @@ impl Age {
     fn open(&self, backup: &Path, directory: &Path) -> Outcome {
         let name = backup.file_name().ok_or("a name")?;
         fs::copy(backup, directory.join(name))?;
-        let commands = code(GUIDE, "## Without this provider", "shell")?.concat();
+        let manifest = backup.with_extension("").with_extension("json");
+        fs::copy(
+            &manifest,
+            directory.join(manifest.file_name().ok_or("a name")?),
+        )?;
+        let commands = code(GUIDE, "## Without this provider", "shell")?.concat()
+            + &code(GUIDE, "## Verify a backup", "shell")?.concat();
         let etcd = Program::newest("etcd")?.ensure(&Home::open()?)?;
         let path = format!(
             "{}:{}:/usr/bin:/bin",
@@ -95,6 +101,12 @@ impl Age {
             "{}",
             String::from_utf8_lossy(&done.stderr)
         );
+        let printed = String::from_utf8(done.stdout)?;
+        let manifest: serde_json::Value = serde_json::from_slice(&fs::read(manifest)?)?;
+        for (field, file) in [("object_sha256", "20"), ("snapshot_sha256", "snapshot.db")] {
+            let sha256 = manifest[field].as_str().ok_or(field)?;
+            assert!(printed.contains(&format!("{sha256}  {file}")), "{printed}");
+        }
         Ok(())
     }
 }
@@ -306,16 +318,23 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     let state = fs::read_to_string(site.directory().join("terraform.tfstate"))?;
     assert!(!state.contains(bucket::SECRET));
 
-    // Other recipients, and the identity of the rehearsal forgotten: that very apply says so.
+    // Other recipients, and the identity of the rehearsal forgotten: the plan says so.
     fs::create_dir(site.directory().join("next"))?;
     let next = Age::new(&site.directory().join("next"))?;
     site.write(
         "main.tf",
         &(cluster.clone() + &schedule.replacen(&age.recipient, &next.recipient, 1)),
     )?;
-    site.apply()?.expect_says("not made for this identity");
-    site.write("main.tf", &(cluster.clone() + &schedule))?;
+    site.plan()?.expect_says("matches none of the recipients");
+    // An additional recipient is proven by another restore test.
+    let both = format!("{}\", \"{}", age.recipient, next.recipient);
+    site.write(
+        "main.tf",
+        &(cluster.clone() + &schedule.replacen(&age.recipient, &both, 1)),
+    )?;
+    let pings = deadman.log().len();
     site.apply()?.expect_ok();
+    assert_eq!(deadman.log().len(), pings + 1);
 
     // A bucket that is gone is told in words, with the timer that somebody switched off.
     let moved = bucket.path("").with_extension("away");
@@ -398,8 +417,10 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
         &[],
     ] {
         fs::write(&backup, damaged)?;
-        site.apply()?
-            .expect_says("Nothing was changed. Choose another backup");
+        let refused = site.apply()?;
+        refused.expect_says("Nothing was changed. Choose another backup");
+        let mut titles = refused.text.lines().filter(|line| line.contains("Error: "));
+        assert!(titles.all(|title| !title.contains("is lost")), "{refused}");
         assert_eq!(pid("demo")?, pids.0);
     }
     fs::write(&backup, sealed)?;
@@ -586,6 +607,7 @@ fn snapshots_are_taken_on_demand_and_before_the_end() -> Outcome {
     let gone = site.destroy()?;
     gone.expect_ok();
     gone.expect_says("The last snapshot of cluster demo is kept");
+    gone.expect_says("It is in /");
     let kept = found(&site.directory().join("kept"), ".db.age")
         .pop()
         .ok_or("a snapshot")?;

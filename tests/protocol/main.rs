@@ -3,6 +3,7 @@
 //! `ETCD_PROVIDER_PATH` names the provider's program. What needs hosts is in `tests/acceptance`.
 
 mod answers;
+mod backups;
 mod clis;
 mod commands;
 mod frozen;
