@@ -55,7 +55,7 @@ const SCRIPT: &str = concat!(
     r#"if command -v restorecon >/dev/null 2>&1; then restorecon -R $d >/dev/null 2>&1; fi; "#,
     r#"u=$(readlink -f $c/../current 2>/dev/null); i=0; "#,
     r#"for x in $(ls -1t $c); do if [ ${#x} -eq 64 ]; then i=$((i+1)); if [ $i -gt 3 ]; then "#,
-    r#"case $u/ in $c/$x/*) ;; *) rm -rf $c/$x;; esac; fi; fi; done; "#,
+    r#"case $u/ in */$x/*) ;; *) rm -rf $c/$x;; esac; fi; fi; done; "#,
     r#"find $c -maxdepth 1 -name ".new-*" -mmin +60 -exec rm -f {} + 2>/dev/null; "#,
     r#"exec $f serve $k"#,
 );

@@ -1,6 +1,18 @@
 //! Rights to read, write and pass a path on a host.
 
-use crate::facts::FileFact;
+use std::path::{Component, Path, PathBuf};
+
+use crate::{
+    facts::{FileFact, FileKind, HostFacts},
+    problem::Problems,
+};
+
+/// Directories above binaries. Each may be a symlink, for which the helper reports the target's owner and mode if root
+/// owns the link.
+const ABOVE_BINARIES: [&str; 5] = ["/opt", "/opt/bin", "/opt/etcd", "/opt/step", "/opt/step-ca"];
+
+/// Directories that `ProtectHome` and `PrivateTmp` hide from our units (systemd.exec(5)).
+const HIDDEN_FROM_UNITS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
 
 /// Mode of programs, and of directories that services pass.
 pub(crate) const PUBLIC: u32 = 0o755;
@@ -42,9 +54,81 @@ pub(crate) fn shut(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
     })
 }
 
+/// Refuses symlinks above binaries through which a service could not be started.
+pub(crate) fn check_symlinks(
+    name: &str,
+    host: &HostFacts,
+    place: &[&str],
+    problems: &mut Problems,
+) {
+    for path in ABOVE_BINARIES {
+        let link = host
+            .files
+            .get(path)
+            .filter(|fact| fact.kind == FileKind::Link);
+        if let Some(detail) = link.and_then(|link| unusable_symlink(path, link)) {
+            problems.error(
+                place,
+                format!("Cannot install binaries in {path} on {name}"),
+                detail,
+            );
+        }
+    }
+}
+
+fn unusable_symlink(path: &str, link: &FileFact) -> Option<String> {
+    let mut target = PathBuf::new();
+    for part in Path::new(path)
+        .with_file_name(&link.link_target)
+        .components()
+    {
+        if part == Component::ParentDir {
+            target.pop();
+        } else {
+            target.push(part);
+        }
+    }
+    let hidden = HIDDEN_FROM_UNITS
+        .into_iter()
+        .find(|hidden| target.starts_with(hidden));
+    let target = target.display();
+    if let Some(hidden) = hidden {
+        return Some(format!(
+            "{path} is a symlink to {target}, and systemd hides {hidden} from the services that this provider installs. \
+             Replace the link with a bind mount of {target}, or move the directory. Nothing was changed."
+        ));
+    }
+    (link.mode == 0o777 && link.user != "root").then(|| {
+        format!(
+            "{path} is a symlink to {target} that the user {} controls. If the target is right, run \
+             `chown -h root {path} {target}`. Nothing was changed.",
+            link.user
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn refuses_symlinks_that_units_cannot_follow_or_that_root_does_not_own() {
+        let problem = |path, target: &str, mode, user: &str| {
+            let link = FileFact {
+                kind: FileKind::Link,
+                link_target: target.to_owned(),
+                mode,
+                user: user.to_owned(),
+                ..FileFact::default()
+            };
+            unusable_symlink(path, &link).unwrap_or_default()
+        };
+        assert_eq!(problem("/opt", "var/opt", 0o755, "root"), "");
+        assert_eq!(problem("/opt", "/homes/opt", 0o755, "root"), "");
+        assert!(problem("/opt", "home/opt", 0o755, "root").contains("hides /home"));
+        assert!(problem("/opt/bin", "../root/bin", 0o755, "root").contains("hides /root"));
+        assert!(problem("/opt/bin", "/srv/bin", 0o777, "eve").contains("user eve controls"));
+    }
 
     #[test]
     fn a_directory_of_others_is_theirs_as_long_as_it_is_roots_and_services_pass_it() {

@@ -1,6 +1,7 @@
 //! May something be made on these hosts?
 
 use crate::{
+    access,
     facts::{Fact, HostFacts},
     on_hosts::{OnHosts, View},
     problem::Problems,
@@ -67,6 +68,7 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems:
             ),
         );
     }
+    access::check_symlinks(name, host, place, problems);
     if !matches!(host.architecture.as_str(), "x86_64" | "aarch64") {
         problems.error(
             place,

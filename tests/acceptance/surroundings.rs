@@ -65,3 +65,34 @@ fn a_cluster_lives_with_users_proxies_and_disks_of_others() -> Outcome {
     assert_eq!(difference(&before, &footprint(host)?), Vec::<String>::new());
     site.down()
 }
+
+#[test]
+fn opt_may_be_a_symlink() -> Outcome {
+    let site = Site::prepared("opt-symlink", vec![HostSpec::new(Release::Bookworm); 3])?;
+    let shell = |index: usize, script: &str| site.hosts()[index].root_text(&["sh", "-ec", script]);
+    // The layout of Fedora CoreOS, a directory on another disk, and a target that the units cannot see.
+    shell(0, "rmdir /opt; mkdir -p /var/opt; ln -s var/opt /opt")?;
+    shell(1, "mkdir /srv/bin; ln -s /srv/bin /opt/bin")?;
+    shell(2, "rmdir /opt; mkdir /home/opt; ln -s home/opt /opt")?;
+    let before = [footprint(&site.hosts()[0])?, footprint(&site.hosts()[1])?];
+    let refused = site.apply()?;
+    assert_eq!(refused.code, 1, "{refused}");
+    refused.expect_says("/opt is a symlink to /home/opt");
+    shell(0, "test ! -e /opt/step-ca")?;
+    shell(2, "mv /home/opt /srv/opt; ln -sfn /srv/opt /opt")?;
+
+    site.apply()?.expect_ok();
+    assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
+    site.expect_no_change()?;
+
+    shell(0, "chmod 0777 /var/opt")?;
+    site.apply()?.expect_ok();
+    assert_eq!(shell(0, "stat -c %a /var/opt")?.trim(), "775");
+    shell(0, "chmod 0755 /var/opt")?;
+
+    site.destroy()?.expect_ok();
+    for (host, before) in site.hosts().iter().zip(&before) {
+        assert_eq!(difference(before, &footprint(host)?), Vec::<String>::new());
+    }
+    site.down()
+}

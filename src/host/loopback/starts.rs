@@ -312,3 +312,24 @@ async fn stopping_ends_what_connects() {
         .expect_err("it was stopped");
     assert!(matches!(error, Error::Stopped { .. }), "{error:?}");
 }
+
+#[tokio::test]
+async fn a_symlinked_cache_keeps_the_helper_that_timers_use() {
+    let sshd = Sshd::start().await;
+    let target_directory = sshd.path().join("var-opt");
+    for (digit, day) in [("a", 1), ("b", 2), ("c", 3), ("d", 4)] {
+        let helper = target_directory.join("cache").join(digit.repeat(64));
+        fs::create_dir_all(&helper).expect("a writable directory");
+        let modified = std::time::UNIX_EPOCH + Duration::from_hours(24 * day);
+        let directory = fs::File::open(&helper).expect("a directory");
+        directory.set_modified(modified).expect("our own directory");
+    }
+    let opt = sshd.path().join("opt");
+    symlink(&target_directory, &opt).expect("a writable directory");
+    let cache = opt.join("cache");
+    symlink(cache.join("a".repeat(64)), opt.join("current")).expect("a writable directory");
+    let pool = Pool::with_cache(super::helpers(), "tests", &cache.display().to_string());
+    pool.node(&target(&sshd)).await.expect("a helper");
+    assert!(opt.join("current").exists());
+    assert!(!cache.join("b".repeat(64)).exists());
+}

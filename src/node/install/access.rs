@@ -4,6 +4,7 @@ use std::{
     collections::BTreeSet,
     fs::{self, Metadata},
     os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
 };
 
 use super::path_of;
@@ -12,7 +13,7 @@ use crate::{
     failure::Failed,
     ids::Ids,
     ledger::Ledger,
-    proto::{InstallHeader, Outcome},
+    proto::{InstallHeader, Outcome, failure::Kind},
     record,
     root::{Root, parents},
 };
@@ -38,6 +39,11 @@ pub(super) fn open(root: &Root, header: &InstallHeader) -> Result<bool, Failed> 
         let Ok(found) = fs::symlink_metadata(&path) else {
             continue;
         };
+        let (path, found) = if found.is_symlink() {
+            linked_directory(root, directory).ok_or_else(|| unusable_link(directory))?
+        } else {
+            (path, found)
+        };
         if !ledger.made(directory) {
             opened |= ensure::open_to_services(&path, &found)? != Outcome::NotNeeded;
         } else if is_shut(&found, ids) {
@@ -55,6 +61,30 @@ pub(super) fn open(root: &Root, header: &InstallHeader) -> Result<bool, Failed> 
         }
     }
     Ok(opened)
+}
+
+/// The directory that a symlink at or below `/opt` leads to, if root owns the link.
+///
+/// ostree systems link `/opt` to `/var/opt`, and administrators link it to larger disks. Another user's link is not
+/// followed: that user would choose which directory gets a new owner and mode.
+pub(crate) fn linked_directory(root: &Root, path: &str) -> Option<(PathBuf, Metadata)> {
+    let link = root.at(path);
+    let found = fs::symlink_metadata(&link).ok()?;
+    let is_roots_link = found.is_symlink() && found.uid() == record::root_ids().uid;
+    if !is_roots_link || !Path::new(path).starts_with("/opt") {
+        return None;
+    }
+    let target = fs::canonicalize(link).ok()?;
+    let found = fs::metadata(&target).ok().filter(Metadata::is_dir)?;
+    Some((target, found))
+}
+
+fn unusable_link(path: &str) -> Failed {
+    let message =
+        format!("{path} is a symlink that root does not own, or that leads to no directory");
+    Failed::new(Kind::Foreign, path, message).hint(format!(
+        "Check where it leads, run `chown -h root {path}`, and apply again."
+    ))
 }
 
 fn is_shut(found: &Metadata, ids: Ids) -> bool {

@@ -19,6 +19,7 @@ use crate::{
     root::Root,
 };
 
+pub(crate) use access::linked_directory;
 pub(crate) use archive::{Pieces, Sender, channel};
 
 /// Another resource that sends the same archive just now is waited for, and then there is nothing to

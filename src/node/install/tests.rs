@@ -294,3 +294,19 @@ fn two_programs_of_one_version_are_unpacked_apart() {
     drop(step);
     assert!(ca.0.is_dir());
 }
+
+#[test]
+fn installs_below_a_symlinked_opt_and_repairs_its_target() {
+    let host = TestHost::new();
+    let target = host.root().at("/var/opt");
+    fs::create_dir_all(&target).expect("a directory");
+    fs::set_permissions(&target, fs::Permissions::from_mode(0o700)).expect("set");
+    std::os::unix::fs::symlink("var/opt", host.root().at("/opt")).expect("a link");
+    let archive = release();
+    let header = header(&archive, "etcd_cluster/a");
+    send(&host, &header, &archive).expect("installed");
+    assert_eq!(host.read("/var/opt/etcd/3.5.35/etcd"), "the server");
+    assert_eq!(fs::metadata(&target).expect("there").mode() & 0o777, 0o711);
+    let again = send(&host, &header, &archive).expect("present");
+    assert_eq!(again.outcome(), Outcome::NotNeeded);
+}

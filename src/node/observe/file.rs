@@ -5,6 +5,7 @@ use std::{fs, os::unix::fs::MetadataExt};
 use crate::{
     account, bounded, ensure,
     failure::Failed,
+    install,
     ledger::{Ledger, is_secret},
     proto::{FileFact, FileQuery, file_fact::Kind},
     record,
@@ -33,9 +34,13 @@ pub(super) fn fact(
     let Ok(found) = fs::symlink_metadata(&path) else {
         return Ok(fact);
     };
-    fact.mode = found.mode() & 0o7777;
-    fact.user = account::user_name(root, found.uid());
-    fact.group = account::group_name(root, found.gid());
+    // A symlink always has mode 0777. On the way to binaries, its target decides who can replace them.
+    let target =
+        install::linked_directory(root, &query.path).filter(|_| !ledger.is_data(&query.path));
+    let access = target.as_ref().map_or(&found, |(_, target)| target);
+    fact.mode = access.mode() & 0o7777;
+    fact.user = account::user_name(root, access.uid());
+    fact.group = account::group_name(root, access.gid());
     fact.size_bytes = found.len();
     fact.modified_ms = found.mtime() * 1000 + found.mtime_nsec() / 1_000_000;
     let kind = if found.is_file() {

@@ -308,6 +308,8 @@ fn leave_directory(path: &Path) -> Result<(), Failed> {
         {
             disown(path)
         }
+        // An operator moved the directory to another disk and left a symlink, which is theirs.
+        Err(_) if path.is_symlink() => Ok(()),
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(Failed::io("removing", path, &error))
         }
