@@ -416,7 +416,7 @@ impl Error {
                 "see that {bastion} reaches {host} port {port} and that its sshd allows TCP forwarding (AllowTcpForwarding)."
             ),
             Self::Cut { .. } => "try again; if it breaks at the same place, see the log of sshd on the host.".to_owned(),
-            Self::Start { host, user, refusal, .. } => refusal.hint(host, user),
+            Self::Start { host, user, refusal, output } => refusal.hint(host, user, output),
             Self::NoHelper { available, .. } if available.is_empty() => {
                 "use a release of the provider, or name a static etcd-node program in ETCD_NODE_PATH.".to_owned()
             }

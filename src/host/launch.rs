@@ -16,7 +16,7 @@ use crate::{
     Error, Secret,
     helper::{Architecture, HelperSource},
     pipe::{Pipe, Watch},
-    refusal::{End, Refusal},
+    refusal::{End, Refusal, disables_login},
     session::Session,
     text::{self, Tail},
 };
@@ -177,6 +177,10 @@ impl Launch<'_> {
                                 deadline = Instant::now() + self.limit;
                             }
                         }
+                    }
+                    // Waiting for the exit status would take 10 s more.
+                    if disables_login(&heard.all, self.user) {
+                        return Err(self.refused(Refusal::LoginDisabled, heard.shown(self)));
                     }
                     if heard.banner_bytes + heard.pending.len() > MAX_BANNER_BYTES {
                         return Err(self.refused(Refusal::Chatty, heard.shown(self)));

@@ -35,6 +35,8 @@ pub enum Refusal {
     WrongArchitecture,
     /// The login shell is none, or the key is bound to a command.
     NoShell,
+    /// The image disables this login and names another user, as cloud-init does for root.
+    LoginDisabled,
     /// The login shell does not understand the command line.
     StrangeShell,
     /// The server refuses to run commands.
@@ -62,9 +64,28 @@ pub(crate) enum End {
     Closed,
 }
 
+/// The start of cloud-init's message for a disabled login (`DISABLE_USER_OPTS` in `cloudinit/ssh_util.py`). Its command
+/// then sleeps for 10 s and exits with code 142, which would read as a signal.
+const USE_OTHER_USER: &str = "Please login as the user \"";
+
+/// Whether `text` has cloud-init's message that `user` may not log in.
+pub(crate) fn disables_login(text: &str, user: &str) -> bool {
+    text.contains(USE_OTHER_USER) && text.contains(&format!("rather than the user \"{user}\""))
+}
+
+/// The user that this message recommends. cloud-init writes `NONE` if the image has no default user.
+fn recommended_user(text: &str) -> Option<&str> {
+    let (_, rest) = text.split_once(USE_OTHER_USER)?;
+    let (name, _) = rest.split_once('"')?;
+    (name != "NONE").then_some(name)
+}
+
 impl Refusal {
     /// `text` is all that was printed on both streams, `gave_password` whether sudo got one.
     pub(crate) fn recognise(text: &str, end: End, user: &str, gave_password: bool) -> Self {
+        if disables_login(text, user) {
+            return Self::LoginDisabled;
+        }
         let text = text.to_ascii_lowercase();
         let has = |needles: &[&str]| needles.iter().any(|needle| text.contains(needle));
         let is_root = user == "root";
@@ -228,8 +249,17 @@ impl Refusal {
         }
     }
 
-    pub(crate) fn hint(self, host: &str, user: &str) -> String {
+    /// `output` is what the host printed.
+    pub(crate) fn hint(self, host: &str, user: &str, output: &str) -> String {
         match self {
+            Self::LoginDisabled => match recommended_user(output) {
+                Some(other) => format!(
+                    "set user = \"{other}\" in the ssh block of the provider or in the node (for a command: --user {other}). The provider then uses sudo."
+                ),
+                None => format!(
+                    "set user to an account on {host} that may use sudo, instead of {user}."
+                ),
+            },
             Self::SudoPasswordNeeded => format!(
                 "set sudo_password, or let {user} use sudo without one: put \"{user} ALL=(root) NOPASSWD: ALL\" into /etc/sudoers.d/ on {host}."
             ),
@@ -306,6 +336,7 @@ impl fmt::Display for Refusal {
             Self::Corrupt => "it arrived damaged",
             Self::WrongArchitecture => "it is for another architecture",
             Self::NoShell => "the login has no shell that runs commands",
+            Self::LoginDisabled => "the host does not allow logins as this user",
             Self::StrangeShell => "the login shell does not understand the command",
             Self::ExecRefused => "the SSH server refuses to run commands",
             Self::Killed => "it was killed",

@@ -333,3 +333,26 @@ async fn a_symlinked_cache_keeps_the_helper_that_timers_use() {
     assert!(opt.join("current").exists());
     assert!(!cache.join("b".repeat(64)).exists());
 }
+
+#[tokio::test]
+async fn a_cloud_image_that_disables_the_login_names_the_right_user() {
+    // The command that cloud-init binds to root's key (`DISABLE_USER_OPTS` in cloudinit/ssh_util.py).
+    let sshd = Sshd::with(|_| {
+        format!(
+            "ForceCommand echo 'Please login as the user \"debian\" rather than the user \"{}\".';echo;sleep 10;exit 142",
+            super::sshd::user()
+        )
+    })
+    .await;
+    let began = tokio::time::Instant::now();
+    let error = pool(&sshd).node(&target(&sshd)).await.expect_err("refused");
+    assert!(
+        error.hint().contains("user = \"debian\""),
+        "{}",
+        error.hint()
+    );
+    assert!(!error.to_string().contains("killed"), "{error}");
+    assert!(!error.is_transient());
+    assert!(began.elapsed() < Duration::from_secs(10));
+    assert_eq!(sshd.log().matches("Starting session").count(), 1);
+}
