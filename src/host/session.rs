@@ -273,7 +273,7 @@ impl Hop<'_> {
             preferred: Preferred {
                 key: algorithms.to_vec().into(),
                 host_key_certificates: certificates.into(),
-                kex: [&Preferred::DEFAULT.kex, &NIST_CURVES[..]].concat().into(),
+                kex: key_exchanges().into(),
                 cipher: CIPHERS.as_slice().into(),
                 ..Preferred::DEFAULT
             },
@@ -318,6 +318,17 @@ impl Hop<'_> {
             },
         }
     }
+}
+
+/// The defaults of russh, with the NIST curves before finite-field Diffie-Hellman. Servers in FIPS mode offer both and
+/// no curve25519, and russh would compute in a group of 8192 bits on the async runtime.
+fn key_exchanges() -> Vec<kex::Name> {
+    let mut names = Preferred::DEFAULT.kex.to_vec();
+    let first_slow = names
+        .iter()
+        .position(|name| name.as_ref().starts_with("diffie-hellman"));
+    let slow = names.split_off(first_slow.unwrap_or(names.len()));
+    [names.as_slice(), &NIST_CURVES[..], slow.as_slice()].concat()
 }
 
 /// Keys have one type where signatures have several algorithms.

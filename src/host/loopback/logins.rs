@@ -292,3 +292,16 @@ async fn a_failing_bastion_is_named() {
         "{error:?}"
     );
 }
+
+#[tokio::test]
+async fn prefers_nist_curves_to_group_exchange() {
+    let sshd = Sshd::with(|_| {
+        "LogLevel DEBUG1\nKexAlgorithms diffie-hellman-group-exchange-sha256,ecdh-sha2-nistp256"
+            .to_owned()
+    })
+    .await;
+    let connected = pool(&sshd).node(&target(&sshd)).await;
+    let log = sshd.log();
+    assert!(log.contains("kex: algorithm: ecdh-sha2-nistp256"), "{log}");
+    connected.expect("a helper");
+}
