@@ -185,13 +185,21 @@ pub(crate) fn client(
 }
 
 /// Longest answer that is read: certificates and errors have a few thousand bytes.
-const LONGEST: usize = 64 << 10;
+pub(super) const LONGEST: usize = 64 << 10;
 
 /// The text of an answer; of one without end the beginning. It fills memory here, and logs if it is an error.
-pub(crate) async fn text(mut answer: reqwest::Response) -> reqwest::Result<String> {
+pub(crate) async fn text(answer: reqwest::Response) -> reqwest::Result<String> {
+    text_up_to(answer, LONGEST).await
+}
+
+/// The same with another limit.
+pub(super) async fn text_up_to(
+    mut answer: reqwest::Response,
+    limit_bytes: usize,
+) -> reqwest::Result<String> {
     let mut bytes = Vec::new();
     while let Some(piece) = answer.chunk().await? {
-        let room = LONGEST - bytes.len();
+        let room = limit_bytes - bytes.len();
         bytes.extend_from_slice(&piece[..piece.len().min(room)]);
         if piece.len() >= room {
             break;
