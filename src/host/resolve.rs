@@ -7,11 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use hickory_resolver::{
-    TokioResolver,
-    config::{LookupIpStrategy, ResolverConfig},
-    net::{NetError, runtime::TokioRuntimeProvider},
-};
+use hickory_resolver::{TokioResolver, net::NetError};
 use tokio::sync::OnceCell;
 
 /// Asks once per process how names are resolved here.
@@ -32,7 +28,7 @@ impl Resolver {
         }
         let resolver = self
             .inner
-            .get_or_try_init(|| async { build() })
+            .get_or_try_init(|| async { dns::system_resolver() })
             .await
             .map_err(Arc::new)?;
         let found = resolver.lookup_ip(host).await.map_err(Arc::new)?;
@@ -41,18 +37,6 @@ impl Resolver {
             .map(|address| SocketAddr::new(address, port))
             .collect())
     }
-}
-
-fn build() -> Result<TokioResolver, NetError> {
-    // Without a usable /etc/resolv.conf, names in /etc/hosts are found all the same.
-    let mut builder = TokioResolver::builder_tokio().unwrap_or_else(|_| {
-        TokioResolver::builder_with_config(
-            ResolverConfig::default(),
-            TokioRuntimeProvider::default(),
-        )
-    });
-    builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-    builder.build()
 }
 
 #[cfg(test)]

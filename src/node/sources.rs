@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 pub(crate) const MARK: &str = "sources ";
 
 /// Crates below `src/` that the helper consists of.
-const CRATES: [&str; 5] = ["formats", "messages", "node", "secret", "store"];
+const CRATES: [&str; 6] = ["dns", "formats", "messages", "node", "secret", "store"];
 
 /// SHA-256 of the sources below `src/`, in hexadecimal. Cargo is told to look at them again.
 ///

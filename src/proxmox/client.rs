@@ -278,15 +278,14 @@ impl Endpoint {
         }
         let base = url.origin().ascii_serialization();
         let build = |idle| {
-            let mut builder = reqwest::Client::builder()
+            let mut builder = dns::client_builder()
                 .http1_only()
                 .connect_timeout(settings.connect_timeout)
                 .pool_idle_timeout(IDLE)
                 .pool_max_idle_per_host(idle)
                 .redirect(redirect::Policy::none())
                 .user_agent(&settings.user_agent)
-                .tls_backend_preconfigured(trust::config(&settings.trust)?)
-                .hickory_dns(true);
+                .tls_backend_preconfigured(trust::config(&settings.trust)?);
             if is_loopback(&url) {
                 builder = builder.no_proxy();
             }

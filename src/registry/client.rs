@@ -139,14 +139,13 @@ impl Registries {
     pub fn new(settings: Settings) -> Result<Self, Error> {
         let tls = tls::config(settings.ca_pem.as_deref())?;
         let builder = || {
-            reqwest::Client::builder()
+            dns::client_builder()
                 .connect_timeout(CONNECT_LIMIT)
                 .user_agent(concat!(
                     "terraform-provider-etcd/",
                     env!("CARGO_PKG_VERSION")
                 ))
                 .tls_backend_preconfigured(tls.clone())
-                .hickory_dns(true)
                 .redirect(redirect::Policy::custom(follow))
         };
         let failed = |source| Error::Client { source };

@@ -3,11 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use aws_smithy_runtime_api::client::dns::{DnsFuture, ResolveDns, ResolveDnsError};
-use hickory_resolver::{
-    TokioResolver,
-    config::{LookupIpStrategy, ResolverConfig},
-    net::runtime::TokioRuntimeProvider,
-};
+use hickory_resolver::TokioResolver;
 
 /// Reads /etc/hosts and /etc/resolv.conf when it is made.
 #[derive(Clone)]
@@ -16,16 +12,7 @@ pub(crate) struct Resolver(Arc<TokioResolver>);
 impl Resolver {
     /// `None` if the system's settings cannot be used at all.
     pub(crate) fn new() -> Option<Self> {
-        // Without a usable /etc/resolv.conf, names in /etc/hosts are found all the same.
-        let mut builder = TokioResolver::builder_tokio().unwrap_or_else(|_| {
-            TokioResolver::builder_with_config(
-                ResolverConfig::default(),
-                TokioRuntimeProvider::default(),
-            )
-        });
-        builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-        builder
-            .build()
+        dns::system_resolver()
             .ok()
             .map(|resolver| Self(Arc::new(resolver)))
     }

@@ -20,7 +20,7 @@ pub enum Error {
 /// a minimal container image, and of `ca` (PEM). `silence` is the limit for a server that sends
 /// nothing; slow ones are fine.
 pub fn client(silence: Duration, ca: Option<&str>) -> Result<reqwest::Client, Error> {
-    reqwest::Client::builder()
+    dns::client_builder()
         .connect_timeout(Duration::from_secs(10))
         .read_timeout(silence)
         .user_agent(concat!(
@@ -29,7 +29,6 @@ pub fn client(silence: Duration, ca: Option<&str>) -> Result<reqwest::Client, Er
         ))
         .redirect(redirect::Policy::custom(follow))
         .tls_backend_preconfigured(tls(ca)?)
-        .hickory_dns(true)
         .build()
         .map_err(Error::Build)
 }

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
+    path::{Path, PathBuf},
     process::Command,
 };
 
@@ -111,4 +112,44 @@ fn every_direct_dependency_has_its_reason() {
         missing.is_empty(),
         "not in docs/architecture.md: {missing:?}"
     );
+}
+
+/// Source files below a directory that create a reqwest client, tests left out.
+fn client_creators(directory: &Path) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory).expect("a directory of sources") {
+        let path = entry.expect("an entry").path();
+        if path
+            .file_stem()
+            .is_some_and(|stem| stem == "tests" || stem == "target")
+        {
+            continue;
+        }
+        if path.is_dir() {
+            found.extend(client_creators(&path));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let code = fs::read_to_string(&path).expect("a source");
+            let code = code
+                .split("#[cfg(test)]\nmod tests")
+                .next()
+                .unwrap_or_default();
+            let calls = [
+                "Client::builder(",
+                "ClientBuilder::new(",
+                "reqwest::Client::new(",
+                "reqwest::get(",
+            ];
+            if code.contains("reqwest") && calls.iter().any(|call| code.contains(call)) {
+                found.push(path);
+            }
+        }
+    }
+    found
+}
+
+/// The resolver built into reqwest falls back to Google's name servers.
+#[test]
+fn no_http_client_uses_the_resolver_of_reqwest() {
+    let sources = root().join("src");
+    assert_eq!(client_creators(&sources), [sources.join("dns/lib.rs")]);
 }

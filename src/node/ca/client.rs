@@ -119,7 +119,7 @@ pub(super) fn unverified() -> Result<reqwest::Client, Failed> {
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(AnyServer(provider)))
         .with_no_client_auth();
-    reqwest::Client::builder()
+    dns::client_builder()
         .tls_backend_preconfigured(config)
         .no_proxy()
         .connect_timeout(CONNECT_LIMIT)
@@ -175,7 +175,7 @@ pub(crate) fn client(
                 .map_err(|error| failed("the present certificate", &error))?
         }
     };
-    reqwest::Client::builder()
+    dns::client_builder()
         .tls_backend_preconfigured(config)
         .no_proxy()
         .connect_timeout(CONNECT_LIMIT)
