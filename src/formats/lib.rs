@@ -12,3 +12,4 @@ pub mod name;
 pub mod problem;
 pub mod role;
 pub mod system_user;
+pub mod text;

@@ -5,6 +5,7 @@
 
 use std::{fmt::Display, path::Path, sync::Arc};
 
+use formats::text::{decode, normalize_pem};
 use russh::{
     AgentAuthError, MethodKind, MethodSet,
     client::{AuthResult, Handle, KeyboardInteractiveAuthResponse},
@@ -18,7 +19,7 @@ use russh::{
     },
 };
 
-use crate::{Error, Identity, Secret, session::Peer};
+use crate::{Error, Identity, Secret, host_key::type_and_key, session::Peer};
 
 /// Questions of a keyboard-interactive login that are answered; each round may hold several.
 const MAX_ROUNDS: usize = 4;
@@ -342,12 +343,12 @@ fn load(identity: &Identity) -> Option<Result<Loaded, String>> {
             certificate_file,
         } => {
             let name = format!("key file {}", path.display());
-            let pem = match std::fs::read_to_string(path) {
+            let pem = match read_text(path) {
                 Ok(pem) => Secret::new(pem),
                 Err(error) => return Some(Err(format!("{name}: {error}"))),
             };
             let certificate = if let Some(file) = certificate_file {
-                match std::fs::read_to_string(file) {
+                match read_text(file) {
                     Ok(text) => Some(text),
                     Err(error) => {
                         return Some(Err(format!("certificate {}: {error}", file.display())));
@@ -357,7 +358,7 @@ fn load(identity: &Identity) -> Option<Result<Loaded, String>> {
                 // As ssh does; most keys have none.
                 let mut file = path.clone().into_os_string();
                 file.push("-cert.pub");
-                std::fs::read_to_string(file).ok()
+                read_text(Path::new(&file)).ok()
             };
             (name, pem, passphrase, certificate)
         }
@@ -373,16 +374,17 @@ fn load(identity: &Identity) -> Option<Result<Loaded, String>> {
         ),
     };
     let passphrase = passphrase.as_ref().map(Secret::expose);
+    let pem = Secret::new(normalize_pem(pem.expose()));
     let key = match decode_secret_key(pem.expose(), passphrase) {
         Ok(key) => Arc::new(key),
         Err(error) => {
             return Some(Err(format!(
                 "{name}: {}",
-                key_error(&error, passphrase.is_some())
+                key_error(&error, pem.expose(), passphrase.is_some())
             )));
         }
     };
-    let certificate = certificate.map(|text| Certificate::from_openssh(text.trim()));
+    let certificate = certificate.map(|text| Certificate::from_openssh(&type_and_key(&text)));
     let Ok(certificate) = certificate.transpose() else {
         return Some(Err(format!("{name}: its certificate cannot be read")));
     };
@@ -393,8 +395,16 @@ fn load(identity: &Identity) -> Option<Result<Loaded, String>> {
     }))
 }
 
-fn key_error(error: &russh::keys::Error, has_passphrase: bool) -> &'static str {
+fn read_text(path: &Path) -> std::io::Result<String> {
+    std::fs::read(path).map(decode)
+}
+
+fn key_error(error: &russh::keys::Error, pem: &str, has_passphrase: bool) -> &'static str {
     match error {
+        // russh knows only this cipher of OpenSSL's traditional format.
+        _ if pem.contains("DEK-Info:") && !pem.contains("DEK-Info: AES-128-CBC") => {
+            "its legacy PEM encryption is not supported; convert it with `ssh-keygen -p -f FILE`, or use an agent"
+        }
         russh::keys::Error::KeyIsEncrypted => "it needs a passphrase and none is configured",
         _ if has_passphrase => "it cannot be read; the passphrase may be wrong",
         _ => "it cannot be read as a private key",

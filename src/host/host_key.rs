@@ -37,10 +37,20 @@ impl FromStr for HostKey {
                 Err(ParseHostKeyError)
             };
         }
-        let mut key = PublicKey::from_openssh(text).map_err(|_| ParseHostKeyError)?;
+        let mut key =
+            PublicKey::from_openssh(&type_and_key(text)).map_err(|_| ParseHostKeyError)?;
         key.set_comment("");
         Ok(Self::Key(Box::new(key)))
     }
+}
+
+/// The first two fields of a public key or certificate. OpenSSH accepts any blanks between them, and russh one space.
+pub(crate) fn type_and_key(line: &str) -> String {
+    let line = formats::text::normalize(line);
+    line.split_whitespace()
+        .take(2)
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 impl fmt::Display for HostKey {

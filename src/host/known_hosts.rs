@@ -7,6 +7,7 @@ use std::{fmt, io, net::IpAddr, path::PathBuf, sync::Arc};
 
 use aws_lc_rs::hmac;
 use base64::{Engine, engine::general_purpose::STANDARD};
+use formats::text::{decode, normalize};
 use russh::keys::{Algorithm, Certificate, PublicKey, ssh_key::certificate::CertType};
 
 use crate::{host_key, profile, text};
@@ -95,7 +96,7 @@ impl KnownKeys {
                 profile::KnownHosts::File(path) => {
                     let name = path.display().to_string();
                     match std::fs::read(path) {
-                        Ok(bytes) => keys.add(&name, &String::from_utf8_lossy(&bytes), host, port),
+                        Ok(bytes) => keys.add(&name, &decode(bytes), host, port),
                         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                         Err(error) => {
                             let source = Arc::new(error);
@@ -108,7 +109,7 @@ impl KnownKeys {
                     keys.sources.push(name);
                 }
                 profile::KnownHosts::Text { name, text } => {
-                    keys.add(name, text, host, port);
+                    keys.add(name, &normalize(text), host, port);
                     keys.sources.push(name.clone());
                 }
             }
@@ -130,7 +131,7 @@ impl KnownKeys {
             };
             let names_port = matches(patterns, &with_port);
             if names_port || (port != 22 && matches(patterns, &host)) {
-                let Ok(key) = PublicKey::from_openssh(key) else {
+                let Ok(key) = PublicKey::from_openssh(&host_key::type_and_key(key)) else {
                     continue;
                 };
                 self.entries.push(Entry {

@@ -1,7 +1,5 @@
 //! Users and groups of the host: those of its own tables, then those that its name service knows.
 
-use std::fs;
-
 use formats::system_user;
 
 use crate::{
@@ -54,7 +52,7 @@ fn row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<Strin
 
 /// A row of a table in /etc: what is not there, no program of the host can remove.
 fn own_row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<String>> {
-    let text = fs::read_to_string(root.at(&format!("/etc/{table}"))).ok()?;
+    let text = root.read_text(&format!("/etc/{table}")).ok()?;
     text.lines().find_map(|line| {
         let fields: Vec<&str> = line.split(':').collect();
         (fields.get(column) == Some(&value))
@@ -218,6 +216,8 @@ fn change(root: &Root, program: &str, arguments: &[&str]) -> Result<(), Failed> 
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::test_host::TestHost;
 
@@ -304,5 +304,13 @@ mod tests {
         assert_eq!(needed("group:etcd"), (true, "ab".to_owned()));
         assert_eq!(needed("user:etcd"), (true, "a".to_owned()));
         assert_eq!(needed("user:etcd-b"), (true, "b".to_owned()));
+    }
+
+    #[test]
+    fn a_latin1_name_does_not_hide_the_other_users() {
+        let host = TestHost::new();
+        let table = b"m:x:1000:1000:M\xfcller:/home/m:/bin/sh\netcd:x:998:997::/:/bin/false\n";
+        fs::write(host.root().at("/etc/passwd"), table).expect("a table");
+        assert!(own_row(host.root(), "passwd", 0, "etcd").is_some());
     }
 }

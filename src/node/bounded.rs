@@ -38,9 +38,9 @@ pub(crate) fn read(path: &Path) -> io::Result<Content> {
     })?)
 }
 
-/// The same as text; `None` if there is none.
+/// The same as text; `None` if it cannot be read. cron and systemd accept comments that are not UTF-8.
 pub(crate) fn text(path: &Path) -> Option<String> {
-    String::from_utf8(read(path).ok()?.bytes).ok()
+    Some(String::from_utf8_lossy(&read(path).ok()?.bytes).into_owned())
 }
 
 /// The same of what is open already.

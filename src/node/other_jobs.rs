@@ -219,4 +219,15 @@ mod tests {
         }
         assert_eq!(listed(&host), ["renew.service", "save.timer"]);
     }
+
+    #[test]
+    fn a_latin1_comment_does_not_hide_a_crontab() {
+        let host = TestHost::new();
+        let table = b"# M\xfcller\n0 3 * * * root /opt/backup-etcd.sh\n";
+        fs::write(host.root().at("/etc/crontab"), table).expect("a file");
+        assert_eq!(
+            listed(&host),
+            ["/etc/crontab:2 (/opt/backup-etcd.sh, 858c)"]
+        );
+    }
 }

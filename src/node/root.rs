@@ -27,6 +27,12 @@ impl Root {
         self.0.join(path.trim_start_matches('/'))
     }
 
+    /// The text of a system file such as `/etc/passwd`. The system reads these as bytes, so a name or a comment that is
+    /// not UTF-8 must not hide the other lines.
+    pub(crate) fn read_text(&self, path: &str) -> std::io::Result<String> {
+        std::fs::read(self.at(path)).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
     /// Where a path from a request is: absolute, and without `..`, doubled or trailing slashes,
     /// because the ledger knows each thing by one name.
     pub(crate) fn wanted(&self, path: &str) -> Result<PathBuf, Failed> {

@@ -90,12 +90,26 @@ pub fn is_sha256(text: &str) -> bool {
     text.len() == DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// A line as `sha256sum` writes it: hash, and name without its directories.
+/// A line as `sha256sum` writes it, with `--tag` or without: hash, and name without its directories.
 fn entry(line: &str) -> Option<(&str, &str)> {
-    let (sha256, path) = line.trim().split_once(char::is_whitespace)?;
+    // A leading backslash marks a line whose path has escapes.
+    let line = line.trim().trim_start_matches('\\');
+    let (sha256, path) = tagged(line).or_else(|| line.split_once(char::is_whitespace))?;
     let name = path.trim_start().trim_start_matches('*');
-    let name = name.rsplit('/').next().filter(|name| !name.is_empty())?;
+    let name = name
+        .rsplit(['/', '\\'])
+        .next()
+        .filter(|name| !name.is_empty())?;
     is_sha256(sha256).then_some((sha256, name))
+}
+
+/// Hash and path of `SHA256 (path) = hash`, as the BSDs and `openssl dgst` also write it.
+fn tagged(line: &str) -> Option<(&str, &str)> {
+    let rest = line
+        .strip_prefix("SHA256")
+        .or_else(|| line.strip_prefix("SHA2-256"))?;
+    let (path, rest) = rest.trim_start().strip_prefix('(')?.rsplit_once(')')?;
+    Some((rest.trim_start().strip_prefix('=')?.trim_start(), path))
 }
 
 #[cfg(test)]
@@ -196,5 +210,25 @@ mod tests {
                 Err(bad.to_owned())
             );
         }
+    }
+
+    #[test]
+    fn reads_every_line_format_of_sha256sum() {
+        for line in [
+            format!("SHA256 (dist/etcd.tar.gz) = {NEWEST}"),
+            format!("SHA2-256(etcd.tar.gz)= {NEWEST}"),
+            format!("\\{NEWEST} *dist\\\\etcd.tar.gz"),
+            format!("{NEWEST}  .\\etcd.tar.gz"),
+        ] {
+            assert_eq!(
+                listed(&line, "etcd.tar.gz").as_deref(),
+                Some(NEWEST),
+                "{line}"
+            );
+        }
+        assert_eq!(
+            listed(&format!("SM3 (etcd.tar.gz) = {NEWEST}"), "etcd.tar.gz"),
+            None
+        );
     }
 }

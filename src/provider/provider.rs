@@ -155,9 +155,14 @@ pub(crate) fn read_archives(config: &Value, diagnostics: &mut Diagnostics) -> Ar
     let Some(path) = path.as_deref().map(ssh::at_home) else {
         return Archives::trusting("").unwrap_or_default();
     };
-    let text = std::fs::read_to_string(&path).map_err(|error| format!("{error}."));
+    let text = std::fs::read(&path)
+        .map(planner::text::decode)
+        .map_err(|error| format!("{error}."));
     let archives = text.and_then(|text| {
         Archives::trusting(&text).map_err(|line| {
+            // An archive that was named by mistake has very long lines.
+            let line: String = line.chars().take(200).collect();
+            let line = host::shown(&line);
             format!("\"{line}\" is no line of a checksum file. Write it as sha256sum does: the SHA-256 and the name.")
         })
     });

@@ -27,6 +27,7 @@ pub(crate) fn find(text: &str, fingerprint: &str) -> Option<String> {
 
 /// Fingerprint and PEM of `text`, if it is one certificate and nothing else.
 pub(crate) fn only(text: &str) -> Option<(String, String)> {
+    let text = &planner::text::normalize_pem(text);
     let der = CertificateDer::from_pem_slice(text.as_bytes()).ok()?;
     let fingerprint = hex::encode(Sha256::digest(&der));
     rustls::RootCertStore::empty().add(der).ok()?;
@@ -92,5 +93,13 @@ mod tests {
         ] {
             assert_eq!(only(&bad), None);
         }
+    }
+
+    #[test]
+    fn a_trusted_root_may_come_from_windows() {
+        let made = rcgen::generate_simple_self_signed(Vec::new()).expect("a certificate");
+        let pem = made.cert.pem();
+        let saved = format!("\u{feff}{}", pem.replace('\n', "\r\n"));
+        assert_eq!(only(&saved).expect("a root").1, pem);
     }
 }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use planner::talos_artifact::{FactoryUrl, PUBLIC_FACTORY};
+use planner::text::{decode, normalize_pem};
 use proxmox::{Fingerprint, Trust};
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Type, Value,
@@ -183,7 +184,7 @@ fn wrong(place: &Path, name: &'static str, detail: String, diagnostics: &mut Dia
         .push(Diagnostic::error(format!("Invalid {name}"), detail).at(place.clone().member(name)));
 }
 
-/// The text of a file that a block names.
+/// The text of a PEM file that a block names.
 fn file(
     block: &Value,
     name: &'static str,
@@ -191,7 +192,8 @@ fn file(
     diagnostics: &mut Diagnostics,
 ) -> Option<String> {
     let path = ssh::at_home(block.get(name).as_str()?);
-    fs::read_to_string(&path)
+    fs::read(&path)
+        .map(|bytes| normalize_pem(&decode(bytes)))
         .map_err(|error| {
             let detail = format!("{} cannot be read: {error}.", path.display());
             wrong(place, name, detail, diagnostics);

@@ -19,7 +19,7 @@ pub(crate) fn client(ca_pem: Option<&str>) -> Result<SharedHttpClient, Error> {
     if let Some(pem) = ca_pem {
         // The client of the SDK panics over others.
         web::check_certificates(pem).map_err(|error| failed(error.to_string()))?;
-        roots.add_pem_certificate(pem.as_bytes());
+        roots.add_pem_certificate(formats::text::normalize_pem(pem).as_bytes());
     }
     let context = TlsContext::builder().with_trust_store(roots).build();
     let context = context.map_err(|error| failed(error.to_string()))?;

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use formats::text::normalize_pem;
 use reqwest::redirect;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 
@@ -80,6 +81,7 @@ pub async fn beginning(mut response: reqwest::Response, most: usize) -> (Vec<u8>
 /// # Errors
 /// [`Error::NoCertificate`].
 pub fn check_certificates(pem: &str) -> Result<(), Error> {
+    let pem = normalize_pem(pem);
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     let certificates = certificates.map_err(|_| Error::NoCertificate)?;
     let (_, unread) =
@@ -96,7 +98,7 @@ fn tls(ca: Option<&str>) -> Result<rustls::ClientConfig, Error> {
     if roots.is_empty() {
         roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
     }
-    if let Some(pem) = ca {
+    if let Some(pem) = ca.map(normalize_pem) {
         let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).flatten();
         if roots.add_parsable_certificates(certificates).0 == 0 {
             return Err(Error::NoCertificate);

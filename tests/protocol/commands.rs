@@ -142,3 +142,58 @@ async fn it_fills_a_mirror_that_serves_as_one() -> Outcome {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn status_reads_a_state_that_powershell_redirected() -> Outcome {
+    let home = tempfile::tempdir()?;
+    let state = "{\"version\": 4, \"resources\": []}\r\n";
+    let path = home.path().join("terraform.tfstate");
+    fs::write(&path, state)?;
+    let plain = run(&program()?, &["status"], home.path()).await?;
+    let marked = format!("\u{feff}{state}");
+    let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    fs::write(&path, utf16)?;
+    assert_eq!(run(&program()?, &["status"], home.path()).await?, plain);
+    Ok(())
+}
+
+#[tokio::test]
+async fn status_names_an_ssh_config_that_it_cannot_read() -> Outcome {
+    let home = tempfile::tempdir()?;
+    fs::write(
+        home.path().join("terraform.tfstate"),
+        r#"{"version": 4, "resources": []}"#,
+    )?;
+    std::os::unix::fs::symlink("loop", home.path().join("loop"))?;
+    fs::write(home.path().join("config"), "Include absent ./loop\n")?;
+    let config = home.path().join("config").display().to_string();
+    for (file, named) in [("misspelt", "misspelt"), (config.as_str(), "/loop")] {
+        let (_, [_, errors]) =
+            run(&program()?, &["status", "--ssh-config", file], home.path()).await?;
+        assert!(
+            errors.contains(named) && errors.contains("os error"),
+            "{errors}"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn mirror_reads_checksums_as_editors_save_them_and_names_a_bad_file() -> Outcome {
+    let home = tempfile::tempdir()?;
+    let line = format!("\u{feff}{}  etcd.tar.gz\r\n", "0".repeat(64));
+    fs::write(home.path().join("pins"), line + "no checksum\r\n")?;
+    let output = Command::new(program()?)
+        .args(["mirror", "out"])
+        .current_dir(home.path())
+        .env("ETCD_DOWNLOAD_MIRROR", home.path())
+        .env("ETCD_DOWNLOAD_SHA256SUMS", "pins")
+        .output()
+        .await?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        errors.contains("pins") && errors.contains("\"no checksum\""),
+        "{errors}"
+    );
+    Ok(())
+}

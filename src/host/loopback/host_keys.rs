@@ -213,3 +213,26 @@ async fn a_certificate_of_a_trusted_authority_is_enough_if_it_is_for_the_host() 
     let node = pool(&sshd).node(&known()).await.expect("a certified host");
     observe(&node).await;
 }
+
+#[tokio::test]
+async fn reads_known_hosts_as_editors_save_them() {
+    let sshd = Sshd::start().await;
+    let key = sshd.host_key("ed25519");
+    let line = format!("{} {key}\r\n", sshd.name());
+    let revoking = format!("\u{feff}@revoked * {key}\n{line}");
+    let error = refused(&sshd, &knowing(&sshd, revoking)).await;
+    assert!(matches!(&*error, HostKeyError::Revoked { .. }), "{error:?}");
+    let marked = format!("\u{feff}{line}");
+    for (name, bytes) in [
+        ("tabs", line.replace(' ', " \t").into_bytes()),
+        ("bom", marked.clone().into_bytes()),
+        ("latin1", [b"# M\xfcller\n", line.as_bytes()].concat()),
+        (
+            "utf16",
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        ),
+    ] {
+        fs::write(sshd.known_hosts(), bytes).expect("a writable directory");
+        pool(&sshd).node(&target(&sshd)).await.expect(name);
+    }
+}

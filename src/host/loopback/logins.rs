@@ -305,3 +305,43 @@ async fn prefers_nist_curves_to_group_exchange() {
     assert!(log.contains("kex: algorithm: ecdh-sha2-nistp256"), "{log}");
     connected.expect("a helper");
 }
+
+#[tokio::test]
+async fn reads_private_keys_as_editors_save_them() {
+    let sshd = Sshd::start().await;
+    let pem = fs::read_to_string(sshd.client_key("ed25519")).expect("a key");
+    let utf16 = format!("\u{feff}{pem}");
+    for (name, bytes) in [
+        (
+            "bom",
+            format!("\u{feff}{}", pem.replace('\n', "\r\n")).into_bytes(),
+        ),
+        ("spaces", pem.replace('\n', " \n  ").into_bytes()),
+        ("latin1", [pem.as_bytes(), b"# M\xfcller\n"].concat()),
+        (
+            "utf16",
+            utf16.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        ),
+    ] {
+        let path = sshd.path().join(name);
+        fs::write(&path, bytes).expect("a writable directory");
+        let target = target_with(&sshd, |profile| profile.identities = vec![file(path)]);
+        pool(&sshd).node(&target).await.expect(name);
+    }
+}
+
+#[tokio::test]
+async fn names_an_unsupported_key_encryption_instead_of_blaming_the_passphrase() {
+    let sshd = Sshd::start().await;
+    let pem = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: DES-EDE3-CBC,0011223344556677\n\n\
+               AAAA\n-----END RSA PRIVATE KEY-----\n";
+    let target = target_with(&sshd, |profile| {
+        profile.identities = vec![Identity::Key {
+            pem: Secret::new(pem.to_owned()),
+            passphrase: Some(Secret::new("right".to_owned())),
+            certificate: None,
+        }];
+    });
+    let error = pool(&sshd).node(&target).await.expect_err("no usable key");
+    assert!(error.to_string().contains("ssh-keygen -p"), "{error}");
+}

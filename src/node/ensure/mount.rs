@@ -1,12 +1,12 @@
 //! Disks that should be mounted and are not.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use crate::{failure::Failed, proto::failure::Kind, root::Root};
 
 /// Refuses a directory below such a mount point: the next mount would hide it, and bring older data back.
 pub(super) fn refuse_unmounted(root: &Root, path: &str) -> Result<(), Failed> {
-    let read = |file| fs::read_to_string(root.at(file)).unwrap_or_default();
+    let read = |file| root.read_text(file).unwrap_or_default();
     let (wanted, mounted) = (read("/etc/fstab"), read("/proc/self/mounts"));
     let mut above = points(&wanted)
         .filter(|point| point.parent().is_some() && Path::new(path).starts_with(point));
@@ -47,5 +47,13 @@ mod tests {
         assert!(refuse_unmounted(host.root(), "/srv/etcd-wal/etcd-a-1").is_ok());
         host.write("/proc/self/mounts", "/dev/c /srv/etcd xfs rw 0 0\n");
         assert!(refuse_unmounted(host.root(), "/srv/etcd/etcd-a-1").is_ok());
+    }
+
+    #[test]
+    fn a_latin1_comment_does_not_hide_fstab() {
+        let host = TestHost::new();
+        let table = b"# M\xfcller\n/dev/c /srv/etcd xfs\n";
+        std::fs::write(host.root().at("/etc/fstab"), table).expect("a file");
+        assert!(refuse_unmounted(host.root(), "/srv/etcd/etcd-a-1").is_err());
     }
 }

@@ -82,6 +82,7 @@ fn restricting(home: &Path) -> Option<PathBuf> {
         ]
     };
     files.into_iter().find(|file| {
-        fs::read_to_string(file).is_ok_and(|text| text.contains("provider_installation"))
+        fs::read(file)
+            .is_ok_and(|bytes| planner::text::decode(bytes).contains("provider_installation"))
     })
 }

@@ -74,6 +74,9 @@ pub(super) fn reach(given: &Given<'_>) -> Result<Reach, Box<dyn std::error::Erro
         config: at_home(given.value("ssh-config").unwrap_or("~/.ssh/config")),
         timeout,
     };
+    // `none` names no file, as for `ssh -F`.
+    let is_named = given.value("ssh-config").is_some_and(|file| file != "none");
+    ssh_config::check_readable(&login.config, is_named)?;
     let operator = format!("status by pid {}", std::process::id());
     Ok(Reach {
         pool: Pool::new(helper::source()?, &operator),

@@ -62,7 +62,10 @@ pub(super) fn run(words: &[&str]) -> Result<String, Error> {
     // As for a plan, the environment may name another source, and checksums of one's own.
     let archives = read_archives(&Value::Null, &mut diagnostics);
     if let Some(problem) = diagnostics.iter().next() {
-        return Err(Error::Checksums(problem.detail.clone()));
+        return Err(Error::Checksums(format!(
+            "{}: {}",
+            problem.summary, problem.detail
+        )));
     }
     let downloads = Downloads::new(read_source(&Value::Null), None);
     let runtime = tokio::runtime::Builder::new_current_thread()

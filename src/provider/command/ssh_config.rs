@@ -3,7 +3,10 @@
 //! Only what the provider can do too is taken. `Match` is understood for `all` and `host`; what stands below any other is
 //! left out.
 
-use std::path::{Path, PathBuf};
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
 
 use crate::ssh::at_home;
 
@@ -30,8 +33,55 @@ pub(super) fn of_host(file: &Path, host: &str) -> Settings {
     settings
 }
 
+/// Checks that the file and all that it includes can be read. As for `ssh`, only a file that `is_named` must exist.
+///
+/// # Errors
+/// A sentence with the file and the cause.
+pub(super) fn check_readable(file: &Path, is_named: bool) -> Result<(), String> {
+    let mut pending = vec![(file.to_owned(), DEEPEST)];
+    while let Some((file, depth)) = pending.pop() {
+        let may_be_absent = !is_named || depth < DEEPEST;
+        let text = match read_text(&file) {
+            Ok(text) => text,
+            Err(error)
+                if may_be_absent
+                    && matches!(
+                        error.kind(),
+                        io::ErrorKind::NotFound | io::ErrorKind::IsADirectory
+                    ) =>
+            {
+                continue;
+            }
+            Err(error) => {
+                return Err(format!(
+                    "reading the ssh configuration {} failed: {error}",
+                    file.display()
+                ));
+            }
+        };
+        for (keyword, values) in text.lines().map(words) {
+            if keyword != "include" {
+                continue;
+            }
+            if depth == 0 {
+                return Err(format!(
+                    "{} has too many nested Include lines",
+                    file.display()
+                ));
+            }
+            let files = values.iter().flat_map(|pattern| included(&file, pattern));
+            pending.extend(files.map(|path| (path, depth - 1)));
+        }
+    }
+    Ok(())
+}
+
+fn read_text(file: &Path) -> io::Result<String> {
+    std::fs::read(file).map(planner::text::decode)
+}
+
 fn read(file: &Path, host: &str, depth: u32, settings: &mut Settings) {
-    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let text = read_text(file).unwrap_or_default();
     let mut is_for_host = true;
     for line in text.lines() {
         let (keyword, values) = words(line);
@@ -49,7 +99,8 @@ fn read(file: &Path, host: &str, depth: u32, settings: &mut Settings) {
     }
 }
 
-/// Keyword in lower case, and its values: `Keyword value "another value"` or `Keyword=value`.
+/// Keyword in lower case, and its values: `Keyword value "another value"` or `Keyword=value`. Quotes, escapes and comments are
+/// those of `argv_split` in OpenSSH.
 fn words(line: &str) -> (String, Vec<String>) {
     let line = line.trim();
     if line.starts_with('#') {
@@ -59,18 +110,25 @@ fn words(line: &str) -> (String, Vec<String>) {
     let (keyword, rest) = line.split_at(end.unwrap_or(line.len()));
     let rest = rest.trim_start();
     let rest = rest.strip_prefix('=').unwrap_or(rest);
-    let (mut values, mut value, mut is_quoted) = (Vec::new(), String::new(), false);
-    for letter in rest.chars().chain([' ']) {
-        match letter {
-            '"' => is_quoted = !is_quoted,
-            letter if letter.is_whitespace() && !is_quoted => {
-                if !value.is_empty() {
-                    values.push(std::mem::take(&mut value));
-                }
+    let (mut values, mut value, mut quote) = (Vec::new(), String::new(), None);
+    let mut letters = rest.chars().peekable();
+    while let Some(letter) = letters.next() {
+        match (letter, quote) {
+            ('#', None) if value.is_empty() => break,
+            ('\\', _) => {
+                let escaped = letters.next_if(|next| {
+                    matches!(next, '"' | '\'' | '\\') || (*next == ' ' && quote.is_none())
+                });
+                value.push(escaped.unwrap_or(letter));
             }
-            letter => value.push(letter),
+            ('"' | '\'', None) => quote = Some(letter),
+            (_, Some(open)) if letter == open => quote = None,
+            (_, None) if letter.is_whitespace() => values.push(std::mem::take(&mut value)),
+            _ => value.push(letter),
         }
     }
+    values.push(value);
+    values.retain(|value| !value.is_empty());
     (keyword.to_lowercase(), values)
 }
 
@@ -97,8 +155,8 @@ fn fits(pattern: &[u8], text: &[u8]) -> bool {
 
 fn match_applies(criteria: &[String], host: &str) -> bool {
     match criteria {
-        [all] => all == "all",
-        [kind, patterns] if kind == "host" || kind == "originalhost" => {
+        [all] => all.eq_ignore_ascii_case("all"),
+        [kind, patterns] if matches!(kind.to_lowercase().as_str(), "host" | "originalhost") => {
             let patterns: Vec<String> = patterns.split(',').map(str::to_owned).collect();
             matches(&patterns, host)
         }
@@ -146,7 +204,8 @@ impl Settings {
                 .identity_files
                 .push(at_home(&first.replace("%h", host))),
             "identitiesonly" => {
-                self.identities_only.get_or_insert(first == "yes");
+                let is_on = matches!(first.to_lowercase().as_str(), "yes" | "true");
+                self.identities_only.get_or_insert(is_on);
             }
             "userknownhostsfile" => {
                 let files = values.iter().map(|file| at_home(file));
@@ -194,5 +253,25 @@ mod tests {
             of_host(&directory.path().join("none"), "db"),
             Settings::default()
         );
+    }
+
+    #[test]
+    fn reads_the_file_as_editors_save_it() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        for text in [
+            &b"# M\xfcller\nHost db\n  User ops\n"[..],
+            b"\xef\xbb\xbfHost web\r\n  User www\r\nHost db\r\n  User ops\r\n",
+            b"Host web # not db\n  User www\nMatch Host db # production\n  User 'ops'\n",
+        ] {
+            fs::write(file.path(), text).expect("written");
+            let user = of_host(file.path(), "db").user;
+            assert_eq!(user.as_deref(), Some("ops"), "{}", text.escape_ascii());
+        }
+    }
+
+    #[test]
+    fn splits_values_as_openssh_does() {
+        let (_, values) = words(r##"UserKnownHostsFile my\ hosts "it's" a#b "#c" c:\d # comment"##);
+        assert_eq!(values, ["my hosts", "it's", "a#b", "#c", r"c:\d"]);
     }
 }

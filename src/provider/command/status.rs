@@ -138,7 +138,7 @@ pub(super) fn asked(given: &Given<'_>) -> Result<Asked, Box<dyn Error>> {
     }
     for path in paths {
         for (path, text) in states(&path)? {
-            let objects = objects_of_state(&text);
+            let objects = objects_of_state(planner::text::decode(text).as_bytes());
             let objects = objects.map_err(|source| Problem::State { path, source })?;
             asked.objects.extend(objects.into_iter().map(Arc::new));
         }

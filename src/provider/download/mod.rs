@@ -275,8 +275,9 @@ fn checksum(text: &str, release: &Release, place: &str) -> Result<Wanted, Error>
 }
 
 async fn read(path: &Path) -> Result<String, Error> {
-    tokio::fs::read_to_string(path)
+    tokio::fs::read(path)
         .await
+        .map(planner::text::decode)
         .map_err(|source| match source.kind() {
             std::io::ErrorKind::NotFound => Error::NoSuchRelease {
                 place: path.display().to_string(),

@@ -87,7 +87,7 @@ pub(super) async fn text(client: &reqwest::Client, url: &str) -> Result<String, 
     loop {
         let text = match ask(client, Method::GET, url).await {
             Ok(response) => match http::beginning(response, TEXT_MIB << 20).await {
-                (text, End::Whole) => Ok(String::from_utf8_lossy(&text).into_owned()),
+                (text, End::Whole) => Ok(planner::text::decode(text)),
                 (_, End::Cut) => Err(Error::TooLarge {
                     place: url.to_owned(),
                     limit_mib: TEXT_MIB,

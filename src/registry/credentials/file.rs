@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, io, path::PathBuf};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use zeroize::Zeroizing;
 
 use super::Credentials;
@@ -44,12 +44,19 @@ pub enum NoFile {
 /// A file of credentials.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct File {
-    #[serde(default)]
+    #[serde(default, deserialize_with = "null_as_empty")]
     auths: BTreeMap<String, Entry>,
-    #[serde(default, rename = "credHelpers")]
+    #[serde(default, rename = "credHelpers", deserialize_with = "null_as_empty")]
     helpers: BTreeMap<String, String>,
     #[serde(default, rename = "credsStore")]
     store: Option<String>,
+}
+
+/// Go writes an empty map as `null`, and docker reads that.
+fn null_as_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
 #[derive(Debug, Default, Deserialize)]

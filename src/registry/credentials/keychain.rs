@@ -82,7 +82,10 @@ impl Keychain {
 
     async fn read(&self, path: &Path) -> Result<Option<File>, NoFile> {
         match tokio::fs::read(path).await {
-            Ok(bytes) => File::parse(&zeroize::Zeroizing::new(bytes), path).map(Some),
+            Ok(bytes) => {
+                let text = zeroize::Zeroizing::new(formats::text::decode(bytes));
+                File::parse(text.as_bytes(), path).map(Some)
+            }
             Err(error) if !self.is_named && error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(source) => Err(NoFile::Read {
                 path: path.to_owned(),
@@ -175,5 +178,19 @@ mod tests {
         );
         let nobody = Keychain::anonymous().credentials(&repository).await;
         assert_eq!(nobody.expect("nobody"), Credentials::Anonymous);
+    }
+
+    #[tokio::test]
+    async fn reads_the_file_as_editors_and_go_programs_save_it() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let repository: Repository = "a.example/x".parse().expect("a repository");
+        for text in [
+            r#"{"auths": {"a.example": {"auth": "dTpw"}}, "credHelpers": null}"#,
+            "\u{feff}{\"auths\": {\"a.example\": {\"auth\": \"dTpw\"}}}\r\n",
+        ] {
+            std::fs::write(file.path(), text).expect("written");
+            let found = Keychain::file(file.path()).credentials(&repository).await;
+            assert_eq!(found.expect(text).who(), "user \"u\"");
+        }
     }
 }
