@@ -31,6 +31,17 @@ impl Sent for proto::ObserveResponse {
         self.shown.make_printable();
         self.stopped.make_printable();
         self.ca_units.make_printable();
+        self.accepted.make_printable();
+        self.refused.make_printable();
+        self.unresolved.make_printable();
+        self.port_conflicts.make_printable();
+    }
+}
+impl Sent for proto::PortConflict {
+    fn make_printable(&mut self) {
+        self.owner.make_printable();
+        self.service.make_printable();
+        self.held_address.make_printable();
     }
 }
 impl Sent for proto::EtcdProcess {
@@ -41,6 +52,7 @@ impl Sent for proto::EtcdProcess {
         self.arguments.make_printable();
         self.environment.make_printable();
         self.environment_files.make_printable();
+        self.dependents.make_printable();
     }
 }
 impl Sent for proto::IssuerFact {
@@ -89,6 +101,7 @@ impl Sent for proto::UnitFact {
         self.user.make_printable();
         self.reason.make_printable();
         self.runs_as.make_printable();
+        self.setup_error.make_printable();
     }
 }
 impl Sent for proto::CertificateFact {

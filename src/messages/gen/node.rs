@@ -84,6 +84,8 @@ pub mod failure {
         BrokenFile = 24,
         /// The CA on this host stands by: another node signs.
         Standby = 25,
+        /// systemd could not set up the process of a service, so its program never ran.
+        UnitSetupFailed = 26,
     }
     impl Kind {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -118,6 +120,7 @@ pub mod failure {
                 Self::Killed => "KILLED",
                 Self::BrokenFile => "BROKEN_FILE",
                 Self::Standby => "STANDBY",
+                Self::UnitSetupFailed => "UNIT_SETUP_FAILED",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -149,6 +152,7 @@ pub mod failure {
                 "KILLED" => Some(Self::Killed),
                 "BROKEN_FILE" => Some(Self::BrokenFile),
                 "STANDBY" => Some(Self::Standby),
+                "UNIT_SETUP_FAILED" => Some(Self::UnitSetupFailed),
                 _ => None,
             }
         }
@@ -204,6 +208,24 @@ pub struct ObserveRequest {
     /// Ports as "address:port" whose TLS certificate is wanted.
     #[prost(string, repeated, tag = "17")]
     pub shown: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Host names that this host must be able to resolve.
+    #[prost(string, repeated, tag = "18")]
+    pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Members whose addresses no other service may use.
+    #[prost(message, repeated, tag = "19")]
+    pub listeners: ::prost::alloc::vec::Vec<ListenerQuery>,
+}
+/// Where a member listens.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListenerQuery {
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub unit: ::prost::alloc::string::String,
+    /// Each as "address:port".
+    #[prost(string, repeated, tag = "3")]
+    pub addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -333,6 +355,31 @@ pub struct ObserveResponse {
     /// Services that run a step-ca, ours or not.
     #[prost(string, repeated, tag = "31")]
     pub ca_units: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Dials that were connected.
+    #[prost(string, repeated, tag = "32")]
+    pub accepted: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Dials that were refused: nothing listens there, or a firewall rejects them.
+    #[prost(string, repeated, tag = "33")]
+    pub refused: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Requested names that do not resolve on this host, sorted.
+    #[prost(string, repeated, tag = "34")]
+    pub unresolved: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, repeated, tag = "35")]
+    pub port_conflicts: ::prost::alloc::vec::Vec<PortConflict>,
+}
+/// Another service that uses the addresses of a member, or will at boot.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PortConflict {
+    /// Owner of the member, as in the query.
+    #[prost(string, tag = "1")]
+    pub owner: ::prost::alloc::string::String,
+    /// Unit of the other service, or the name of its process if it has no unit.
+    #[prost(string, tag = "2")]
+    pub service: ::prost::alloc::string::String,
+    /// The address on which it listens now, as "address:port"; empty if it is only enabled.
+    #[prost(string, tag = "3")]
+    pub held_address: ::prost::alloc::string::String,
 }
 /// An etcd that runs, as the kernel knows it.
 #[allow(clippy::all)]
@@ -367,6 +414,12 @@ pub struct EtcdProcess {
     /// Its service starts at boot.
     #[prost(bool, tag = "10")]
     pub is_enabled: bool,
+    /// Loaded units that systemd stops together with its service, each with the directive that says so.
+    #[prost(map = "string, string", tag = "11")]
+    pub dependents: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -552,6 +605,9 @@ pub struct UnitFact {
     /// User of the main process; empty if not running.
     #[prost(string, tag = "19")]
     pub runs_as: ::prost::alloc::string::String,
+    /// Why systemd could not set up its process; empty if it could. Only for units in `reasons`.
+    #[prost(string, tag = "20")]
+    pub setup_error: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

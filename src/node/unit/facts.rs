@@ -111,6 +111,7 @@ fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
         user: text("User"),
         runs_as: String::new(),
         reason: String::new(),
+        setup_error: String::new(),
     }
 }
 
