@@ -216,6 +216,13 @@ pub struct UnitFact {
     /// What its log says last of why it is not up. Never kept: it changes by itself.
     #[serde(skip)]
     pub reason: String,
+    /// Why systemd could not set up its process. Only observed together with `reason`, and never stored.
+    #[serde(skip)]
+    pub setup_error: String,
+    /// It is an active timer that will never fire again. A timer whose service is running does not count, although systemd
+    /// shows no next run for it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_elapsed: bool,
 }
 
 impl UnitFact {
@@ -225,6 +232,14 @@ impl UnitFact {
             self.active_state.as_str(),
             "active" | "activating" | "reloading"
         )
+    }
+
+    /// Why a timer will not fire even if it is started, as the predicate of a sentence.
+    pub(crate) fn timer_fault(&self) -> Option<String> {
+        if self.load_state != "loaded" {
+            return Some(format!("is not loaded ({})", self.load_state));
+        }
+        self.is_elapsed.then(|| "has no next run".to_owned())
     }
 
     /// Whether it will be started at boot.

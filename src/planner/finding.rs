@@ -3,7 +3,7 @@
 
 use crate::{
     access::{PUBLIC, shut},
-    facts::{Fact, HostFacts},
+    facts::{Fact, HostFacts, UnitFact},
     name::NodeKey,
     observed::Observed,
     on_hosts::{OnHosts, View},
@@ -100,10 +100,38 @@ pub(crate) fn of_files(
     }
     for unit in units {
         let fact = host.units.get(unit);
-        if !fact.is_some_and(|fact| fact.is_enabled() && fact.is_up()) {
+        if let Some(fault) = fact.and_then(UnitFact::timer_fault) {
+            found.push(format!("{unit} {fault}"));
+        } else if !fact.is_some_and(|fact| fact.is_enabled() && fact.is_up()) {
             let state = fact.map_or("missing", |fact| &fact.active_state);
             found.push(format!("{unit} is {state}, or does not start at boot"));
         }
     }
     found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{bare, running};
+
+    #[test]
+    fn an_active_timer_that_cannot_fire_is_drift() {
+        let drift = |load_state: &str, is_elapsed| {
+            let timer = UnitFact {
+                load_state: load_state.to_owned(),
+                is_elapsed,
+                ..running()
+            };
+            let mut host = bare();
+            host.units.insert("a.timer".to_owned(), timer);
+            of_files(&host, &[], &[], &["a.timer".to_owned()]).concat()
+        };
+        assert_eq!(drift("loaded", false), "");
+        assert_eq!(drift("loaded", true), "a.timer has no next run");
+        assert_eq!(
+            drift("bad-setting", false),
+            "a.timer is not loaded (bad-setting)"
+        );
+    }
 }

@@ -154,6 +154,8 @@ fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
         user: fact.user,
         runs_as: fact.runs_as,
         reason: fact.reason,
+        setup_error: fact.setup_error,
+        is_elapsed: fact.sub_state == "elapsed",
     };
     (fact.name, unit)
 }

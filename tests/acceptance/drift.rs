@@ -4,6 +4,8 @@ use lab::{Host, HostSpec, Release};
 use serde_json::json;
 use tests::{Outcome, Run, Site, cluster::until};
 
+mod units;
+
 const CLUSTER: &str = "etcd_cluster.demo";
 
 /// One thing that somebody does on the second host, and what the plan must say of it.

@@ -19,7 +19,7 @@ for role in peer server client; do
   command=$(sed -n 's/^ExecStart=//p' /etc/systemd/system/$stem.service)
   printf '[Service]\nExecStart=\nExecStart=%s --force\n' "$command" \
     > /run/systemd/system/$stem.service.d/at-once.conf
-  printf '[Timer]\nOnCalendar=\nOnActiveSec=100ms\nRandomizedDelaySec=0\nAccuracySec=1ms\n' \
+  printf '[Timer]\nOnCalendar=\nOnActiveSec=100ms\nOnActiveSec=1h\nRandomizedDelaySec=0\nAccuracySec=1ms\n' \
     > /run/systemd/system/$stem.timer.d/at-once.conf
 done
 systemctl daemon-reload

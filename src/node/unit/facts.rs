@@ -39,6 +39,13 @@ pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
     Ok(names.iter().map(fact).collect())
 }
 
+/// The lines `Name=value` of some properties of one unit, for questions that are too rare for [`facts`].
+pub(crate) fn properties(unit: &str, names: &str) -> Result<String, Failed> {
+    check_name(unit)?;
+    let names = format!("--property={names}");
+    program::run("systemctl", &["show", "--no-pager", &names, "--", unit])
+}
+
 /// The block of `systemctl show` for each unit.
 fn show(names: &[String]) -> Result<BTreeMap<String, String>, Failed> {
     let names: BTreeSet<String> = names.iter().cloned().collect();

@@ -40,6 +40,16 @@ pub(super) fn telling(log: &str) -> String {
     distinct(plain.map(str::to_owned).collect(), LAST)
 }
 
+/// What systemd logged when it could not set up a process: the failed operation, then the step.
+pub(super) fn setup_failure(log: &str) -> String {
+    let lines: Vec<&str> = log.lines().collect();
+    let step = lines
+        .iter()
+        .rposition(|line| line.contains("Failed at step "));
+    step.map(|step| lines[step.saturating_sub(1)..=step].join("\n"))
+        .unwrap_or_default()
+}
+
 /// The last lines that differ, at most so many.
 fn distinct(lines: Vec<String>, most: usize) -> String {
     let mut last: Vec<String> = Vec::new();

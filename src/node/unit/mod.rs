@@ -3,6 +3,7 @@
 //! D-Bus would need a client larger than this helper's own code, for the same answers.
 
 mod batch;
+mod cause;
 mod facts;
 pub(crate) mod file;
 mod log;
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 use crate::{
     failure::Failed,
-    ledger::{ItemKind, Ledger, SharedKind},
+    ledger::{ItemKind, Ledger, SharedKind, has_extension},
     program,
     proto::{
         ControlUnitRequest, ControlUnitResponse, Outcome, UnitFact, control_unit_request::Verb,
@@ -107,6 +108,13 @@ pub(crate) fn is_up(fact: &UnitFact) -> bool {
     ) || fact.main_pid != 0
 }
 
+/// Whether a unit is a timer that will not fire, even if it is active. While its service runs, a timer has no next run either,
+/// but its state is "running".
+fn is_broken_timer(fact: &UnitFact) -> bool {
+    has_extension(&fact.name, "timer")
+        && (fact.sub_state == "elapsed" || fact.load_state != "loaded")
+}
+
 /// Whether a verb would change anything.
 fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
     let is_active = before.active_state == "active";
@@ -117,6 +125,7 @@ fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
     // Other words, such as "static", are of units that cannot be enabled.
     let is_enabled = before.unit_file_state == "enabled";
     match verb {
+        Verb::Start if is_broken_timer(before) => true,
         Verb::Start => !(is_active || (no_block && starts)),
         Verb::Stop => is_up(before),
         Verb::Enable => !is_enabled,
@@ -143,12 +152,18 @@ pub(crate) fn order(
     if !is_needed(verb, no_block, &before) {
         return Ok(Outcome::NotNeeded);
     }
+    let starts = matches!(verb, Verb::Start | Verb::Restart);
+    // An operator may have fixed a drop-in. systemd tracks that only for units that it could load.
+    if starts && (before.needs_reload || before.load_state != "loaded") {
+        reload()?;
+    }
     if forgets_failures(verb, &before) {
         // A unit that was started too often is not started again before this. Between two of its crashes
         // it is "activating", and nothing says how near it is to its limit.
         program::run("systemctl", &["reset-failed", "--", unit])?;
     }
     let words: &[&str] = match verb {
+        Verb::Start if is_broken_timer(&before) => &["restart"],
         Verb::Start => &["start"],
         Verb::Stop => &["stop"],
         Verb::Restart => &["restart"],
@@ -163,6 +178,12 @@ pub(crate) fn order(
     }
     arguments.extend(["--", unit]);
     program::run_with("systemctl", &arguments, &[], limit).map_err(|failed| {
+        if let Some(message) = starts.then(|| cause::setup_error(unit)).flatten() {
+            return Failed::new(Kind::UnitSetupFailed, unit, message).output(&log::setup_failure(&journal(unit))).hint(format!(
+                "Correct the setting that `systemctl cat {unit}` shows on the host, and apply again. The program \
+                 never ran, so its data is not the cause."
+            ));
+        }
         let kind = match failed.0.kind() {
             Kind::Deadline => Kind::Deadline,
             _ => Kind::UnitFailed,
@@ -179,7 +200,22 @@ pub(crate) fn order(
             .hint(format!("Look with `journalctl -u {unit}` on the host."))
             .output(&output.join("\n"))
     })?;
+    if starts && !no_block && has_extension(unit, "timer") {
+        check_scheduled(&one(unit)?)?;
+    }
     Ok(Outcome::Updated)
+}
+
+/// Starting a timer succeeds even if it has no date in the future.
+fn check_scheduled(timer: &UnitFact) -> Result<(), Failed> {
+    if !is_broken_timer(timer) {
+        return Ok(());
+    }
+    let name = &timer.name;
+    let message = format!("timer {name} has no next run{}", cause::drop_ins(timer));
+    Err(Failed::new(Kind::UnitFailed, name, message).hint(format!(
+        "Correct the schedule that `systemctl cat {name}` shows on the host, and apply again."
+    )))
 }
 
 /// Why units that should run do not, as far as their logs tell.
@@ -187,18 +223,21 @@ pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
     for fact in facts {
         let is_down = matches!(fact.active_state.as_str(), "activating" | "failed");
         if is_down && names.contains(&fact.name) {
-            fact.reason = tail(&fact.name);
+            let setup_error = cause::setup_error(&fact.name);
+            fact.reason = setup_error.clone().unwrap_or_else(|| tail(&fact.name));
+            fact.setup_error = setup_error.unwrap_or_default();
         }
     }
 }
 
 /// What the log of a unit says last; nothing where there is no journal.
 fn tail(unit: &str) -> String {
-    let log = program::run(
-        "journalctl",
-        &["--unit", unit, "--no-pager", "--lines=200", "--output=cat"],
-    );
-    log::telling(&log.unwrap_or_default())
+    log::telling(&journal(unit))
+}
+
+fn journal(unit: &str) -> String {
+    let arguments = ["--unit", unit, "--no-pager", "--lines=200", "--output=cat"];
+    program::run("journalctl", &arguments).unwrap_or_default()
 }
 
 /// Makes systemd read unit files again.
@@ -279,6 +318,25 @@ mod tests {
                 forgets,
                 "{verb:?} {active_state}"
             );
+        }
+    }
+
+    #[test]
+    fn a_timer_is_restarted_only_if_it_cannot_fire() {
+        for (load_state, sub_state, is_broken) in [
+            ("loaded", "waiting", false),
+            ("loaded", "running", false),
+            ("loaded", "elapsed", true),
+            ("bad-setting", "waiting", true),
+        ] {
+            let timer = UnitFact {
+                name: "a.timer".to_owned(),
+                load_state: load_state.to_owned(),
+                sub_state: sub_state.to_owned(),
+                ..fact("active", "enabled")
+            };
+            assert_eq!(is_needed(Verb::Start, false, &timer), is_broken);
+            assert_eq!(check_scheduled(&timer).is_err(), is_broken);
         }
     }
 

@@ -151,7 +151,12 @@ pub(super) fn enabled(
             };
             found.push(drift(format!("unit {name} is {state}"), Remedy::Enable));
         }
-        if *name != unit && !fact.is_up() {
+        if *name == unit {
+            continue;
+        }
+        if let Some(fault) = fact.timer_fault() {
+            found.push(drift(format!("timer {name} {fault}"), Remedy::Enable));
+        } else if !fact.is_up() {
             found.push(drift(format!("timer {name} is stopped"), Remedy::Enable));
         }
     }

@@ -158,6 +158,18 @@ impl ClusterWork<'_> {
         let look = |key: &_| observe::doubts(self.desired, key);
         let (facts, _) = self.hosts.observe_all(&self.owner(), LOOK, look).await;
         let observed = Observed::of(facts);
+        let unit = names::unit(&self.desired.name, key);
+        let unit_fact = observed.host(key).and_then(|host| host.units.get(&unit));
+        if let Some(fact) = unit_fact.filter(|fact| !fact.setup_error.is_empty()) {
+            *held(&self.waiting) = None;
+            let host = &self.hosts.target(key).host;
+            return HostError::Refused {
+                why: format!("{}; {lacks}", fact.setup_error),
+                hint: format!(
+                    "correct the setting that `systemctl cat {unit}` shows on {host}, and apply again."
+                ),
+            };
+        }
         let cut_off = cluster::cut_off(self.desired, &observed, &[key]);
         if cut_off.is_empty() && !is_over {
             return HostError::NotYet(lacks);
@@ -169,8 +181,6 @@ impl ClusterWork<'_> {
                 hint: cluster::way_to_peers(self.desired),
             };
         }
-        let unit = names::unit(&self.desired.name, key);
-        let unit_fact = observed.host(key).and_then(|host| host.units.get(&unit));
         let reason = unit_fact.map_or("", |unit| &unit.reason);
         let says = match reason {
             "" => String::new(),
