@@ -1,6 +1,11 @@
 //! The listener on a port, by the kernel's tables.
 
-use std::{cell::LazyCell, collections::HashMap, fs};
+use std::{
+    cell::LazyCell,
+    collections::HashMap,
+    fs,
+    net::{IpAddr, SocketAddr},
+};
 
 use crate::{
     ledger::{Ledger, has_extension},
@@ -14,11 +19,9 @@ const LISTEN: &str = "0A";
 /// all sockets and open files of the host, which a refresh must not pay for each cluster.
 pub(crate) fn facts(wanted: &[u32], ledger: &Ledger, askers: &[String]) -> Vec<PortFact> {
     let sockets = LazyCell::new(|| {
-        let mut sockets = HashMap::new();
-        for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
-            sockets.extend(listeners(&fs::read_to_string(table).unwrap_or_default()));
-        }
-        sockets
+        let all = all_listeners().into_iter();
+        all.map(|(address, socket)| (u32::from(address.port()), socket))
+            .collect::<HashMap<_, _>>()
     });
     let facts = wanted.iter().map(|port| {
         let claimed_by = ledger
@@ -44,18 +47,43 @@ pub(crate) fn facts(wanted: &[u32], ledger: &Ledger, askers: &[String]) -> Vec<P
     facts.collect()
 }
 
-/// Sockets that listen, as /proc/PID/fd names them, by port.
-fn listeners(table: &str) -> impl Iterator<Item = (u32, String)> {
+/// Sockets that listen, each with its address.
+pub(crate) fn all_listeners() -> Vec<(SocketAddr, String)> {
+    let mut sockets = Vec::new();
+    for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
+        sockets.extend(listeners(&fs::read_to_string(table).unwrap_or_default()));
+    }
+    sockets
+}
+
+/// The kernel prints an address as 32-bit words in host byte order.
+fn address(text: &str) -> Option<SocketAddr> {
+    let (words, port) = text.split_once(':')?;
+    let mut bytes = Vec::new();
+    for start in (0..words.len()).step_by(8) {
+        let word = u32::from_str_radix(words.get(start..start + 8)?, 16).ok()?;
+        bytes.extend(word.to_ne_bytes());
+    }
+    let ip = match <[u8; 4]>::try_from(&bytes[..]) {
+        Ok(octets) => IpAddr::from(octets),
+        Err(_) => IpAddr::from(<[u8; 16]>::try_from(&bytes[..]).ok()?),
+    };
+    let port = u16::from_str_radix(port, 16).ok()?;
+    Some(SocketAddr::new(ip.to_canonical(), port))
+}
+
+/// The listening sockets of one table, as /proc/PID/fd names them.
+fn listeners(table: &str) -> impl Iterator<Item = (SocketAddr, String)> {
     table.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let (local, state, inode) = (fields.get(1)?, fields.get(3)?, fields.get(9)?);
-        let port = u32::from_str_radix(local.rsplit(':').next()?, 16).ok()?;
-        (*state == LISTEN).then(|| (port, format!("socket:[{inode}]")))
+        let local = address(local)?;
+        (*state == LISTEN).then(|| (local, format!("socket:[{inode}]")))
     })
 }
 
 /// Name and unit of the process that has a socket open.
-fn holder(socket: &str) -> (String, String) {
+pub(crate) fn holder(socket: &str) -> (String, String) {
     let Ok(processes) = fs::read_dir("/proc") else {
         return Default::default();
     };
@@ -94,7 +122,10 @@ mod tests {
             0: 0100007F:094B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0\n   \
             1: 0100007F:094C 0100007F:1234 01 00000000:00000000 00:00000000 00000000     0        0 4712 1 0\n";
         let found: Vec<_> = listeners(table).collect();
-        assert_eq!(found, [(2379, "socket:[4711]".to_owned())]);
+        let local = SocketAddr::from(([127, 0, 0, 1], 2379));
+        assert_eq!(found, [(local, "socket:[4711]".to_owned())]);
+        let ipv6 = address("00000000000000000000000001000000:094B");
+        assert_eq!(ipv6, "[::1]:2379".parse().ok());
     }
 
     #[test]

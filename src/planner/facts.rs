@@ -90,6 +90,18 @@ pub struct HostFacts {
     /// What other tools run for etcd: lines and scripts of cron, timers, renewers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<String>,
+    /// Other services that use the addresses of the member, or will at boot.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub port_conflicts: Vec<PortConflict>,
+}
+
+/// Another service that uses the addresses of a member, or will at boot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PortConflict {
+    /// Its unit, or the name of its process if it has no unit.
+    pub service: String,
+    /// The address on which it listens now; `None` if it is only enabled.
+    pub held_address: Option<String>,
 }
 
 /// An etcd that runs, as the kernel knows it.

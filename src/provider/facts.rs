@@ -9,7 +9,7 @@ use std::{
 use host::proto::{self, ObserveResponse, file_fact::Kind};
 use planner::facts::{
     AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, HostFacts, JournalFact,
-    MemberFact, OwnerFact, PortFact, Process, SpaceFact, UnitFact,
+    MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, UnitFact,
 };
 
 use crate::{root_certificate, session};
@@ -85,6 +85,15 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
         accounts: users().map(account).collect(),
         processes: response.processes.into_iter().map(process).collect(),
         jobs: response.jobs,
+        port_conflicts: response
+            .port_conflicts
+            .into_iter()
+            .filter(|conflict| conflict.owner == owner)
+            .map(|conflict| PortConflict {
+                service: conflict.service,
+                held_address: Some(conflict.held_address).filter(|address| !address.is_empty()),
+            })
+            .collect(),
     }
 }
 

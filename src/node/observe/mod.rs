@@ -1,6 +1,7 @@
 //! Facts about the host. Nothing here changes anything.
 
 mod ca;
+mod conflict;
 mod dial;
 mod etcd;
 mod file;
@@ -46,10 +47,14 @@ pub(crate) async fn observe(
     });
     let units = task::spawn_blocking({
         let (names, reasons) = (request.units.clone(), request.reasons.clone());
+        let (root, listeners) = (root.clone(), request.listeners.clone());
         move || {
             let mut facts = unit::facts(&names)?;
             unit::explain(&mut facts, &reasons);
-            Ok::<_, Failed>(facts)
+            let active = facts.iter().filter(|fact| fact.active_state == "active");
+            let active: Vec<String> = active.map(|fact| fact.name.clone()).collect();
+            let conflicts = conflict::all(&root, &listeners, &active)?;
+            Ok::<_, Failed>((facts, conflicts))
         }
     });
     let local = task::spawn_blocking({
@@ -68,7 +73,7 @@ pub(crate) async fn observe(
     let (host, timer_helper_version) = host.map_err(|error| panicked(&error))?;
     response.host = Some(host);
     response.timer_helper_version = timer_helper_version;
-    response.units = units.map_err(|error| panicked(&error))??;
+    (response.units, response.port_conflicts) = units.map_err(|error| panicked(&error))??;
     response.etcd = etcd;
     response.cut_off = cut_off;
     response.cas = cas.into_iter().collect::<Result<_, _>>()?;

@@ -22,7 +22,7 @@ use crate::{
 };
 
 use batch::Batch;
-pub(crate) use facts::facts;
+pub(crate) use facts::{facts, properties};
 
 /// Limit for a job that comes without one. Members have 90 s to stop.
 const USUAL: Duration = Duration::from_mins(2);

@@ -8,7 +8,7 @@ use super::{
     loopback, names,
     observed::Observed,
     place::{clone, is_clone},
-    reach,
+    port_conflict, reach,
     readdress::staying,
     remains::is_remains,
     trust::check_root,
@@ -77,6 +77,7 @@ pub(super) fn admit(
         if desired.trust != Trust::Kept {
             check_ports(desired, key, node, host, problems);
             check_foreign(desired, key, node, host, problems);
+            port_conflict::refuse_enabled(desired, observed, key, None, problems);
         }
         check_root(desired, key, node, host, problems);
     }

@@ -1,8 +1,8 @@
 //! Drift in sentences.
 
 use super::{
-    desired::Desired, findings, impasse::split, names, observed::Observed, place, role::Role,
-    takeover,
+    desired::Desired, findings, impasse::split, names, observed::Observed, place, port_conflict,
+    role::Role, takeover,
 };
 use crate::renewal::unrenewable;
 
@@ -20,6 +20,7 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
         sentences.sort();
         return sentences;
     }
+    sentences.extend(port_conflict::drift(desired, observed));
     for (key, found) in findings::all(desired, observed) {
         let found = found.into_iter().map(|finding| finding.sentence);
         let unrenewable = observed.host(key).into_iter().flat_map(|host| {

@@ -5,13 +5,14 @@ use super::{
     membership::{called, is_of_node},
     names,
     observed::Observed,
+    port_conflict,
     safety::quorum,
 };
 use crate::{facts::EtcdFact, name::NodeKey};
 
 /// Why no step may be taken, with the way out.
 pub(super) fn impasse(desired: &Desired, observed: &Observed) -> Option<String> {
-    [split, outnumbered, outvoted]
+    [port_conflict::blocker, split, outnumbered, outvoted]
         .iter()
         .find_map(|check| check(desired, observed))
 }

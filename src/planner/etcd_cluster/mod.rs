@@ -41,6 +41,7 @@ mod permission;
 mod pins;
 mod place;
 mod plan;
+mod port_conflict;
 mod quota;
 mod reach;
 mod readdress;

@@ -9,16 +9,35 @@ use super::{
     origin::Origin,
 };
 use crate::{
-    facts::{EtcdFact, Fact, MemberFact},
+    facts::{EtcdFact, Fact, MemberFact, PortConflict},
     name::{Name, NodeKey},
 };
 
 pub use crate::observed::Observed;
 
 impl Observed {
-    /// What the member of a node answers, if it answers.
+    /// What the member of a node answers, if it answers. The answer of another service on its port does not count.
     pub fn member(&self, key: &NodeKey) -> Option<&EtcdFact> {
-        self.host(key)?.etcd.as_ref().filter(|etcd| etcd.reachable)
+        let etcd = self.host(key)?.etcd.as_ref();
+        etcd.filter(|etcd| etcd.reachable && self.port_holder(key).is_none())
+    }
+
+    /// Other services that compete for the ports of a member, once a unit of this provider is to run it.
+    pub(super) fn port_conflicts(&self, key: &NodeKey) -> &[PortConflict] {
+        let is_ours = || {
+            self.manifest(key)
+                .is_some_and(|manifest| manifest.origin.is_none())
+        };
+        match self.host(key) {
+            Some(host) if !host.port_conflicts.is_empty() && is_ours() => &host.port_conflicts,
+            _ => &[],
+        }
+    }
+
+    /// The one among them that listens now.
+    pub(crate) fn port_holder(&self, key: &NodeKey) -> Option<&PortConflict> {
+        let mut conflicts = self.port_conflicts(key).iter();
+        conflicts.find(|conflict| conflict.held_address.is_some())
     }
 
     /// Whether the host of a node was seen, and has the data of its member.

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{desired::Desired, impasse::split, membership, names, observed::Observed};
+use super::{
+    desired::Desired, impasse::split, membership, names, observed::Observed, port_conflict,
+};
 use crate::{drop_in, facts::Fact, name::NodeKey};
 
 /// `ready`, or how many members are healthy and what is wrong.
@@ -72,6 +74,12 @@ pub(crate) fn raiser(desired: &Desired, observed: &Observed, id: u64) -> String 
 
 pub(crate) fn why_not_healthy(desired: &Desired, observed: &Observed, key: &NodeKey) -> String {
     let called = desired.called(key);
+    if let Some(holder) = observed.port_holder(key) {
+        return format!(
+            "{called}: {}",
+            port_conflict::describe(desired, key, holder)
+        );
+    }
     match observed.hosts.get(key) {
         None => format!("{called} was not looked at"),
         Some(Fact::Unknown(why)) => format!("{called} is unreachable: {why}"),

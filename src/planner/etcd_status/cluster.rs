@@ -204,8 +204,24 @@ impl Cluster {
                 .into_iter()
                 .map(|found| Problem::new(Health::Warning, found.summary)),
         );
-        let drift = self.drift.iter().cloned();
-        problems.extend(drift.map(|sentence| Problem::new(severity(&sentence), sentence)));
+        // Clients of such a node reach another database.
+        let displaced = desired
+            .nodes
+            .keys()
+            .filter(|key| seen.port_holder(key).is_some());
+        let displaced: Vec<String> = displaced
+            .map(|key| why_not_healthy(desired, seen, key))
+            .collect();
+        let drift = self
+            .drift
+            .iter()
+            .filter(|sentence| !displaced.contains(sentence));
+        problems.extend(drift.map(|sentence| Problem::new(severity(sentence), sentence)));
+        problems.extend(
+            displaced
+                .iter()
+                .map(|sentence| Problem::new(Health::Critical, sentence)),
+        );
         problems
     }
 

@@ -1,9 +1,10 @@
 //! What is looked at on the host of a member.
 
-use std::time::Duration;
+use std::{net::SocketAddr, time::Duration};
 
-use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ObserveRequest};
+use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest};
 use planner::{
+    address,
     etcd_cluster::{
         Desired, Observed, Phase, Reach, Role, Trust, added, admitted, defragmentation_units,
         files, kept_stem, names, peer_ports, without_data,
@@ -227,6 +228,23 @@ pub(super) fn data(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     .collect()
 }
 
+/// Where the member of a node listens for clients and peers.
+fn listeners(desired: &Desired, key: &NodeKey) -> ListenerQuery {
+    let own = desired.nodes[key].address;
+    let addresses = [
+        (own, desired.client_port),
+        (address::loopback(own), desired.client_port),
+        (own, desired.peer_port),
+    ];
+    ListenerQuery {
+        owner: names::owner(&desired.name),
+        unit: names::unit(&desired.name, key),
+        addresses: addresses
+            .map(|address| SocketAddr::from(address).to_string())
+            .into(),
+    }
+}
+
 /// Everything that drift, plan and status are made of.
 pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let plain = |path: String| FileQuery {
@@ -311,6 +329,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     };
     ObserveRequest {
         dials,
+        listeners: vec![listeners(desired, key)],
         files: queries,
         peers: others.map(|(_, node)| node.address.to_string()).collect(),
         units: std::iter::once(names::unit(&desired.name, key))

@@ -350,6 +350,7 @@ fn merged(parts: &[Part]) -> ObserveRequest {
         issuers,
         dials,
         reasons,
+        listeners,
         ..
     } in parts.iter().map(|part| part.request.clone())
     {
@@ -373,6 +374,7 @@ fn merged(parts: &[Part]) -> ObserveRequest {
         add(&mut whole.issuers, issuers);
         add(&mut whole.dials, dials);
         add(&mut whole.reasons, reasons);
+        add(&mut whole.listeners, listeners);
     }
     whole
 }

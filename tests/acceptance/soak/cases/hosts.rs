@@ -56,7 +56,7 @@ fn an_etcd_that_was_started_by_hand_has_the_ports(scene: &Scene) -> Outcome {
         1,
         "systemd-run -u stray -p Type=notify env -u ETCD_CONFIG_FILE /opt/bin/etcd-3.5.35",
     )?;
-    scene.refuses("", &["address already in use"])?;
+    scene.refuses("", &["stray.service listens on 127.0.0.1:2379"])?;
     scene.on(1, "systemctl stop stray")?;
     scene.converges("")
 }

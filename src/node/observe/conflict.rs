@@ -1,0 +1,207 @@
+//! Other services that use the addresses of a member, or will at the next boot.
+//!
+//! The answer on a port does not identify a member: an etcd that the previous tool starts with an empty data directory has the
+//! same certificates, and derives the same cluster ID and member ID.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use crate::{
+    bounded,
+    failure::Failed,
+    ledger::{Ledger, Standing, has_extension},
+    port,
+    proto::{ListenerQuery, PortConflict},
+    root::Root,
+    unit::{self, file},
+};
+
+/// Options of etcd that open a port, and the port on localhost without them.
+const LISTEN_OPTIONS: [(&str, u16); 2] = [("listen-client-urls", 2379), ("listen-peer-urls", 2380)];
+
+/// The conflicts of each member. `active` are the units that systemd reports as active.
+pub(super) fn all(
+    root: &Root,
+    queries: &[ListenerQuery],
+    active: &[String],
+) -> Result<Vec<PortConflict>, Failed> {
+    if queries.is_empty() {
+        return Ok(Vec::new());
+    }
+    let enabled = enabled_etcd(root)?;
+    let mut conflicts = Vec::new();
+    for query in queries {
+        let addresses = query.addresses.iter();
+        let own: Vec<SocketAddr> = addresses.filter_map(|text| text.parse().ok()).collect();
+        let collides = |other: &SocketAddr| own.iter().any(|own| overlaps(*own, *other));
+        let conflict = |service, held_address| PortConflict {
+            owner: query.owner.clone(),
+            service,
+            held_address,
+        };
+        // A member is active only after it has bound its ports, which spares a search through all open files.
+        let holder = if active.contains(&query.unit) {
+            None
+        } else {
+            let listeners = port::all_listeners().into_iter();
+            let mut listeners: Vec<_> =
+                listeners.filter(|(address, _)| collides(address)).collect();
+            listeners.sort();
+            listeners.into_iter().find_map(|(address, socket)| {
+                let (process, unit) = port::holder(&socket);
+                let service = if unit.is_empty() { process } else { unit };
+                (!service.is_empty() && service != query.unit)
+                    .then(|| conflict(service, address.to_string()))
+            })
+        };
+        for (unit, addresses) in &enabled {
+            let is_holder = holder
+                .as_ref()
+                .is_some_and(|holder| holder.service == *unit);
+            if *unit != query.unit && !is_holder && addresses.iter().any(collides) {
+                conflicts.push(conflict(unit.clone(), String::new()));
+            }
+        }
+        conflicts.extend(holder);
+    }
+    Ok(conflicts)
+}
+
+fn overlaps(own: SocketAddr, other: SocketAddr) -> bool {
+    own.port() == other.port() && (other.ip().is_unspecified() || own.ip() == other.ip())
+}
+
+/// Enabled services that start an etcd server and are not in the ledger, each with the addresses that it would listen on.
+fn enabled_etcd(root: &Root) -> Result<Vec<(String, Vec<SocketAddr>)>, Failed> {
+    let ledger = Ledger::load(root)?;
+    let is_candidate = |unit: &String| {
+        let commands = || file::values(root, unit, "ExecStart");
+        has_extension(unit, "service")
+            && ledger.standing(&format!("/etc/systemd/system/{unit}"), "") == Standing::Unknown
+            && commands().iter().any(|command| starts_server(command))
+    };
+    let mut found = Vec::new();
+    for unit in file::enabled(root).into_iter().filter(is_candidate) {
+        // Unlike the unit file, these include drop-ins.
+        let shown = unit::properties(&unit, "ActiveState,ExecStart,Environment,EnvironmentFiles")?;
+        // A running etcd may have got its options from a script, so the defaults say nothing about it.
+        let is_running = shown.lines().any(|line| line == "ActiveState=active");
+        found.push((unit, listen_addresses(&settings(root, shown), !is_running)));
+    }
+    Ok(found)
+}
+
+/// Whether a command line runs etcd as a server, directly or through a wrapper such as a shell.
+fn starts_server(command: &str) -> bool {
+    let mut words = command.split([' ', '"', '\'']);
+    // As an argument, a path that ends in "etcd" is usually a data directory.
+    let is_direct = command
+        .split(' ')
+        .next()
+        .is_some_and(|first| first.ends_with("/etcd"));
+    words.any(|word| is_direct || word.ends_with("bin/etcd"))
+        && !words.any(|word| matches!(word, "grpc-proxy" | "gateway"))
+}
+
+/// The properties of a unit, followed by its environment files and its configuration file.
+fn settings(root: &Root, mut text: String) -> String {
+    for option in ["environmentfiles", "config-file"] {
+        let paths = values(&text, option).into_iter();
+        let paths = paths.filter(|path| path.starts_with('/'));
+        let files: Vec<String> = paths
+            .filter_map(|path| bounded::text(&root.at(path)))
+            .collect();
+        text = format!("{text}\n{}", files.join("\n"));
+    }
+    text
+}
+
+/// The values of an option, whether it is written as a flag, as a variable or in YAML.
+fn values<'a>(text: &'a str, option: &str) -> Vec<&'a str> {
+    let mut found = Vec::new();
+    for line in text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'))
+    {
+        let normalized = line.to_ascii_lowercase().replace('_', "-");
+        for (start, _) in normalized.match_indices(option) {
+            let mut words = line[start + option.len()..]
+                .trim_start_matches(['=', ':'])
+                .split([' ', '"', '\'']);
+            found.extend(words.find(|word| !word.is_empty()));
+        }
+    }
+    found
+}
+
+fn listen_addresses(settings: &str, assumes_defaults: bool) -> Vec<SocketAddr> {
+    let mut addresses = Vec::new();
+    for (option, default_port) in LISTEN_OPTIONS {
+        let lists = values(settings, option);
+        if lists.is_empty() && assumes_defaults {
+            addresses.push(SocketAddr::from((Ipv4Addr::LOCALHOST, default_port)));
+        }
+        let urls = lists.into_iter().flat_map(|list| list.split(','));
+        addresses.extend(urls.filter_map(|url| {
+            let authority = url.split_once("://")?.1.trim_end_matches('/');
+            let authority = authority.replace("localhost", "127.0.0.1");
+            authority.parse::<SocketAddr>().ok()
+        }));
+    }
+    addresses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_host::TestHost;
+
+    #[test]
+    fn recognizes_commands_that_start_a_server() {
+        for (command, is_server) in [
+            ("/usr/bin/etcd $DAEMON_ARGS", true),
+            ("/bin/bash -c \"GOMAXPROCS=2 /usr/local/bin/etcd\"", true),
+            ("/usr/bin/etcd grpc-proxy start", false),
+            ("/usr/bin/etcdctl snapshot save /var/backups/etcd", false),
+            ("/usr/bin/chown -R etcd /var/lib/etcd", false),
+        ] {
+            assert_eq!(starts_server(command), is_server, "{command}");
+        }
+    }
+
+    #[test]
+    fn reads_listen_addresses_from_flags_variables_and_files() {
+        let host = TestHost::new();
+        host.write(
+            "/etc/a.env",
+            "#ETCD_LISTEN_PEER_URLS=http://0.0.0.0:1\nETCD_CONFIG_FILE=\"/etc/a.yaml\"\n",
+        );
+        host.write(
+            "/etc/a.yaml",
+            "listen-client-urls: 'https://10.0.0.1:4001,http://localhost:4002'\n",
+        );
+        let addresses = |shown: &str, assumes_defaults| {
+            let settings = settings(host.root(), shown.to_owned());
+            format!("{:?}", listen_addresses(&settings, assumes_defaults))
+        };
+        assert_eq!(
+            addresses("EnvironmentFiles=/etc/a.env (ignore_errors=no)", true),
+            "[10.0.0.1:4001, 127.0.0.1:4002, 127.0.0.1:2380]"
+        );
+        let flags =
+            "ExecStart={ argv[]=/usr/bin/etcd --listen-peer-urls https://[::]:7001 ; pid=0 }";
+        assert_eq!(addresses(flags, false), "[[::]:7001]");
+    }
+
+    #[test]
+    fn a_listener_on_another_address_is_no_conflict() {
+        let own = SocketAddr::from(([10, 0, 0, 1], 2379));
+        for (other, conflicts) in [
+            ("10.0.0.1:2379", true),
+            ("[::]:2379", true),
+            ("10.0.0.2:2379", false),
+            ("0.0.0.0:2380", false),
+        ] {
+            assert_eq!(overlaps(own, other.parse().expect("an address")), conflicts);
+        }
+    }
+}
