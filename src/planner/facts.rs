@@ -123,6 +123,8 @@ pub struct Process {
     pub environment_files: Vec<String>,
     /// Its service starts at boot.
     pub is_enabled: bool,
+    /// Units that systemd stops together with its service, each with the directive that says so.
+    pub dependents: BTreeMap<String, String>,
 }
 
 /// A user of the host.

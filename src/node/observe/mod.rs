@@ -99,7 +99,7 @@ fn panicked(error: &JoinError) -> Failed {
 fn look(root: &Root, request: &ObserveRequest, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
     let is_wanted = |name: &String| request.whole_ledger || request.owners.contains(name);
     let others = if request.strangers {
-        stranger::all(root, ledger)
+        stranger::all(root, ledger)?
     } else {
         ObserveResponse::default()
     };

@@ -10,7 +10,8 @@ use std::{
 
 use crate::{
     account, bounded,
-    ledger::Ledger,
+    failure::Failed,
+    ledger::{Ledger, Standing},
     other_jobs,
     port::unit_of,
     proto::{EtcdProcess, ObserveResponse},
@@ -19,7 +20,7 @@ use crate::{
 };
 
 /// Members, CAs and jobs.
-pub(super) fn all(root: &Root, ledger: &Ledger) -> ObserveResponse {
+pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
     let (mut processes, enabled) = (processes(root), file::enabled(root));
     for process in &mut processes {
         process.is_enabled = enabled.contains(&process.unit);
@@ -27,11 +28,16 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> ObserveResponse {
         process
             .environment_files
             .retain(|path| root.at(path).exists());
+        let path = format!("/etc/systemd/system/{}", process.unit);
+        let is_unmanaged = ledger.standing(&path, "") == Standing::Unknown;
+        if is_unmanaged && !process.is_contained && !process.unit.is_empty() {
+            process.dependents = unit::dependents(&process.unit)?;
+        }
     }
     let units = file::named(root, "etcd").into_iter();
     let idle = units.filter(|unit| processes.iter().all(|process| process.unit != *unit));
     let cas = file::named(root, "step").into_iter();
-    ObserveResponse {
+    Ok(ObserveResponse {
         stopped: idle.filter_map(|unit| stopped(root, unit)).collect(),
         ca_units: cas
             .filter(|unit| file::command(root, unit, "step-ca").is_some())
@@ -39,7 +45,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> ObserveResponse {
         jobs: other_jobs::names(root, ledger),
         processes,
         ..ObserveResponse::default()
-    }
+    })
 }
 
 /// The etcd that a service would start.
@@ -212,7 +218,7 @@ mod tests {
         .expect("linked");
         let root = host.root().clone();
         let found = crate::program::on_a_thread(move || {
-            all(&root, &Ledger::load(&root).expect("a ledger"))
+            all(&root, &Ledger::load(&root).expect("a ledger")).expect("observed")
         });
         assert_eq!(found.ca_units, ["step-ca.service"]);
         let [member] = &found.stopped[..] else {

@@ -4,6 +4,7 @@
 
 mod batch;
 mod cause;
+mod dependents;
 mod facts;
 pub(crate) mod file;
 mod log;
@@ -22,6 +23,7 @@ use crate::{
 };
 
 use batch::Batch;
+pub(crate) use dependents::dependents;
 pub(crate) use facts::{facts, properties};
 
 /// Limit for a job that comes without one. Members have 90 s to stop.

@@ -21,6 +21,9 @@ use crate::{
 /// Asks each by its own certificate how it is, and of which cluster.
 pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View) {
     let desired = &target.desired;
+    if stage == Stage::PlanChange {
+        return add_processes(&target.hosts, view).await;
+    }
     let is_creation = matches!(stage, Stage::PlanCreation | Stage::Creation);
     if !is_creation || desired.trust != Trust::Kept {
         return;
@@ -59,6 +62,34 @@ pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View)
         };
         if let Some(Fact::Known(host)) = view.seen.hosts.get_mut(key) {
             host.etcd = etcd;
+        }
+    }
+}
+
+/// Limit for listing the processes of a host.
+const LIMIT: Duration = Duration::from_secs(20);
+
+/// Adds the processes of members that are about to converge, which a refresh does not store. The apply checks a host again
+/// that does not answer now.
+async fn add_processes(hosts: &Hosts, view: &mut View) {
+    if !view.wanted.adoption.converges {
+        return;
+    }
+    let pending = hosts.keys().filter(|key| view.seen.origin(key).is_some());
+    let queries = pending.map(|key| async move {
+        let request = ObserveRequest {
+            strangers: true,
+            ..ObserveRequest::default()
+        };
+        (
+            key,
+            tokio::time::timeout(LIMIT, hosts.observe(key, request)).await,
+        )
+    });
+    for (key, answer) in join_all(queries).await {
+        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (answer, view.seen.hosts.get_mut(key))
+        {
+            host.processes = from_response(response, "").processes;
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::{
         names,
         observed::Observed,
         origin::Origin,
+        port_conflict,
         quota::mebibytes,
         refusal::Refusal,
         role::Role,
@@ -21,7 +22,7 @@ use crate::{
     version,
 };
 
-use super::{find::BY_SNAPSHOT, report::report};
+use super::{dependents, find::BY_SNAPSHOT, report::report};
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
@@ -80,6 +81,9 @@ pub(in crate::etcd_cluster) fn check(
     if !problems.has_errors() {
         whole(desired, observed, problems);
     }
+    if !problems.has_errors() && desired.adoption.converges {
+        check_side_effects(desired, observed, problems);
+    }
     if !problems.has_errors() {
         report(desired, observed, problems);
     }
@@ -133,7 +137,7 @@ pub(in crate::etcd_cluster) fn check_change(
         let Some((host, origin)) = observed.host(key).zip(observed.origin(key)) else {
             continue;
         };
-        // Only an apply sees processes.
+        // A host that did not answer during the plan has no list of processes.
         let refusal = Origin::find(wanted, key, host)
             .err()
             .filter(|_| !host.processes.is_empty());
@@ -143,6 +147,26 @@ pub(in crate::etcd_cluster) fn check_change(
         }
     }
     whole(wanted, observed, problems);
+    check_side_effects(wanted, observed, problems);
+}
+
+/// Refuses to converge members if neighbouring services or clients would be harmed.
+fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    for key in desired.nodes.keys() {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        let origin = match observed.manifest(key) {
+            Some(manifest) => manifest.origin,
+            None => Origin::find(desired, key, host).ok(),
+        };
+        let Some(origin) = origin else { continue };
+        port_conflict::refuse_enabled(desired, observed, key, Some(&origin.unit), problems);
+        let mut processes = host.processes.iter();
+        if let Some(process) = processes.find(|process| process.unit == origin.unit) {
+            dependents::refuse(desired, key, process, problems);
+        }
+    }
 }
 
 /// A certificate or key of the older tool that lies where this provider writes one.

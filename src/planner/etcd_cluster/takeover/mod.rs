@@ -6,6 +6,7 @@
 //! came, so a run that was cut off is resumed.
 
 mod check;
+mod dependents;
 mod find;
 mod plan;
 mod report;

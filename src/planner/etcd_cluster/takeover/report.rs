@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::find::options_of;
+use super::{dependents, find::options_of};
 use crate::{
     etcd_cluster::{
         desired::Desired, kept::Trust, names, observed::Observed, origin::Origin, render::effective,
@@ -42,6 +42,15 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
             .iter()
             .find(|process| process.unit == origin.unit);
         lines.push(member(desired, key, &origin, process));
+        if let Some(process) = process {
+            let dependents = dependents::list(desired, key, process).into_iter();
+            lines.extend(dependents.map(|clause| {
+                format!(
+                    "{}: {clause}, which blocks converging.",
+                    desired.called(key)
+                )
+            }));
+        }
         options.extend(
             process
                 .into_iter()

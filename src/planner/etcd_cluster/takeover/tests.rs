@@ -649,3 +649,36 @@ fn a_version_that_no_new_cluster_gets_is_a_warning() {
         "{problems:?}"
     );
 }
+
+/// The errors of a plan that converges adopted members.
+fn converge_errors(before: &Desired, wanted: &Desired, seen: &Observed) -> String {
+    let mut problems = Problems::default();
+    check_change(before, wanted, seen, &mut problems);
+    let errors = problems.0.into_iter().filter(|problem| problem.is_error);
+    errors.map(|problem| problem.detail).collect()
+}
+
+#[test]
+fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
+    let (before, mut seen) = adopted();
+    let dependents = [
+        ("patroni.service", "BindsTo"),
+        ("backup.service", "Requires"),
+        ("step-renew-k8s-peer.service", "Requires"),
+    ];
+    let dependents = dependents.map(|(unit, directive)| (unit.to_owned(), directive.to_owned()));
+    host_mut(&mut seen, "2").processes[0].dependents = dependents.clone().into();
+    let mut next = wanted(3);
+    next.adoption.retired = vec![(key("2"), "backup.timer".to_owned())];
+    let errors = converge_errors(&before, &next, &seen);
+    assert!(
+        errors.starts_with("patroni.service has BindsTo=etcd-k8s-2.service. systemd stops"),
+        "{errors}"
+    );
+    assert_eq!(converge_errors(&before, &before, &seen), "");
+    assert!(told(&before, &seen).contains("which blocks converging"));
+
+    let mut seen = older(&next);
+    host_mut(&mut seen, "2").processes[0].dependents = dependents.into();
+    assert!(told(&next, &seen).starts_with("Converging would stop other services on 10.0.1.12"));
+}
