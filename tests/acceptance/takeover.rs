@@ -16,6 +16,8 @@ use tests::{Outcome, Site, cluster::until, page::code};
 
 use crate::killed::{Kill, apply_with_kills};
 
+mod converge;
+
 const GUIDE: &str = "docs/guides/take-over-an-existing-cluster.md";
 
 /// The version that the older tools installed.

@@ -9,6 +9,13 @@ pub struct Adoption {
     pub converges: bool,
     /// Jobs of the older tool that are switched off, each with its node.
     pub retired: Vec<(NodeKey, String)>,
+    /// Features that clients may lose when members converge, as the plan names them.
+    pub accepted_losses: Vec<String>,
+    /// Members keep etcd's default, an enabled gRPC gateway, because the configuration does not set the option.
+    ///
+    /// This alone never causes a restart: members that 0.2.1 converged run without the gateway until their configuration
+    /// file is written for another reason.
+    pub keeps_gateway: bool,
 }
 
 impl Adoption {
@@ -50,6 +57,7 @@ impl Adoption {
         Self {
             converges: converge.is_some(),
             retired,
+            ..Self::default()
         }
     }
 

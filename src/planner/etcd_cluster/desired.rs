@@ -22,7 +22,7 @@ use crate::{
     issuer::Issuer,
     name::{Name, NodeKey},
     node::{self, Node, NodeConfig},
-    options::Options,
+    options::{Options, found::GATEWAY},
     problem::Problems,
     rendered::sha256,
     renewal,
@@ -81,6 +81,8 @@ pub struct Config {
     pub converge: Option<String>,
     /// Jobs of that tool that are switched off.
     pub retire: Vec<String>,
+    /// Features that clients may lose when members converge.
+    pub accept_losses: Vec<String>,
 }
 
 /// A cluster as it should be.
@@ -203,12 +205,20 @@ impl Desired {
         let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
         let disks = read_disks(config, problems);
         check_scope(config, problems);
-        let adoption = Adoption::read(
-            config.converge.as_deref(),
-            &config.retire,
-            config.takes_over,
-            problems,
-        );
+        let sets_gateway = config
+            .extra_options
+            .keys()
+            .any(|name| name.ends_with(GATEWAY));
+        let adoption = Adoption {
+            accepted_losses: config.accept_losses.clone(),
+            keeps_gateway: config.takes_over && !sets_gateway,
+            ..Adoption::read(
+                config.converge.as_deref(),
+                &config.retire,
+                config.takes_over,
+                problems,
+            )
+        };
         let user = config
             .user
             .clone()

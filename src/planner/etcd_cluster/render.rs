@@ -19,7 +19,7 @@ use crate::{
     address,
     name::NodeKey,
     node::Node,
-    options::quote,
+    options::{found::GATEWAY, quote},
     rendered::{RenderedFile, sha256},
     renewal::Renewal,
 };
@@ -146,6 +146,10 @@ pub(super) fn effective(desired: &Desired, key: &NodeKey, node: &Node) -> BTreeM
 pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
     let mut options = effective(desired, key, node);
     options.remove("wal-dir");
+    if desired.adoption.keeps_gateway {
+        // The fingerprint that 0.2.1 recorded for the same configuration.
+        options.insert(GATEWAY.to_owned(), "false".to_owned());
+    }
     options.insert(
         "data-dir".to_owned(),
         quote(&Disks::default().paths(&desired.name, key).data),
@@ -191,6 +195,11 @@ fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
         .into_iter()
         .map(|(name, text)| (name, quote(&text)))
         .collect();
+    let gateway = desired
+        .adoption
+        .keeps_gateway
+        .then(|| (GATEWAY, "true".to_owned()));
+    let options: Vec<_> = options.into_iter().chain(gateway).collect();
     desired.options.in_file(&desired.version, &options)
 }
 

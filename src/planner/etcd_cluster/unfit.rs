@@ -6,6 +6,7 @@ use semver::Version;
 use super::{desired::Desired, kept::Trust, names, observed::Observed};
 use crate::{
     facts::{FileFact, FileKind},
+    options::found::GATEWAY,
     problem::Problems,
     version,
 };
@@ -43,6 +44,12 @@ fn faults(desired: &Desired) -> Problems {
     let mut faults = Problems::default();
     desired.options.check_use(&mut faults);
     desired.options.check_patch(&desired.version, &mut faults);
+    if desired.trust == Trust::Kept {
+        // The gateway fails only the check of names in certificates, which is off during a takeover.
+        faults
+            .0
+            .retain(|fault| fault.place != ["extra_options", GATEWAY]);
+    }
     if desired.version < CHECKS_NAMES {
         let newest = version::default_version();
         faults.error(

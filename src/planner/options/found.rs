@@ -7,6 +7,9 @@ use semver::Version;
 use super::{Options, attributes};
 use crate::problem::Problems;
 
+/// The option that serves the v3 API as JSON over HTTP. etcd enables it by default.
+pub(crate) const GATEWAY: &str = "enable-grpc-gateway";
+
 type Texts = BTreeMap<String, String>;
 
 /// Adds etcd's own defaults where this provider has others: else a takeover would begin to compact without a word.
@@ -21,6 +24,7 @@ pub(crate) fn with_defaults(mut options: Texts, version: &Version) -> Texts {
             if version.minor < 6 { "100000" } else { "10000" },
         ),
         ("auto-compaction-retention", "0"),
+        (GATEWAY, "true"),
     ] {
         options
             .entry(name.to_owned())

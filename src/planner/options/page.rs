@@ -32,6 +32,7 @@ version knows. A change of an option restarts the members, one at a time; the pl
 Patroni and APISIX call etcd by JSON over HTTP. etcd's gateway for that (`enable-grpc-gateway`) is a client of its own
 server, and cannot pass the check that keeps clients of other clusters under the same CA out. So it is off, and such
 programs cannot use these clusters. Kubernetes, Cilium, Calico, CoreDNS, Vault and whatever else speaks gRPC can.
+The exception is a cluster with `take_over`: it does not make that check, and keeps the gateway unless you disable it.
 
 `/metrics` and `/health` are served over HTTP at `metrics_port`.
 

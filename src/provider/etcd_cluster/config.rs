@@ -48,6 +48,7 @@ fn decisive() -> impl Iterator<Item = &'static str> {
         "take_over",
         "converge",
         "retire",
+        "accept_losses",
     ];
     let options = options::attributes().map(|(attribute, _)| attribute);
     own.into_iter().chain(options).chain(["extra_options"])
@@ -152,6 +153,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
         takes_over: values.get("take_over").as_bool() == Some(true),
         converge: text(values, "converge"),
         retire: texts(values, "retire"),
+        accept_losses: texts(values, "accept_losses"),
     }
 }
 

@@ -122,6 +122,12 @@ fn wanted() -> Vec<Attribute> {
              them: `\"1: etcd-backup.timer\"`. Taking one out of the list does not switch it on again.",
         ),
         Attribute::optional(
+            "accept_losses",
+            Type::list(Type::String),
+            "Features of adopted members that clients may lose when the members converge, as the plan names them, such as \
+             `\"enable-v2\"` or `\"http://127.0.0.1:2379\"`. The plan refuses to converge while a loss is not listed.",
+        ),
+        Attribute::optional(
             "client_port",
             Type::Number,
             "Port for clients, on every node. An apply with another one brings the members to it one at a time; give clients both \

@@ -29,6 +29,7 @@ resource "etcd_cluster" "this" {
   take_over                 = var.take_over
   converge                  = var.converge
   retire                    = var.retire
+  accept_losses             = var.accept_losses
   certificate_lifetime      = var.certificate_lifetime
   renewal_timers            = var.renewal_timers
   renew_trigger             = var.renew_trigger

@@ -109,6 +109,12 @@ variable "retire" {
   default     = null
 }
 
+variable "accept_losses" {
+  description = "Features that clients may lose when adopted members converge, as the plan names them."
+  type        = list(string)
+  default     = null
+}
+
 variable "certificate_lifetime" {
   description = "Lifetime of certificates."
   type        = string

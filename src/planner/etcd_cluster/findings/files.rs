@@ -13,7 +13,7 @@ use crate::{
     facts::{FileFact, HostFacts, UnitFact},
     name::NodeKey,
     node::Node,
-    options::is_for_first_start,
+    options::{found::GATEWAY, is_for_first_start},
     rendered::{RenderedFile, sha256},
 };
 
@@ -131,7 +131,11 @@ fn differences(fact: &FileFact, desired: &Desired, key: &NodeKey, node: &Node) -
     let mut there = plain(parse(text));
     there.retain(|name, _| !is_for_first_start(name));
     let wanted = plain(effective(desired, key, node));
-    let names: BTreeSet<&String> = there.keys().chain(wanted.keys()).collect();
+    let mut names: BTreeSet<&String> = there.keys().chain(wanted.keys()).collect();
+    if desired.adoption.keeps_gateway && !fact.is_edited() {
+        // 0.2.1 wrote the file without the gateway, and a new provider restarts nothing.
+        names.retain(|name| *name != GATEWAY);
+    }
     names
         .into_iter()
         .filter_map(|name| match (there.get(name), wanted.get(name)) {

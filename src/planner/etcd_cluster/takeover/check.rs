@@ -22,7 +22,12 @@ use crate::{
     version,
 };
 
-use super::{dependents, find::BY_SNAPSHOT, report::report};
+use super::{
+    dependents,
+    find::BY_SNAPSHOT,
+    losses::{self, Losses},
+    report::report,
+};
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
@@ -152,6 +157,7 @@ pub(in crate::etcd_cluster) fn check_change(
 
 /// Refuses to converge members if neighbouring services or clients would be harmed.
 fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let mut lost = Losses::new();
     for key in desired.nodes.keys() {
         let Some(host) = observed.host(key) else {
             continue;
@@ -165,8 +171,10 @@ fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Pro
         let mut processes = host.processes.iter();
         if let Some(process) = processes.find(|process| process.unit == origin.unit) {
             dependents::refuse(desired, key, process, problems);
+            lost.extend(losses::find(desired, key, host, process));
         }
     }
+    losses::refuse(desired, &lost, problems);
 }
 
 /// A certificate or key of the older tool that lies where this provider writes one.
@@ -434,6 +442,15 @@ pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problem
     let way =
         "Take take_over out alone, apply, and make this change after it. Nothing was changed.";
     problems.refuse_together("take_over", way, others);
+    if prior.adoption.keeps_gateway {
+        problems.warning(
+            &place,
+            format!("Members of {name} stop serving the gRPC gateway"),
+            "Clients that use JSON over HTTP, such as Patroni and APISIX, work only while take_over is set, and it cannot be set \
+             again.\nHint: To find such clients first, keep take_over and set enable-grpc-gateway = \"false\" in extra_options. \
+             That can be reverted.",
+        );
+    }
     problems.warning(
         &place,
         format!(

@@ -54,7 +54,10 @@ pub fn options_of(process: &Process) -> BTreeMap<String, String> {
     options
 }
 
-fn urls<'a>(options: &'a BTreeMap<String, String>, name: &str) -> impl Iterator<Item = &'a str> {
+pub(super) fn urls<'a>(
+    options: &'a BTreeMap<String, String>,
+    name: &str,
+) -> impl Iterator<Item = &'a str> {
     let urls = options
         .get(name)
         .into_iter()

@@ -8,6 +8,7 @@
 mod check;
 mod dependents;
 mod find;
+mod losses;
 mod plan;
 mod report;
 mod upkeep;

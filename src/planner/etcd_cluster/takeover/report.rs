@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{dependents, find::options_of};
+use super::{
+    dependents,
+    find::options_of,
+    losses::{self, Losses},
+};
 use crate::{
     etcd_cluster::{
         desired::Desired, kept::Trust, names, observed::Observed, origin::Origin, render::effective,
@@ -28,6 +32,7 @@ pub(in crate::etcd_cluster) fn report(
 fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let (name, issuer) = (&desired.name, &desired.issuer.name);
     let (mut lines, mut options) = (Vec::new(), BTreeSet::new());
+    let mut lost = Losses::new();
     for key in desired.nodes.keys() {
         let Some(host) = observed.host(key) else {
             continue;
@@ -43,6 +48,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
             .find(|process| process.unit == origin.unit);
         lines.push(member(desired, key, &origin, process));
         if let Some(process) = process {
+            lost.extend(losses::find(desired, key, host, process));
             let dependents = dependents::list(desired, key, process).into_iter();
             lines.extend(dependents.map(|clause| {
                 format!(
@@ -87,9 +93,13 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
             Vec::from_iter(options).join("; ")
         ));
     }
+    lines.extend(
+        lost.values()
+            .map(|description| format!("Clients lose {description}.")),
+    );
     lines.push(format!(
-        "Each is restarted once, one at a time, the leader last, and runs as {} then. Data, URLs, certificates and \
-         clients stay as they are. From then on, and {accepted}",
+        "Each is restarted once, one at a time, the leader last, and runs as {} then. Data, advertised URLs and \
+         certificates stay as they are. From then on, and {accepted}",
         desired.user
     ));
     let summary = if desired.adoption.converges

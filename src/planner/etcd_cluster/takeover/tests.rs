@@ -4,7 +4,10 @@ use super::{check, check_change, options_of, refuse, warn};
 use crate::{
     etcd_cluster::{
         Adoption, Desired, Note, Notes, Observed, Origin, Trust,
-        fixture::{bare, desired, host, host_mut, key, planned, relist, silence, stop},
+        fixture::{
+            bare, config, desired, host, host_mut, key, observed, planned, read, relist, silence,
+            stop,
+        },
         kept_copies, names, stages_to_issuer,
     },
     facts::{CertificateFact, Fact, HostFacts, OwnerFact, Process, UnitFact},
@@ -19,7 +22,8 @@ fn wanted(members: usize) -> Desired {
         trust: Trust::Kept,
         adoption: Adoption {
             converges: true,
-            retired: Vec::new(),
+            keeps_gateway: true,
+            ..Adoption::default()
         },
         ..desired(members)
     }
@@ -187,7 +191,7 @@ fn a_plan_says_what_changes() {
         2 (10.0.1.12): etcd-k8s-2.service stays, /var/lib/etcd/etcd-k8s-2 stays, it stops using /opt/bin/etcd.
         3 (10.0.1.13): etcd-k8s-3.service stays, /var/lib/etcd/etcd-k8s-3 stays, it stops using /opt/bin/etcd.
         Options that change: auto-compaction-retention is 0, then 8; election-timeout is 1000, then 5000; quota-backend-bytes is 8589934592, then 2147483648; snapshot-count is 100000, then 10000.
-        Each is restarted once, one at a time, the leader last, and runs as etcd then. Data, URLs, certificates and clients stay as they are. From then on, and until take_over is taken out, the members accept every certificate of main, also those of its other clusters and their clients.
+        Each is restarted once, one at a time, the leader last, and runs as etcd then. Data, advertised URLs and certificates stay as they are. From then on, and until take_over is taken out, the members accept every certificate of main, also those of its other clusters and their clients.
         Other tools run jobs on the hosts of k8s
         They go on, and may serve other clusters too:
           "2: etcd-backup.timer",
@@ -411,7 +415,7 @@ fn nothing_else_changes_while_certificates_are_kept() {
     let mut own = desired(3);
     assert_eq!(
         said(&kept, &own),
-        "Members of k8s go to certificates of main"
+        "Members of k8s stop serving the gRPC gateway; Members of k8s go to certificates of main"
     );
     own.version.patch -= 1;
     assert!(said(&kept, &own).starts_with("version cannot change together with take_over"));
@@ -681,4 +685,55 @@ fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
     let mut seen = older(&next);
     host_mut(&mut seen, "2").processes[0].dependents = dependents.into();
     assert!(told(&next, &seen).starts_with("Converging would stop other services on 10.0.1.12"));
+}
+
+#[test]
+fn what_clients_lose_blocks_converging_until_it_is_accepted() {
+    let (before, mut seen) = adopted();
+    let host = host_mut(&mut seen, "1");
+    host.addresses.push("10.0.9.9".to_owned());
+    host.processes[0].configuration += "enable-v2: true\nmax-txn-ops: 1024\n\
+        listen-client-urls: https://0.0.0.0:2379,https://localhost:2379,http://127.0.0.1:4001\n";
+    // Without a second address, a wildcard serves nothing more.
+    host_mut(&mut seen, "2").processes[0].configuration +=
+        "listen-client-urls: https://[::]:2379\n";
+    let mut next = wanted(3);
+    expect![[r#"
+        Clients would lose:
+          - the v2 API. Its keys become unreadable, are in no backup, and block an upgrade to 3.6: migrate or delete them first
+          - the listener at http://127.0.0.1:4001 (listen-client-urls)
+          - the listener at https://10.0.9.9:2379 (listen-client-urls)
+          - requests above max-txn-ops = 128. To keep them, set it to 1024 in extra_options
+        Nothing was changed.
+        Hint: When no client depends on these any more, set
+          accept_losses = ["enable-v2", "http://127.0.0.1:4001", "https://0.0.0.0:2379", "max-txn-ops"]"#]]
+    .assert_eq(&converge_errors(&before, &next, &seen));
+    next.options.set("max-txn-ops", "1024");
+    let accepted = ["enable-v2", "http://127.0.0.1:4001", "https://0.0.0.0:2379"];
+    next.adoption.accepted_losses = accepted.map(str::to_owned).into();
+    assert_eq!(converge_errors(&before, &next, &seen), "");
+}
+
+#[test]
+fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
+    let configured = |gateway: Option<&str>| {
+        let mut config = config(1);
+        config.takes_over = true;
+        let option = gateway.map(|value| ("enable-grpc-gateway".to_owned(), value.to_owned()));
+        config.extra_options.extend(option);
+        read(&config)
+    };
+    let (unset, off, on) = (
+        configured(None),
+        configured(Some("false")),
+        configured(Some("true")),
+    );
+    let (with, without) = (observed(&unset), observed(&off));
+    let file = with.configuration(&unset.name, &key("1")).expect("a file");
+    assert!(file.contains("enable-grpc-gateway: true"), "{file}");
+    assert_eq!(planned(&unset, &without), "");
+    assert!(planned(&on, &without).contains("restart 1"));
+    assert!(planned(&off, &with).contains("restart 1"));
+    let view = crate::on_hosts::View::of(on, Observed::default());
+    assert!(!Desired::check(crate::check::Stage::PlanCreation, &view).has_errors());
 }

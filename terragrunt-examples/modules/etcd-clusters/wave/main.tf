@@ -46,6 +46,7 @@ module "cluster" {
   take_over                 = lookup(each.value, "take_over", null)
   converge                  = lookup(each.value, "converge", null)
   retire                    = lookup(each.value, "retire", null)
+  accept_losses             = lookup(each.value, "accept_losses", null)
   trusted_roots             = lookup(each.value, "trusted_roots", null)
   certificate_lifetime      = lookup(each.value, "certificate_lifetime", null)
   renewal_timers            = lookup(each.value, "renewal_timers", null)

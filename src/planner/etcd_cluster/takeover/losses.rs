@@ -1,0 +1,115 @@
+//! What clients can use of a member of the previous tool, and cannot after it has converged.
+
+use std::{collections::BTreeMap, net::SocketAddr};
+
+use super::find::{options_of, urls};
+use crate::{
+    etcd_cluster::{desired::Desired, render::effective},
+    facts::{HostFacts, Process},
+    name::NodeKey,
+    problem::Problems,
+};
+
+/// Descriptions by the entry of `accept_losses` that acknowledges each.
+pub(super) type Losses = BTreeMap<String, String>;
+
+/// Options with listeners for clients, each with the option that has to cover them afterwards.
+const LISTENERS: [(&str, &str); 3] = [
+    ("listen-client-urls", "listen-client-urls"),
+    ("listen-client-http-urls", "listen-client-urls"),
+    ("listen-metrics-urls", "listen-metrics-urls"),
+];
+
+/// Limits on requests, with etcd's defaults.
+const LIMITS: [(&str, u64); 2] = [("max-request-bytes", 1_572_864), ("max-txn-ops", 128)];
+
+/// The losses of one member.
+pub(super) fn find(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    process: &Process,
+) -> Losses {
+    let before = options_of(process);
+    let mut after = effective(desired, key, &desired.nodes[key]);
+    for value in after.values_mut() {
+        value.retain(|character| character != '"');
+    }
+    let mut losses = Losses::new();
+    // A flag without a value is true; the other spellings are those of Go's strconv.ParseBool.
+    let is_true = |value: &String| ["", "1", "t", "true"].contains(&value.to_lowercase().as_str());
+    if before.get("enable-v2").is_some_and(is_true) {
+        losses.insert(
+            "enable-v2".to_owned(),
+            "the v2 API. Its keys become unreadable, are in no backup, and block an upgrade to 3.6: migrate or delete them first"
+                .to_owned(),
+        );
+    }
+    for (option, successor) in LISTENERS {
+        let kept: Vec<&str> = urls(&after, successor).collect();
+        for url in urls(&before, option).filter(|url| !url.is_empty()) {
+            let mut served = served_urls(url, host).into_iter();
+            if let Some(lost) = served.find(|url| !kept.contains(&url.as_str())) {
+                losses.insert(url.to_owned(), format!("the listener at {lost} ({option})"));
+            }
+        }
+    }
+    for (option, default) in LIMITS {
+        let limit = |options: &BTreeMap<String, String>| {
+            let value = options
+                .get(option)
+                .and_then(|value| value.parse::<u64>().ok());
+            value.unwrap_or(default)
+        };
+        let (old, new) = (limit(&before), limit(&after));
+        if new < old {
+            let description = format!(
+                "requests above {option} = {new}. To keep them, set it to {old} in extra_options"
+            );
+            losses.insert(option.to_owned(), description);
+        }
+    }
+    losses
+}
+
+/// The URLs under which a listener is reached: a wildcard stands for each address of the host.
+fn served_urls(url: &str, host: &HostFacts) -> Vec<String> {
+    let url = url.replace("//localhost:", "//127.0.0.1:");
+    let parts = url.split_once("://");
+    let parts = parts.and_then(|(scheme, rest)| Some((scheme, rest.parse::<SocketAddr>().ok()?)));
+    match parts {
+        Some((scheme, socket)) if socket.ip().is_unspecified() => {
+            let addresses = host
+                .addresses
+                .iter()
+                .filter_map(|address| address.parse().ok());
+            addresses
+                .map(|address| format!("{scheme}://{}", SocketAddr::new(address, socket.port())))
+                .collect()
+        }
+        _ => vec![url.clone()],
+    }
+}
+
+/// Refuses losses that the configuration does not acknowledge.
+pub(super) fn refuse(desired: &Desired, losses: &Losses, problems: &mut Problems) {
+    let open = losses
+        .iter()
+        .filter(|(entry, _)| !desired.adoption.accepted_losses.contains(entry));
+    let lines: Vec<String> = open
+        .map(|(_, description)| format!("  - {description}"))
+        .collect();
+    if lines.is_empty() {
+        return;
+    }
+    problems.error(
+        &["accept_losses"],
+        format!("Converging cluster {} would break clients", desired.name),
+        format!(
+            "Clients would lose:\n{}\nNothing was changed.\nHint: When no client depends on these any more, set\n  \
+             accept_losses = {:?}",
+            lines.join("\n"),
+            losses.keys().collect::<Vec<_>>()
+        ),
+    );
+}
