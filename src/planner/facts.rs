@@ -77,6 +77,15 @@ pub struct HostFacts {
     /// Ports of other hosts, as `address:port`, that it cannot reach, each with the reason. Never kept.
     #[serde(skip)]
     pub cut_off: BTreeMap<String, String>,
+    /// Dialled ports that accepted the connection. Never stored.
+    #[serde(skip)]
+    pub accepted: Vec<String>,
+    /// Dialled ports that refused it. Never stored.
+    #[serde(skip)]
+    pub refused: Vec<String>,
+    /// Advertised names of other members that do not resolve on this host.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unresolved: Vec<String>,
     /// File systems by a path on them. Never kept: it changes by itself.
     #[serde(skip)]
     pub space: BTreeMap<String, SpaceFact>,

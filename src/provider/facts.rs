@@ -30,6 +30,9 @@ pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts
         addresses: host.addresses,
         sources: addresses(response.sources),
         cut_off: response.cut_off.into_iter().collect(),
+        accepted: response.accepted,
+        refused: response.refused,
+        unresolved: response.unresolved,
         loopback_names: host.loopback_names.into_iter().collect(),
         files: response.files.into_iter().filter_map(file).collect(),
         units: response

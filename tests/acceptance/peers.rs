@@ -139,3 +139,66 @@ fn authentication_of_etcd_names_the_user_that_is_missing() -> Outcome {
     site.expect_no_change()?;
     site.down()
 }
+
+mod soak {
+    use super::*;
+
+    const RESET: &str = "add table inet test; add chain inet test input { type filter hook input priority 0; }; \
+                         add rule inet test input iif != lo tcp dport 2380 reject with tcp reset";
+
+    #[test]
+    fn a_firewall_that_resets_connections_is_reported_early() -> Outcome {
+        let spec = HostSpec::new(Release::Bookworm).with_packages(&["nftables"]);
+        let site = Site::prepared("reset", vec![spec; 3])?;
+        for host in site.hosts() {
+            host.root_text(&["nft", RESET])?;
+        }
+        let apply = soon(&site)?;
+        apply.expect_says("a firewall rejects the connection");
+        apply.expect_says("Open TCP port 2380 between all hosts");
+        for host in site.hosts() {
+            host.root_text(&["nft", "delete table inet test"])?;
+        }
+        site.apply()?.expect_ok();
+        site.down()
+    }
+
+    #[test]
+    fn a_member_is_not_removed_while_its_name_does_not_resolve() -> Outcome {
+        let site = Site::prepared("unresolved", vec![HostSpec::new(Release::Bookworm); 3])?;
+        let add_name = |host: &Host, number: usize| {
+            let address = site.hosts()[number - 1].address();
+            let script = format!("echo '{address} db{number}.test' >> /etc/hosts");
+            host.root_text(&["sh", "-ec", &script])
+        };
+        for host in site.hosts() {
+            for number in 1..=3 {
+                add_name(host, number)?;
+            }
+        }
+        let by_name = "{ host = host, advertise = \"db${i + 1}.test\" }";
+        let text = std::fs::read_to_string(site.directory().join("main.tf"))?;
+        let ca = format!("{{ host = \"{}\" }}", site.hosts()[0].address());
+        let text = text.replace("local.nodes[\"1\"]", &ca);
+        site.write("main.tf", &text.replace("{ host = host }", by_name))?;
+        site.apply()?.expect_ok();
+        let members = site.member(1).etcdctl(&["member", "list"])?;
+
+        for host in &site.hosts()[..2] {
+            host.root_text(&["sed", "-i", "/db3.test/d", "/etc/hosts"])?;
+        }
+        let cause = "db3.test, the advertised name of 3";
+        site.plan()?.expect_says(cause);
+        let wipe = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
+        site.hosts()[2].root_text(&["sh", "-ec", wipe])?;
+        soon(&site)?.expect_says(&format!("cannot join: {cause}"));
+        assert_eq!(site.member(1).etcdctl(&["member", "list"])?, members);
+
+        for host in &site.hosts()[..2] {
+            add_name(host, 3)?;
+        }
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        site.down()
+    }
+}

@@ -8,26 +8,40 @@ use tokio::{net::TcpStream, time::timeout};
 /// The kernel asks again after a second: one packet may be lost.
 const LIMIT: Duration = Duration::from_millis(1500);
 
-/// Of ports as "address:port" those from which no answer comes, with the reason. A refusal is an
-/// answer.
-pub(super) async fn cut_off(ports: &[String]) -> HashMap<String, String> {
-    let dials = ports.iter().map(|port| async move {
-        let why = match timeout(LIMIT, TcpStream::connect(port.as_str())).await {
-            Ok(Ok(_)) => return None,
-            Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => return None,
+/// Ports as "address:port", by how a connection attempt ended.
+#[derive(Default)]
+pub(super) struct Dials {
+    pub(super) accepted: Vec<String>,
+    /// A firewall that rejects connections looks the same as a port without a listener.
+    pub(super) refused: Vec<String>,
+    /// No answer came, for this reason.
+    pub(super) cut_off: HashMap<String, String>,
+}
+
+pub(super) async fn all(ports: &[String]) -> Dials {
+    let attempts = ports
+        .iter()
+        .map(|port| timeout(LIMIT, TcpStream::connect(port.as_str())));
+    let results = join_all(attempts).await;
+    let mut dials = Dials::default();
+    for (port, result) in ports.iter().cloned().zip(results) {
+        match result {
+            Ok(Ok(_)) => dials.accepted.push(port),
+            Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => {
+                dials.refused.push(port);
+            }
             Ok(Err(error)) => {
                 let text = error.to_string();
                 // The number of an error says nothing to a person.
-                text.split(" (os error")
-                    .next()
-                    .unwrap_or_default()
-                    .to_owned()
+                let why = text.split(" (os error").next().unwrap_or_default();
+                dials.cut_off.insert(port, why.to_owned());
             }
-            Err(_) => "no answer".to_owned(),
-        };
-        Some((port.clone(), why))
-    });
-    join_all(dials).await.into_iter().flatten().collect()
+            Err(_) => {
+                dials.cut_off.insert(port, "no answer".to_owned());
+            }
+        }
+    }
+    dials
 }
 
 #[cfg(test)]
@@ -37,7 +51,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_port_on_which_nobody_listens_is_reached_all_the_same() {
+    async fn distinguishes_accepted_refused_and_failed_connections() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let open = listener.local_addr().expect("an address").to_string();
         let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
@@ -46,7 +60,8 @@ mod tests {
             .expect("a port");
         let free = socket.local_addr().expect("an address").to_string();
         let broken = "no port".to_owned();
-        let cut_off = cut_off(&[open, free, broken.clone()]).await;
-        assert_eq!(cut_off.into_keys().collect::<Vec<_>>(), [broken]);
+        let dials = all(&[open.clone(), free.clone(), broken.clone()]).await;
+        assert_eq!((dials.accepted, dials.refused), (vec![open], vec![free]));
+        assert_eq!(dials.cut_off.into_keys().collect::<Vec<_>>(), [broken]);
     }
 }

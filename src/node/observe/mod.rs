@@ -6,6 +6,7 @@ mod dial;
 mod etcd;
 mod file;
 mod host;
+mod name;
 mod shown;
 mod stranger;
 
@@ -61,9 +62,10 @@ pub(crate) async fn observe(
         let (root, request) = (root.clone(), request.clone());
         move || look(&root, &request, &ledger)
     });
-    let dials = dial::cut_off(&request.dials);
-    let (etcd, cas, issuers, host, units, local, cut_off) =
-        tokio::join!(members, cas, issuers, host, units, local, dials);
+    let dials = dial::all(&request.dials);
+    let names = name::unresolved(root, &request.names);
+    let (etcd, cas, issuers, host, units, local, dials, unresolved) =
+        tokio::join!(members, cas, issuers, host, units, local, dials, names);
     let mut response = local.map_err(|error| panicked(&error))??;
     // What went wrong at the last trial may be mended by now. A refresh waits for that, and no change.
     let failing = response.certificates.iter_mut();
@@ -75,7 +77,10 @@ pub(crate) async fn observe(
     response.timer_helper_version = timer_helper_version;
     (response.units, response.port_conflicts) = units.map_err(|error| panicked(&error))??;
     response.etcd = etcd;
-    response.cut_off = cut_off;
+    response.cut_off = dials.cut_off;
+    response.accepted = dials.accepted;
+    response.refused = dials.refused;
+    response.unresolved = unresolved;
     response.cas = cas.into_iter().collect::<Result<_, _>>()?;
     response.issuers = issuers;
     Ok(response)

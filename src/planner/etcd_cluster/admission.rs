@@ -11,6 +11,7 @@ use super::{
     port_conflict, reach,
     readdress::staying,
     remains::is_remains,
+    resolution,
     trust::check_root,
     user::check_user,
 };
@@ -83,6 +84,7 @@ pub(super) fn admit(
     }
     loopback::warn(desired, observed, problems);
     reach::warn(desired, observed, problems);
+    resolution::warn(desired, observed, problems);
     check_user(desired, observed, problems);
     check_exists(desired, observed, id, problems);
 }

@@ -6,15 +6,22 @@ use super::{
     names,
     observed::Observed,
     port_conflict,
+    reach::rejected_move,
     safety::quorum,
 };
 use crate::{facts::EtcdFact, name::NodeKey};
 
 /// Why no step may be taken, with the way out.
 pub(super) fn impasse(desired: &Desired, observed: &Observed) -> Option<String> {
-    [port_conflict::blocker, split, outnumbered, outvoted]
-        .iter()
-        .find_map(|check| check(desired, observed))
+    [
+        port_conflict::blocker,
+        split,
+        outnumbered,
+        outvoted,
+        rejected_move,
+    ]
+    .iter()
+    .find_map(|check| check(desired, observed))
 }
 
 /// Members that each see a quorum, and not the same one: one of them was restored alone, say. Both sides acknowledge

@@ -6,12 +6,49 @@ use super::{desired::Desired, observed::Observed};
 use crate::{address::host_port, name::NodeKey, node::Node, problem::Problems};
 
 /// Peer ports of the other nodes, as the host of `key` is to call them. What a name means is known to
-/// resolvers alone: nodes that are advertised by one are left out.
+/// resolvers alone: nodes that are advertised by one are left out. Its own port comes last, and shows whether its member listens.
 pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
     others
         .filter_map(|(_, node)| peer_port(desired, node))
+        .chain([own_port(desired, &desired.nodes[key])])
         .collect()
+}
+
+fn own_port(desired: &Desired, node: &Node) -> String {
+    host_port(&node.address.to_string(), desired.peer_port)
+}
+
+/// Why a port that is open on its own host is refused from another one.
+const REJECTED: &str = "the member listens, but a firewall rejects the connection";
+
+/// Whether a firewall rejects the connections of one node to the peer port of another.
+fn is_rejected(desired: &Desired, observed: &Observed, from: &NodeKey, to: &NodeKey) -> bool {
+    let node = &desired.nodes[to];
+    let listens = observed
+        .host(to)
+        .is_some_and(|host| host.accepted.contains(&own_port(desired, node)));
+    let dial = observed.host(from).zip(peer_port(desired, node));
+    listens && dial.is_some_and(|(host, port)| host.refused.contains(&port))
+}
+
+/// Why no further member may move to another port or address: peers cannot reach one that has moved. That could not be known
+/// before something listened there.
+pub(super) fn rejected_move(desired: &Desired, observed: &Observed) -> Option<String> {
+    let keys = || desired.nodes.keys();
+    let moved =
+        keys().filter(|key| desired.former_places.contains_key(*key) && observed.is_healthy(key));
+    let rejected: Vec<&NodeKey> = moved
+        .filter(|to| keys().any(|from| is_rejected(desired, observed, from, to)))
+        .collect();
+    let sentences = cut_off(desired, observed, &rejected);
+    (!sentences.is_empty()).then(|| {
+        format!(
+            "{}; {}",
+            sentences.join("; "),
+            way(desired).trim_end_matches('.')
+        )
+    })
 }
 
 fn peer_port(desired: &Desired, node: &Node) -> Option<String> {
@@ -56,7 +93,11 @@ fn silent<'a>(desired: &'a Desired, observed: &'a Observed) -> Silent<'a> {
         let Some(port) = peer_port(desired, node) else {
             continue;
         };
-        let callers = seen().filter_map(|(caller, _)| {
+        let callers = seen().filter(|(caller, _)| *caller != key);
+        let callers = callers.filter_map(|(caller, _)| {
+            if is_rejected(desired, observed, caller, key) {
+                return Some((caller, REJECTED));
+            }
             let why = observed.host(caller)?.cut_off.get(&port)?;
             Some((caller, why.as_str()))
         });
@@ -99,9 +140,12 @@ mod tests {
     use expect_test::expect;
 
     use super::*;
-    use crate::etcd_cluster::{
-        admission::admit,
-        fixture::{bare, config, desired, host_mut, key, lose, observed, read},
+    use crate::{
+        etcd_cluster::{
+            admission::admit,
+            fixture::{bare, config, desired, host_mut, key, lose, observed, planned, read},
+        },
+        on_hosts::OnHosts as _,
     };
 
     #[test]
@@ -144,6 +188,26 @@ mod tests {
         node(&mut config, "2", "db2.example");
         node(&mut config, "3", "fd00::3");
         let desired = read(&config);
-        assert_eq!(peer_ports(&desired, &key("1")), ["[fd00::3]:2380"]);
+        assert_eq!(
+            peer_ports(&desired, &key("1")),
+            ["[fd00::3]:2380", "10.0.1.11:2380"]
+        );
+    }
+
+    #[test]
+    fn a_refused_connection_is_a_firewall_only_if_the_member_listens() {
+        let before = desired(3);
+        let mut desired = before.clone();
+        desired.peer_port = 2480;
+        let desired = desired.succeeding(&before);
+        let mut seen = observed(&before);
+        let port = "10.0.1.12:2480".to_owned();
+        host_mut(&mut seen, "1").refused.push(port.clone());
+        assert_eq!(cut_off(&desired, &seen, &[&key("2")]), [""; 0]);
+        assert_eq!(rejected_move(&desired, &seen), None);
+        host_mut(&mut seen, "2").accepted.push(port);
+        expect![[r#"
+            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the member listens, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster, in their own firewalls and between them
+        "#]].assert_eq(&planned(&desired, &seen));
     }
 }

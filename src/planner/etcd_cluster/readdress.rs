@@ -14,6 +14,7 @@ use super::{
     observed::Observed,
     reach::{cut_off, way},
     render::fingerprint,
+    resolution,
     step::Step,
     written::written,
 };
@@ -159,6 +160,9 @@ pub(super) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
 fn unreached(desired: &Desired, observed: &Observed) -> Option<String> {
     if desired.former_places.is_empty() {
         return None;
+    }
+    if let Some(obstacle) = resolution::obstacle(desired, observed) {
+        return Some(format!("{obstacle}."));
     }
     let all: Vec<&NodeKey> = desired.nodes.keys().collect();
     let sentences = cut_off(desired, observed, &all);

@@ -13,6 +13,7 @@ use super::{
     observed::Observed,
     permission::denied,
     render::{files_to_join, parse},
+    resolution,
     safety::{may_disrupt, may_disrupt_later},
     step::{Plan, Removal, Step, mended},
 };
@@ -171,7 +172,8 @@ pub(super) fn rejoin(desired: &Desired, observed: &Observed, nodes: &[&NodeKey],
 /// Takes a member whose data is lost out of the list while a former one cannot leave for want of a quorum:
 /// what is dead is then no longer counted against live members.
 pub(super) fn make_way(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Option<Step> {
-    let is_allowed = denied(desired, observed).is_none();
+    let is_allowed =
+        denied(desired, observed).is_none() && resolution::obstacle(desired, observed).is_none();
     nodes.iter().filter(|_| is_allowed).find_map(|key| {
         observed.host(key)?;
         let Need::Replace(member_id) = need(desired, observed, key) else {
@@ -238,6 +240,9 @@ fn obstacle(desired: &Desired, observed: &Observed) -> Option<String> {
             called(stranger),
             stranger.id
         ));
+    }
+    if let Some(obstacle) = resolution::obstacle(desired, observed) {
+        return Some(obstacle);
     }
     let is_joining = |key: &&NodeKey| {
         observed.host(key).is_none()

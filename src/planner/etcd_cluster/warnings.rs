@@ -9,6 +9,7 @@ use super::{
     observed::Observed,
     permission,
     quota::{is_nearly_full, mebibytes},
+    resolution,
     role::Role,
     status::{raised, raiser},
     trust::without_ca,
@@ -21,6 +22,7 @@ pub(super) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
     alarms(desired, observed, &what, problems);
     permission::warn(desired, observed, problems);
     loopback::warn(desired, observed, problems);
+    resolution::warn(desired, observed, problems);
     unrenewable(desired, observed, &what, problems);
     for member in unknown_members(desired, observed) {
         if let Some(added) = as_added(desired, observed, member) {

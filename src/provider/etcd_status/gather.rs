@@ -351,6 +351,7 @@ fn merged(parts: &[Part]) -> ObserveRequest {
         dials,
         reasons,
         listeners,
+        names,
         ..
     } in parts.iter().map(|part| part.request.clone())
     {
@@ -375,6 +376,7 @@ fn merged(parts: &[Part]) -> ObserveRequest {
         add(&mut whole.dials, dials);
         add(&mut whole.reasons, reasons);
         add(&mut whole.listeners, listeners);
+        add(&mut whole.names, names);
     }
     whole
 }

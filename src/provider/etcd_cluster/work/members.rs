@@ -170,14 +170,23 @@ impl ClusterWork<'_> {
                 ),
             };
         }
-        let cut_off = cluster::cut_off(self.desired, &observed, &[key]);
+        if let Some(refusal) = cluster::unresolved_refusal(self.desired, &observed, key) {
+            *held(&self.waiting) = None;
+            return refusal.into();
+        }
+        let mut cut_off = cluster::cut_off(self.desired, &observed, &[key]);
+        if !cut_off.is_empty() {
+            // A member that began to listen between two dials looks like a firewall once.
+            let (facts, _) = self.hosts.observe_all(&self.owner(), LOOK, look).await;
+            cut_off = cluster::cut_off(self.desired, &Observed::of(facts), &[key]);
+        }
         if cut_off.is_empty() && !is_over {
             return HostError::NotYet(lacks);
         }
         *held(&self.waiting) = None;
         if !cut_off.is_empty() {
             return HostError::Refused {
-                why: format!("{lacks}: {}", cut_off.join("; ")),
+                why: format!("{}; {lacks}", cut_off.join("; ")),
                 hint: cluster::way_to_peers(self.desired),
             };
         }
