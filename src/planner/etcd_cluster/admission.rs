@@ -8,10 +8,9 @@ use super::{
     loopback, names,
     observed::Observed,
     place::{clone, is_clone},
-    port_conflict, reach,
+    reach::{self, port_conflict, resolution},
     readdress::staying,
     remains::is_remains,
-    resolution,
     trust::check_root,
     user::check_user,
 };

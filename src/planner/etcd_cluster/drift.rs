@@ -1,8 +1,8 @@
 //! Drift in sentences.
 
 use super::{
-    desired::Desired, findings, impasse::split, names, observed::Observed, place, port_conflict,
-    role::Role, takeover,
+    desired::Desired, findings, impasse::split, names, observed::Observed, place,
+    reach::port_conflict, role::Role, takeover,
 };
 use crate::renewal::unrenewable;
 

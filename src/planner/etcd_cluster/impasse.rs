@@ -5,7 +5,7 @@ use super::{
     membership::{called, is_of_node},
     names,
     observed::Observed,
-    port_conflict,
+    reach::port_conflict,
     reach::rejected_move,
     safety::quorum,
 };

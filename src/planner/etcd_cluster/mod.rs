@@ -41,7 +41,6 @@ mod permission;
 mod pins;
 mod place;
 mod plan;
-mod port_conflict;
 mod quota;
 mod reach;
 mod readdress;
@@ -51,7 +50,6 @@ mod relocate;
 mod remains;
 mod render;
 mod renewing;
-mod resolution;
 mod resource;
 mod restore;
 mod restored;
@@ -108,8 +106,6 @@ pub use rejoin::{take_back, without_data};
 use render::effective;
 pub use render::{Phase, files, files_to_join, fingerprint};
 pub use renewing::{renewing, tls_ports};
-pub(crate) use resolution::unresolved;
-pub use resolution::{peer_names, refusal as unresolved_refusal};
 pub use resource::Answers;
 pub use restore::{
     Restoration, begun_with, revision_bump, scope as scope_of, too_large, too_new, unfit,

@@ -1,5 +1,8 @@
 //! Members that cannot call each other, because something between their hosts drops it.
 
+pub(super) mod port_conflict;
+pub(super) mod resolution;
+
 use std::{collections::BTreeMap, net::IpAddr};
 
 use super::{desired::Desired, observed::Observed};

@@ -12,9 +12,9 @@ use super::{
     membership::{Standing, standing},
     names,
     observed::Observed,
+    reach::resolution,
     reach::{cut_off, way},
     render::fingerprint,
-    resolution,
     step::Step,
     written::written,
 };

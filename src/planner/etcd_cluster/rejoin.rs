@@ -12,8 +12,8 @@ use super::{
     names,
     observed::Observed,
     permission::denied,
+    reach::resolution,
     render::{files_to_join, parse},
-    resolution,
     safety::{may_disrupt, may_disrupt_later},
     step::{Plan, Removal, Step, mended},
 };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{
-    desired::Desired, impasse::split, membership, names, observed::Observed, port_conflict,
+    desired::Desired, impasse::split, membership, names, observed::Observed, reach::port_conflict,
 };
 use crate::{drop_in, facts::Fact, name::NodeKey};
 

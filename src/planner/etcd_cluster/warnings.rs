@@ -9,7 +9,7 @@ use super::{
     observed::Observed,
     permission,
     quota::{is_nearly_full, mebibytes},
-    resolution,
+    reach::resolution,
     role::Role,
     status::{raised, raiser},
     trust::without_ca,

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     etcd_cluster::{
         Desired, Role, Trust, called_member, kept_stem, names, quorum, raised, raiser,
-        unknown_members, unresolved, warn_of_kept_certificates, why_not_healthy,
+        unknown_members, warn_of_kept_certificates, why_not_healthy,
     },
     facts::{EtcdFact, Fact, HostFacts},
     monitoring::NEARLY_FULL_PERCENT,
@@ -188,7 +188,7 @@ impl Cluster {
             let sentence = format!("{} is no node of the configuration", called_member(member));
             problems.push(Problem::new(Health::Warning, sentence));
         }
-        let names = unresolved(desired, seen, None).into_iter();
+        let names = desired.unresolved_names(seen, None).into_iter();
         problems.extend(names.map(|sentence| Problem::new(Health::Warning, sentence)));
         let percent = self.used_percent();
         if percent >= NEARLY_FULL_PERCENT {

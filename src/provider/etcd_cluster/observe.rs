@@ -7,7 +7,7 @@ use planner::{
     address,
     etcd_cluster::{
         Desired, Observed, Phase, Reach, Role, Trust, added, admitted, defragmentation_units,
-        files, kept_stem, names, peer_names, peer_ports, without_data,
+        files, kept_stem, names, peer_ports, without_data,
     },
     facts::Fact,
     name::NodeKey,
@@ -190,7 +190,7 @@ pub(super) fn doubts(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         units: vec![unit.clone()],
         reasons: vec![unit],
-        names: peer_names(desired, key),
+        names: desired.peer_names(key),
         dials: peer_ports(desired, key),
         ..ObserveRequest::default()
     }
@@ -213,7 +213,7 @@ pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
 pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         ports: desired.ports().into_iter().map(u32::from).collect(),
-        names: peer_names(desired, key),
+        names: desired.peer_names(key),
         dials: peer_ports(desired, key),
         ..ObserveRequest::default()
     }
@@ -331,7 +331,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     };
     ObserveRequest {
         dials,
-        names: peer_names(desired, key),
+        names: desired.peer_names(key),
         listeners: vec![listeners(desired, key)],
         files: queries,
         peers: others.map(|(_, node)| node.address.to_string()).collect(),

@@ -170,7 +170,7 @@ impl ClusterWork<'_> {
                 ),
             };
         }
-        if let Some(refusal) = cluster::unresolved_refusal(self.desired, &observed, key) {
+        if let Some(refusal) = self.desired.unresolved_refusal(&observed, key) {
             *held(&self.waiting) = None;
             return refusal.into();
         }

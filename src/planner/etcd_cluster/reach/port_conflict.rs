@@ -2,11 +2,19 @@
 //!
 //! No apply stops them: they are not ours, and one that is running may have acknowledged writes.
 
-use super::{desired::Desired, names, observed::Observed};
-use crate::{facts::PortConflict, name::NodeKey, problem::Problems};
+use crate::{
+    etcd_cluster::{desired::Desired, names, observed::Observed},
+    facts::PortConflict,
+    name::NodeKey,
+    problem::Problems,
+};
 
 /// A conflict on the host of a node, without the node in front.
-pub(super) fn describe(desired: &Desired, key: &NodeKey, conflict: &PortConflict) -> String {
+pub(in crate::etcd_cluster) fn describe(
+    desired: &Desired,
+    key: &NodeKey,
+    conflict: &PortConflict,
+) -> String {
     let (service, unit) = (&conflict.service, names::unit(&desired.name, key));
     match &conflict.held_address {
         Some(address) => format!(
@@ -17,7 +25,7 @@ pub(super) fn describe(desired: &Desired, key: &NodeKey, conflict: &PortConflict
 }
 
 /// All conflicts, as sentences of drift.
-pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
+pub(in crate::etcd_cluster) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     let of_node = |key| {
         let conflicts = observed.port_conflicts(key).iter();
         conflicts.map(move |conflict| {
@@ -32,7 +40,7 @@ pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
 }
 
 /// Why no step may run: a member that is stopped or restarted could lose its ports to the other service.
-pub(super) fn blocker(desired: &Desired, observed: &Observed) -> Option<String> {
+pub(in crate::etcd_cluster) fn blocker(desired: &Desired, observed: &Observed) -> Option<String> {
     let conflicts = drift(desired, observed);
     let is_serving = desired
         .nodes
@@ -53,7 +61,7 @@ pub(super) fn blocker(desired: &Desired, observed: &Observed) -> Option<String> 
 }
 
 /// Refuses a host on which an enabled etcd would compete with a new member. `except` is the unit that the member replaces.
-pub(super) fn refuse_enabled(
+pub(in crate::etcd_cluster) fn refuse_enabled(
     desired: &Desired,
     observed: &Observed,
     key: &NodeKey,
