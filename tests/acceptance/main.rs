@@ -32,6 +32,7 @@ mod plans;
 mod ports;
 mod programs;
 mod quickstart;
+mod reboots;
 mod rejoin;
 mod renewal;
 mod secrets;

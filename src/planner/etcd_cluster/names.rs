@@ -57,6 +57,14 @@ pub fn joining(cluster: &Name, key: &NodeKey) -> String {
     format!("/etc/etcd/{}-joins", member(cluster, key))
 }
 
+/// Its cluster's rule for systemd-tmpfiles. The name sorts before those of the operating system's rules.
+pub fn tmpfiles_rule(cluster: &Name) -> String {
+    format!("/etc/tmpfiles.d/00-etcd-{cluster}.conf")
+}
+
+/// Where the operating system keeps its rules for systemd-tmpfiles.
+pub const VENDOR_TMPFILES: &str = "/usr/lib/tmpfiles.d";
+
 /// Path of a certificate of it, without the ending.
 pub fn certificate_stem(cluster: &Name, key: &NodeKey, role: &str) -> String {
     format!("{TLS}/{}-{role}", member(cluster, key))

@@ -263,6 +263,8 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
         },
         plain(format!("/opt/step/{}/step", version::STEP)),
         plain(names::kept(&desired.name, &desired.version)),
+        plain(names::tmpfiles_rule(&desired.name)),
+        plain(names::VENDOR_TMPFILES.to_owned()),
     ];
     queries.extend(data(desired, key));
     queries.extend(

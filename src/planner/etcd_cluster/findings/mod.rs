@@ -7,6 +7,7 @@ mod certificates;
 mod files;
 mod host;
 mod member;
+mod tmpfiles;
 
 use super::{
     desired::Desired,
@@ -145,6 +146,7 @@ fn findings(
     }
     let desired = &*as_it_runs(desired, observed, key);
     host::prepared(desired, key, host, &mut found);
+    found.extend(tmpfiles::rule(desired, host));
     host::programs(desired, host, &mut found);
     certificates::certificates(desired, key, host, &mut found);
     files::written(desired, key, node, host, bootstrapped, &mut found);

@@ -740,3 +740,19 @@ fn calls_from_an_address_that_the_peer_certificate_lacks_are_told_and_mended() {
     addresses(&mut seen, &["10.9.9.2"]);
     assert_ne!(planned(&desired, &seen), "");
 }
+
+#[test]
+fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
+    let desired = desired(3);
+    let mut seen = observed(&desired);
+    let vendor = "/usr/lib/tmpfiles.d".to_owned();
+    let files = &mut host_mut(&mut seen, "2").files;
+    files.insert(vendor, crate::facts::FileFact::default());
+    assert_eq!(
+        crate::etcd_cluster::drift(&desired, &seen),
+        [
+            "2 (10.0.1.12): /etc/tmpfiles.d/00-etcd-k8s.conf, which keeps /var/lib/etcd accessible after a reboot, is missing"
+        ]
+    );
+    assert_eq!(planned(&desired, &seen), "prepare the host of 2\n");
+}

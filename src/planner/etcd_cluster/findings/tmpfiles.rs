@@ -1,0 +1,20 @@
+//! The systemd-tmpfiles rule that lets members reach their data after a reboot.
+
+use super::{Finding, Remedy, drift};
+use crate::{
+    etcd_cluster::{desired::Desired, names},
+    facts::HostFacts,
+};
+
+pub(super) fn rule(desired: &Desired, host: &HostFacts) -> Option<Finding> {
+    let path = names::tmpfiles_rule(&desired.name);
+    let fault = match host.files.get(&path) {
+        // Releases that wrote no rule observed neither path, so their facts do not show it to be missing.
+        None if host.files.contains_key(names::VENDOR_TMPFILES) => "is missing",
+        Some(file) if file.is_edited() => "was edited",
+        None | Some(_) => return None,
+    };
+    let home = names::HOME;
+    let sentence = format!("{path}, which keeps {home} accessible after a reboot, {fault}");
+    Some(drift(sentence, Remedy::Prepare))
+}
