@@ -101,7 +101,7 @@ pub use pins::{check_pins, corrected};
 pub use plan::{plan, plan_without_ca};
 pub use reach::{cut_off, peer_ports, way as way_to_peers};
 pub use refusal::Refusal;
-pub use rejoin::{take_back, without_data};
+pub use rejoin::without_data;
 #[cfg(test)]
 use render::effective;
 pub use render::{Phase, files, files_to_join, fingerprint};
@@ -113,7 +113,7 @@ pub use restore::{
 pub use restored::{Restore, Restored};
 pub(crate) use role::is_reserved;
 pub use role::{Role, common_name, may_have};
-pub use run::{Note, Notes, Run, speaker, spokesman};
+pub use run::{Note, Notes, Run, roll_back_join, speaker, spokesman};
 pub(crate) use safety::quorum;
 pub use safety::{Unsafe, may_disrupt};
 pub(crate) use status::{raised, raiser, why_not_healthy};

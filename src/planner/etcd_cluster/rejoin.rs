@@ -191,7 +191,11 @@ pub(super) fn make_way(desired: &Desired, observed: &Observed, nodes: &[&NodeKey
 
 /// What takes a new node's learner out again after a change has failed. The state does not have that node: if the
 /// configuration is reverted, its learner would be an unknown member that keeps all others from joining.
-pub fn take_back(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<[Step; 2]> {
+pub(super) fn take_back(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+) -> Option<[Step; 2]> {
     let Standing::Learner(member) = standing(desired, observed, key) else {
         return None;
     };

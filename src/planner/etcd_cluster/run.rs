@@ -12,6 +12,7 @@ use super::{
     place::wrong_machine,
     plan::{plan, plan_without_ca},
     refusal::Refusal,
+    rejoin::take_back,
     render::{Phase, fingerprint},
     restored::Restored,
     status::status,
@@ -57,13 +58,7 @@ impl Run {
             plan.steps
                 .retain(|step| !matches!(step, Step::ClaimCreation { .. }));
         }
-        if let Some(violation) = lint(desired, observed, &plan).into_iter().next() {
-            return Err(Refusal {
-                why: format!("the plan breaks a rule of safety: {}", violation.0),
-                hint: "this is a defect of the provider; please report it. Nothing was changed."
-                    .to_owned(),
-            });
-        }
+        check_safety(desired, observed, &plan)?;
         self.check_consent(desired, observed, plan)
     }
 
@@ -144,6 +139,44 @@ impl Run {
         }
         Ok(plan)
     }
+}
+
+/// Refuses a plan whose next wave the linter rejects.
+fn check_safety(desired: &Desired, observed: &Observed, plan: &Plan) -> Result<(), Refusal> {
+    match lint(desired, observed, plan).into_iter().next() {
+        Some(violation) => Err(Refusal {
+            why: format!("the plan breaks a rule of safety: {}", violation.0),
+            hint: "this is a defect of the provider; please report it. Nothing was changed."
+                .to_owned(),
+        }),
+        None => Ok(()),
+    }
+}
+
+/// The steps that roll back the join of one of the `joining` nodes after a failed change; empty if none is a learner.
+///
+/// # Errors
+/// The linter rejects one of the steps, given the member list that the steps before it leave.
+pub fn roll_back_join(
+    desired: &Desired,
+    observed: &Observed,
+    joining: &BTreeSet<NodeKey>,
+) -> Result<Vec<Step>, Refusal> {
+    let mut keys = joining.iter();
+    let steps = keys.find_map(|key| take_back(desired, observed, key));
+    let steps: Vec<Step> = steps.into_iter().flatten().collect();
+    let mut observed = observed.clone();
+    for step in &steps {
+        let wave = Plan {
+            steps: vec![step.clone()],
+            blocked: Vec::new(),
+        };
+        check_safety(desired, &observed, &wave)?;
+        if let Step::RemoveMember { member_id, .. } = step {
+            observed = observed.without_members(|id| id == *member_id);
+        }
+    }
+    Ok(steps)
 }
 
 /// What a step lets a host write down about its member.
@@ -279,7 +312,7 @@ mod tests {
     use super::*;
     use crate::etcd_cluster::{
         Restore,
-        fixture::{desired, host_mut, key, lose, lose_data, observed, silence, stop},
+        fixture::{desired, host_mut, key, lose, lose_data, observed, relist, silence, stop},
     };
 
     fn run(announced: Option<&[&str]>) -> Run {
@@ -304,6 +337,32 @@ mod tests {
         let refused = refused.expect_err("nobody was told");
         assert!(refused.why.contains(&step), "{refused:?}");
         assert!(run(Some(&[&step])).next(&desired, &seen, false).is_ok());
+    }
+
+    #[test]
+    fn the_rollback_of_a_join_is_linted() {
+        let desired = desired(3);
+        let (mut seen, joining) = (observed(&desired), BTreeSet::from([key("3")]));
+        assert_eq!(roll_back_join(&desired, &seen, &joining), Ok(Vec::new()));
+        silence(&mut seen, "3");
+        relist(&mut seen, |members| members[2].is_learner = true);
+        let steps = roll_back_join(&desired, &seen, &joining).expect("a rollback");
+        assert!(
+            matches!(
+                steps[..],
+                [Step::RemoveMember { .. }, Step::StopMember { .. }]
+            ),
+            "{steps:?}"
+        );
+        for node in ["1", "2", "3"] {
+            host_mut(&mut seen, node).owner = None;
+        }
+        let refusal =
+            roll_back_join(&desired, &seen, &joining).expect_err("no host knows the cluster");
+        assert!(
+            refusal.why.contains("breaks a rule of safety"),
+            "{refusal:?}"
+        );
     }
 
     #[test]

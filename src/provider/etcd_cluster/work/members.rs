@@ -467,11 +467,9 @@ impl ClusterWork<'_> {
         self.locked.keep().await?;
         let (facts, _) = observe::all(self.hosts, self.desired, LOOK, false).await;
         let observed = Observed::of(facts);
-        let steps = joining
-            .iter()
-            .find_map(|key| cluster::take_back(self.desired, &observed, key));
+        let steps = cluster::roll_back_join(self.desired, &observed, joining);
         self.take(observed);
-        for step in steps.iter().flatten() {
+        for step in &steps? {
             self.carry_out(step).await?;
         }
         Ok(())
