@@ -167,10 +167,12 @@ impl Recorded {
     /// Writes down what the bytes of the image are by now. Files that have others are replaced by the
     /// next apply.
     pub fn note_bytes(&mut self, desired: &Desired, bytes: Bytes) {
-        self.image = Some(RecordedImage {
-            content: desired.content(),
-            bytes,
-        });
+        let content = desired.content();
+        // A tag from an earlier configuration holds an earlier build, and must not be restored over this one.
+        if desired.artifact.is_none() && self.bytes(&content).as_ref() != Some(&bytes) {
+            self.tags.retain(|tag| tag.content != content);
+        }
+        self.image = Some(RecordedImage { content, bytes });
     }
 
     /// The wanted installer as `REPOSITORY@DIGEST`, once it is in its place.

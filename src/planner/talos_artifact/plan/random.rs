@@ -3,7 +3,7 @@
 
 use crate::talos_artifact::{
     Begun, Config, Desired, InstallerConfig, Observed, Recorded, Step, TagSeen,
-    fixture::{File, World, config, imager_config, proxmox, read, unseen},
+    fixture::{File, World, bytes, config, imager_config, proxmox, read, unseen},
     plan, status,
 };
 
@@ -48,7 +48,10 @@ fn random_config(dice: &mut Dice) -> Config {
         }
     }
     let has_image = !is_imager || !dice.once_in(8);
-    let is_registered = has_image && (is_imager || dice.once_in(2));
+    config.local_file =
+        (has_image && dice.once_in(2)).then(|| format!("/srv/{}.iso", dice.below(2)));
+    let needs_registry = is_imager && config.proxmox.is_empty() && config.local_file.is_none();
+    let is_registered = has_image && (needs_registry || !dice.once_in(3));
     config.artifact_repository = is_registered.then(|| "ghcr.io/x/images".to_owned());
     config.installer = (is_imager || dice.once_in(2)).then(|| InstallerConfig {
         repository: "ghcr.io/x/installer".to_owned(),
@@ -69,7 +72,7 @@ fn misfortune(dice: &mut Dice, world: &mut World, desired: &Desired) {
         digest: "sha256:other".to_owned(),
         ..TagSeen::default()
     };
-    match dice.below(11) {
+    match dice.below(13) {
         0 => world.schematics.clear(),
         1 => world.files.clear(),
         2 => {
@@ -105,6 +108,12 @@ fn misfortune(dice: &mut Dice, world: &mut World, desired: &Desired) {
             }
         }
         8 => world.rebuilds += 1,
+        9 => world.local.clear(),
+        10 => {
+            world
+                .local
+                .insert("/srv/0.iso".to_owned(), bytes("another file"));
+        }
         _ => {}
     }
     world.factory_is_down = dice.once_in(12);
@@ -129,6 +138,13 @@ fn assert_one_build(seed: u64, desired: &Desired, world: &World) {
             let file = &world.files[&key];
             assert_eq!(file.sha256, bytes.sha256, "seed {seed}: {key:?}");
         }
+    }
+    if let Some(file) = desired
+        .local_file
+        .as_ref()
+        .and_then(|path| world.local.get(path))
+    {
+        assert_eq!(*file, bytes, "seed {seed}");
     }
     if let Some(place) = &desired.artifact {
         let tag = &world.tags[&place.to_string()];
@@ -162,8 +178,10 @@ fn every_life_comes_to_rest() {
             let (failing, left): (Vec<_>, Vec<_>) =
                 now.steps.iter().partition(|step| world.fails(step));
             // What waits for the others stays.
-            let is_old =
-                |step: &&&Step| matches!(step, Step::RemoveOld { .. }) && !failing.is_empty();
+            let is_old = |step: &&&Step| {
+                matches!(step, Step::RemoveOld { .. } | Step::RemoveLocal { .. })
+                    && !failing.is_empty()
+            };
             let left = left.iter().filter(|step| !is_old(step)).count();
             assert_eq!(left, 0, "seed {seed}: {:?}", now.steps);
             if now.blocked().is_empty()
