@@ -15,6 +15,14 @@ use crate::home::Home;
 use crate::prerequisite;
 use crate::repository;
 
+/// Variables that control tests, and so reach them in the root.
+const PASSED_ON: [&str; 4] = [
+    "RUST_BACKTRACE",
+    "SIMULATION_LIVES",
+    "SIMULATION_SEED",
+    "UPDATE_EXPECT",
+];
+
 /// The root could not be made.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -63,7 +71,7 @@ impl Pristine {
         })
     }
 
-    /// The same command in the root: its directory and the variables that were set for it stay, others do not.
+    /// The same command in the root: it keeps its directory, the variables that were set for it, and [`PASSED_ON`].
     pub(crate) fn inside(&self, outside: &Command) -> Command {
         let repository = repository::root();
         let own = [
@@ -76,12 +84,15 @@ impl Pristine {
             let text = |text: &OsStr| text.to_string_lossy().into_owned();
             Some((text(name), text(value?)))
         });
+        let passed_on = PASSED_ON
+            .into_iter()
+            .filter_map(|name| Some((name.to_owned(), std::env::var(name).ok()?)));
         let view = View {
             shared: vec![self.cargo_home.clone(), repository.clone()],
             shown: vec![self.toolchain.clone()],
             // Cargo looks for its subcommands there first, and finds those of rustup, which has no part in this.
             hidden: vec![self.cargo_home.join("bin")],
-            variables: own.into_iter().chain(set).collect(),
+            variables: own.into_iter().chain(passed_on).chain(set).collect(),
         };
         let directory = outside.get_current_dir().unwrap_or(&repository);
         let mut inside = view.enter(&self.root, directory);
