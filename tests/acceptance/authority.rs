@@ -35,51 +35,6 @@ systemctl restart step-ca
 ";
 
 #[test]
-fn an_intermediate_that_ends_gets_a_successor_and_no_member_restarts() -> Outcome {
-    let site = Site::new("ending", vec![HostSpec::new(Release::Bookworm)])?;
-    let host = &site.hosts()[0];
-    let address = host.address();
-    let configuration = format!(
-        r#"{}
-resource "etcd_step_ca" "main" {{
-  name        = "main"
-  nodes       = {{ "1" = {{ host = "{address}" }} }}
-  active_node = "1"
-}}
-resource "etcd_cluster" "demo" {{
-  name   = "demo"
-  issuer = etcd_step_ca.main.issuer
-  nodes  = {{ "1" = {{ host = "{address}" }} }}
-}}
-"#,
-        site.head()
-    );
-    site.write("main.tf", &configuration)?;
-    site.init()?;
-    site.apply()?.expect_ok();
-    let process = || host.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-1"]);
-    let started = process()?;
-    host.root_text(&["sh", "-ec", ENDING])?;
-    let plan = site.plan()?;
-    plan.expect_says("its intermediate ends before the longest certificates that it signs");
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    let stem = "/etc/etcd/ssl/etcd-demo-1-server";
-    let renew = format!(
-        "/opt/etcd-node/current/etcd-node renew --force --certificate {stem}.crt --key {stem}.key \
-         --issuer /etc/etcd/issuers/main.json"
-    );
-    host.root_text(&["sh", "-ec", &renew])?;
-    let verify = format!(
-        "/opt/bin/step certificate verify {stem}.crt --roots /etc/step-ca/certs/root_ca.crt"
-    );
-    host.root_text(&["sh", "-ec", &verify])?;
-    assert_eq!(process()?, started, "the member was not restarted");
-    site.expect_no_change()?;
-    site.down()
-}
-
-#[test]
 fn a_lost_ca_is_never_made_anew_in_silence_and_can_be_put_back_or_destroyed() -> Outcome {
     let site = Site::running("lost")?;
     let first = &site.hosts()[0];
@@ -141,56 +96,105 @@ fn while_the_host_of_the_ca_is_off_only_what_needs_a_signature_waits() -> Outcom
     site.down()
 }
 
-#[test]
-fn a_closed_port_of_the_ca_is_told_and_what_it_stopped_goes_with_the_ca() -> Outcome {
-    let site = Site::running("closed")?;
-    let third = &site.hosts()[2];
-    let rule = format!(
-        "to {} ipproto 6 dport 9000 unreachable",
-        site.hosts()[0].address()
-    );
-    let port = |verb: &str| third.root_text(&["sh", "-ec", &format!("ip rule {verb} {rule}")]);
-    let says = format!("3 ({}) cannot reach the CA main", third.address());
-    port("add")?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 0, "no apply opens a port: {plan}");
-    plan.expect_says(&says);
-    // The timer tries each day what it will need one day, and this is no news after an hour.
-    let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
-    assert!(timer.is_err(), "its trial fails");
-    third.root_text(&["sh", "-ec", "sed -i 's/\"fails_since_ms\": [0-9]*/\"fails_since_ms\": 1/' /var/lib/etcd-node/renew/*peer*.proof.json"])?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("the peer certificate could not be renewed since 1970-01-01");
-    port("del")?;
-    let plan = site.plan()?;
-    assert!(!plan.text.contains("cannot reach the CA"), "{plan}");
+mod soak {
+    use super::*;
 
-    // A new cluster does not start like that. It has certificates by then, and is in no state.
-    site.destroy()?.expect_ok();
-    port("add")?;
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says(&says);
-    assert!(site.state(CLUSTER).is_err(), "it is in no state");
-    let register = ["grep", "-q", "demo", "/etc/step-ca/consumers.json"];
-    site.hosts()[0].root_text(&register)?;
-    let destroy = site.destroy()?;
-    destroy.expect_ok();
-    destroy.expect_says("Cluster demo was taken away too");
-    for host in site.hosts() {
-        host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
-        until("no unit is left", || {
-            let units = [
-                "systemctl",
-                "list-units",
-                "--all",
-                "--no-legend",
-                "etcd-demo-*",
-            ];
-            host.root_text(&units)
-                .is_ok_and(|text| text.trim().is_empty())
-        })?;
+    #[test]
+    fn an_intermediate_that_ends_gets_a_successor_and_no_member_restarts() -> Outcome {
+        let site = Site::new("ending", vec![HostSpec::new(Release::Bookworm)])?;
+        let host = &site.hosts()[0];
+        let address = host.address();
+        let configuration = format!(
+            r#"{}
+resource "etcd_step_ca" "main" {{
+  name        = "main"
+  nodes       = {{ "1" = {{ host = "{address}" }} }}
+  active_node = "1"
+}}
+resource "etcd_cluster" "demo" {{
+  name   = "demo"
+  issuer = etcd_step_ca.main.issuer
+  nodes  = {{ "1" = {{ host = "{address}" }} }}
+}}
+"#,
+            site.head()
+        );
+        site.write("main.tf", &configuration)?;
+        site.init()?;
+        site.apply()?.expect_ok();
+        let process = || host.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-1"]);
+        let started = process()?;
+        host.root_text(&["sh", "-ec", ENDING])?;
+        let plan = site.plan()?;
+        plan.expect_says("its intermediate ends before the longest certificates that it signs");
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        let stem = "/etc/etcd/ssl/etcd-demo-1-server";
+        let renew = format!(
+            "/opt/etcd-node/current/etcd-node renew --force --certificate {stem}.crt --key {stem}.key \
+         --issuer /etc/etcd/issuers/main.json"
+        );
+        host.root_text(&["sh", "-ec", &renew])?;
+        let verify = format!(
+            "/opt/bin/step certificate verify {stem}.crt --roots /etc/step-ca/certs/root_ca.crt"
+        );
+        host.root_text(&["sh", "-ec", &verify])?;
+        assert_eq!(process()?, started, "the member was not restarted");
+        site.expect_no_change()?;
+        site.down()
     }
-    site.down()
+
+    #[test]
+    fn a_closed_port_of_the_ca_is_told_and_what_it_stopped_goes_with_the_ca() -> Outcome {
+        let site = Site::running("closed")?;
+        let third = &site.hosts()[2];
+        let rule = format!(
+            "to {} ipproto 6 dport 9000 unreachable",
+            site.hosts()[0].address()
+        );
+        let port = |verb: &str| third.root_text(&["sh", "-ec", &format!("ip rule {verb} {rule}")]);
+        let says = format!("3 ({}) cannot reach the CA main", third.address());
+        port("add")?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 0, "no apply opens a port: {plan}");
+        plan.expect_says(&says);
+        // The timer tries each day what it will need one day, and this is no news after an hour.
+        let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
+        assert!(timer.is_err(), "its trial fails");
+        third.root_text(&["sh", "-ec", "sed -i 's/\"fails_since_ms\": [0-9]*/\"fails_since_ms\": 1/' /var/lib/etcd-node/renew/*peer*.proof.json"])?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_says("the peer certificate could not be renewed since 1970-01-01");
+        port("del")?;
+        let plan = site.plan()?;
+        assert!(!plan.text.contains("cannot reach the CA"), "{plan}");
+
+        // A new cluster does not start like that. It has certificates by then, and is in no state.
+        site.destroy()?.expect_ok();
+        port("add")?;
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_says(&says);
+        assert!(site.state(CLUSTER).is_err(), "it is in no state");
+        let register = ["grep", "-q", "demo", "/etc/step-ca/consumers.json"];
+        site.hosts()[0].root_text(&register)?;
+        let destroy = site.destroy()?;
+        destroy.expect_ok();
+        destroy.expect_says("Cluster demo was taken away too");
+        for host in site.hosts() {
+            host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
+            until("no unit is left", || {
+                let units = [
+                    "systemctl",
+                    "list-units",
+                    "--all",
+                    "--no-legend",
+                    "etcd-demo-*",
+                ];
+                host.root_text(&units)
+                    .is_ok_and(|text| text.trim().is_empty())
+            })?;
+        }
+        site.down()
+    }
 }

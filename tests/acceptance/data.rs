@@ -9,66 +9,6 @@ use tests::{
     page::code,
 };
 
-#[test]
-fn data_moves_to_other_disks_and_is_restored_there() -> Outcome {
-    let site = Site::running("disks")?;
-    let members = [1, 2, 3].map(|number| site.member(number));
-    let everywhere = |script: &str| -> Outcome {
-        for member in &members {
-            member.host.root_text(&["sh", "-ec", script, member.key])?;
-        }
-        Ok(())
-    };
-    members[0].etcdctl(&["put", "color", "green"])?;
-    members[0].etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
-    everywhere("mkdir /srv/etcd-wal; mount -t tmpfs wal /srv/etcd-wal")?;
-    let disks = code(
-        "docs/guides/change-members.md",
-        "## Data on other disks",
-        "terraform",
-    )?;
-    site.write("main.tf", &site.with(&disks.concat())?)?;
-    site.plan()?
-        .expect_says_at("cannot hold the data of a member", "wal_dir");
-    everywhere("chmod 755 /srv/etcd-wal")?;
-    while_writing(&members, || {
-        let moved = site.apply()?;
-        moved.expect_ok();
-        moved.expect_says("take 2 out of the cluster to move its data; 0 further failures");
-        Ok(())
-    })?;
-    let is_there = "ls /srv/etcd/etcd-demo-$0/member/snap/db /srv/etcd-wal/etcd-demo-$0.wal/wal/*.wal; \
-                    test ! -e /srv/etcd/etcd-demo-$0/member/wal; test ! -e /var/lib/etcd/etcd-demo-$0";
-    everywhere(is_there)?;
-    everywhere("ls /var/lib/etcd/deleted/etcd-demo-$0-*/member/snap/db")?;
-    site.expect_no_change()?;
-
-    // A log without its database does not start. Its data directory is a file system of its own from now on.
-    let lost = "systemctl stop etcd-demo-3; mount -t tmpfs data /srv/etcd/etcd-demo-3; touch /srv/etcd/etcd-demo-3/junk; \
-                ! systemctl start etcd-demo-3";
-    members[2].host.root_text(&["sh", "-ec", lost])?;
-    let mended = site.apply()?;
-    mended.expect_ok();
-    mended.expect_says("of 3, whose data is lost");
-
-    members[0].etcdctl(&["put", "color", "red"])?;
-    fs::copy(
-        members[0].host.root_directory().join("root/snapshot.db"),
-        site.directory().join("snapshot.db"),
-    )?;
-    site.write(
-        "main.tf",
-        &site.with("restore {\n from = \"./snapshot.db\"\n trigger = \"now\"\n }")?,
-    )?;
-    site.apply()?.expect_ok();
-    assert!(members[2].etcdctl(&["get", "color"])?.ends_with("green"));
-    everywhere(is_there)?;
-    site.expect_no_change()?;
-    site.destroy()?.expect_ok();
-    everywhere("test ! -e /srv/etcd-wal/etcd-demo-$0.wal")?;
-    site.down()
-}
-
 fn rebuild(name: &str, version: &str) -> Outcome {
     let site = Site::prepared(name, vec![HostSpec::new(Release::Bookworm); 3])?;
     site.write(
@@ -103,8 +43,70 @@ fn a_corrupt_member_is_rebuilt_from_the_others() -> Outcome {
 }
 
 mod soak {
+    use super::*;
+
     #[test]
-    fn a_corrupt_member_of_the_newest_etcd_is_rebuilt() -> tests::Outcome {
-        super::rebuild("flipped", "3.7.3")
+    fn a_corrupt_member_of_the_newest_etcd_is_rebuilt() -> Outcome {
+        rebuild("flipped", "3.7.3")
+    }
+
+    #[test]
+    fn data_moves_to_other_disks_and_is_restored_there() -> Outcome {
+        let site = Site::running("disks")?;
+        let members = [1, 2, 3].map(|number| site.member(number));
+        let everywhere = |script: &str| -> Outcome {
+            for member in &members {
+                member.host.root_text(&["sh", "-ec", script, member.key])?;
+            }
+            Ok(())
+        };
+        members[0].etcdctl(&["put", "color", "green"])?;
+        members[0].etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
+        everywhere("mkdir /srv/etcd-wal; mount -t tmpfs wal /srv/etcd-wal")?;
+        let disks = code(
+            "docs/guides/change-members.md",
+            "## Data on other disks",
+            "terraform",
+        )?;
+        site.write("main.tf", &site.with(&disks.concat())?)?;
+        site.plan()?
+            .expect_says_at("cannot hold the data of a member", "wal_dir");
+        everywhere("chmod 755 /srv/etcd-wal")?;
+        while_writing(&members, || {
+            let moved = site.apply()?;
+            moved.expect_ok();
+            moved.expect_says("take 2 out of the cluster to move its data; 0 further failures");
+            Ok(())
+        })?;
+        let is_there = "ls /srv/etcd/etcd-demo-$0/member/snap/db /srv/etcd-wal/etcd-demo-$0.wal/wal/*.wal; \
+                    test ! -e /srv/etcd/etcd-demo-$0/member/wal; test ! -e /var/lib/etcd/etcd-demo-$0";
+        everywhere(is_there)?;
+        everywhere("ls /var/lib/etcd/deleted/etcd-demo-$0-*/member/snap/db")?;
+        site.expect_no_change()?;
+
+        // A log without its database does not start. Its data directory is a file system of its own from now on.
+        let lost = "systemctl stop etcd-demo-3; mount -t tmpfs data /srv/etcd/etcd-demo-3; touch /srv/etcd/etcd-demo-3/junk; \
+                ! systemctl start etcd-demo-3";
+        members[2].host.root_text(&["sh", "-ec", lost])?;
+        let mended = site.apply()?;
+        mended.expect_ok();
+        mended.expect_says("of 3, whose data is lost");
+
+        members[0].etcdctl(&["put", "color", "red"])?;
+        fs::copy(
+            members[0].host.root_directory().join("root/snapshot.db"),
+            site.directory().join("snapshot.db"),
+        )?;
+        site.write(
+            "main.tf",
+            &site.with("restore {\n from = \"./snapshot.db\"\n trigger = \"now\"\n }")?,
+        )?;
+        site.apply()?.expect_ok();
+        assert!(members[2].etcdctl(&["get", "color"])?.ends_with("green"));
+        everywhere(is_there)?;
+        site.expect_no_change()?;
+        site.destroy()?.expect_ok();
+        everywhere("test ! -e /srv/etcd-wal/etcd-demo-$0.wal")?;
+        site.down()
     }
 }

@@ -58,61 +58,65 @@ pub(crate) fn get_started(
     Ok(wanted)
 }
 
-#[test]
-fn the_guide_leads_to_a_cluster_and_back() -> Outcome {
-    let site = Site::new("guide", vec![HostSpec::new(Release::Bookworm); 3])?;
-    let newcomer = Newcomer::new(&site)?;
-    let wanted = get_started(&newcomer, |text| text)?;
-    let check = newcomer.read(&code(GUIDE, "## 5.", "shell")?[1]);
-    let health = site.hosts()[0].root_text(&["sh", "-c", &check])?;
-    assert_eq!(health.matches("is healthy").count(), 3, "{health}");
+mod soak {
+    use super::*;
 
-    let commands = code(ON_CALL, "## Commands of etcd on a host", "shell")?.concat();
-    let health = site.hosts()[0].root_text(&["sh", "-ec", &commands])?;
-    assert_eq!(health.matches("is healthy").count(), 3, "{health}");
-    newcomer.follow("rm terraform.tfstate*")?.expect_ok();
-    newcomer
-        .follow(&code(ON_CALL, "## The state is lost", "shell")?[0])?
-        .expect_ok();
-    newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
+    #[test]
+    fn the_guide_leads_to_a_cluster_and_back() -> Outcome {
+        let site = Site::new("guide", vec![HostSpec::new(Release::Bookworm); 3])?;
+        let newcomer = Newcomer::new(&site)?;
+        let wanted = get_started(&newcomer, |text| text)?;
+        let check = newcomer.read(&code(GUIDE, "## 5.", "shell")?[1]);
+        let health = site.hosts()[0].root_text(&["sh", "-c", &check])?;
+        assert_eq!(health.matches("is healthy").count(), 3, "{health}");
 
-    let write = |text: &str| fs::write(newcomer.home().join("main.tf"), text);
-    write(&wanted.replace(
-        "\n  issuer ",
-        "\n  quota_backend_bytes = 4294967296\n  issuer ",
-    ))?;
-    let change = newcomer.follow("tofu plan")?;
-    change.expect_ok();
-    for key in ["1", "2", "3"] {
-        change.expect_says(&format!("restart {key} "));
+        let commands = code(ON_CALL, "## Commands of etcd on a host", "shell")?.concat();
+        let health = site.hosts()[0].root_text(&["sh", "-ec", &commands])?;
+        assert_eq!(health.matches("is healthy").count(), 3, "{health}");
+        newcomer.follow("rm terraform.tfstate*")?.expect_ok();
+        newcomer
+            .follow(&code(ON_CALL, "## The state is lost", "shell")?[0])?
+            .expect_ok();
+        newcomer.follow("tofu plan -detailed-exitcode")?.expect_ok();
+
+        let write = |text: &str| fs::write(newcomer.home().join("main.tf"), text);
+        write(&wanted.replace(
+            "\n  issuer ",
+            "\n  quota_backend_bytes = 4294967296\n  issuer ",
+        ))?;
+        let change = newcomer.follow("tofu plan")?;
+        change.expect_ok();
+        for key in ["1", "2", "3"] {
+            change.expect_says(&format!("restart {key} "));
+        }
+        write(&wanted.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
+        newcomer
+            .follow(&code(GUIDE, "## 8.", "shell")?[0])?
+            .expect_ok();
+        site.down()
     }
-    write(&wanted.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
-    newcomer
-        .follow(&code(GUIDE, "## 8.", "shell")?[0])?
-        .expect_ok();
-    site.down()
-}
 
-#[test]
-fn a_directory_of_archives_takes_the_place_of_the_internet() -> Outcome {
-    const GUIDE: &str = "docs/guides/air-gap.md";
-    let site = Site::new("air-gap", vec![HostSpec::new(Release::Bookworm); 3])?;
-    let newcomer = Newcomer::new(&site)?;
-    newcomer.download()?;
-    newcomer
-        .follow(&code(GUIDE, "## 1.", "shell")?[0])?
-        .expect_ok();
-    let directory = newcomer.home().join("etcd-mirror");
-    let block = code(GUIDE, "## 2.", "terraform")?.concat();
-    let block = block.replace("/srv/etcd-mirror", &directory.display().to_string());
-    let (_, download) = block.split_once("{\n").ok_or("a block")?;
-    let inside = format!(
-        "provider \"etcd\" {{\n{}",
-        download.trim_end().trim_end_matches('}')
-    );
-    newcomer.has_internet.set(false);
-    get_started(&newcomer, |text| {
-        text.replacen("provider \"etcd\" {\n", &inside, 1)
-    })?;
-    site.down()
+    #[test]
+    fn a_directory_of_archives_takes_the_place_of_the_internet() -> Outcome {
+        const GUIDE: &str = "docs/guides/air-gap.md";
+        let site = Site::new("air-gap", vec![HostSpec::new(Release::Bookworm); 3])?;
+        let newcomer = Newcomer::new(&site)?;
+        newcomer.download()?;
+        newcomer
+            .follow(&code(GUIDE, "## 1.", "shell")?[0])?
+            .expect_ok();
+        let directory = newcomer.home().join("etcd-mirror");
+        let block = code(GUIDE, "## 2.", "terraform")?.concat();
+        let block = block.replace("/srv/etcd-mirror", &directory.display().to_string());
+        let (_, download) = block.split_once("{\n").ok_or("a block")?;
+        let inside = format!(
+            "provider \"etcd\" {{\n{}",
+            download.trim_end().trim_end_matches('}')
+        );
+        newcomer.has_internet.set(false);
+        get_started(&newcomer, |text| {
+            text.replacen("provider \"etcd\" {\n", &inside, 1)
+        })?;
+        site.down()
+    }
 }

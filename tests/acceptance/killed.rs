@@ -108,21 +108,6 @@ pub(crate) fn apply_with_kills(
 }
 
 #[test]
-fn a_creation_that_is_killed_after_every_step_is_completed() -> Outcome {
-    let site = Site::prepared("killed", vec![HostSpec::new(Release::Bookworm); 3])?;
-    let kills = apply_with_kills(&site, Kill::Steps)?;
-    assert!(kills > 8, "it was killed {kills} times");
-    let health = site
-        .member(1)
-        .etcdctl(&["endpoint", "health", "--cluster"])?;
-    assert_eq!(health.matches("is healthy").count(), 3, "{health}");
-    assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
-    site.expect_no_change()?;
-    site.destroy()?.expect_ok();
-    site.down()
-}
-
-#[test]
 fn a_cli_that_is_killed_takes_provider_and_helper_with_it() -> Outcome {
     let site = Site::prepared("orphan", vec![HostSpec::new(Release::Bookworm)])?;
     let host = &site.hosts()[0];
@@ -177,29 +162,7 @@ fn destroy_and_kill(site: &Site, log: &Path) -> Outcome {
     Ok(())
 }
 
-#[test]
-fn a_removal_that_is_killed_is_completed_or_undone_by_a_creation() -> Outcome {
-    let site = Site::running("unmade")?;
-    let log = site.directory().join("provider.log");
-    destroy_and_kill(&site, &log)?;
-    // The hosts finish it meanwhile; an apply waits for them, and begins anew when nothing is left.
-    let mut applies = 0;
-    until("an apply makes it anew", || {
-        applies += 1;
-        site.apply().is_ok_and(|apply| apply.is_ok())
-    })?;
-    assert!(applies <= 3, "{applies} applies");
-    assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
-    site.expect_no_change()?;
-    destroy_and_kill(&site, &log)?;
-    site.destroy()?.expect_ok();
-    for host in site.hosts() {
-        host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
-    }
-    site.down()
-}
-
-/// The simulation cuts each change off at every call, and `test` kills a creation on hosts: the others take minutes.
+/// Each of these takes minutes. The default suite has the simulation, which interrupts each change at every call.
 mod soak {
     use super::*;
 
@@ -220,6 +183,43 @@ mod soak {
         assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
         assert_eq!(member.etcdctl(&["member", "list"])?.lines().count(), 3);
         site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn a_creation_that_is_killed_after_every_step_is_completed() -> Outcome {
+        let site = Site::prepared("killed", vec![HostSpec::new(Release::Bookworm); 3])?;
+        let kills = apply_with_kills(&site, Kill::Steps)?;
+        assert!(kills > 8, "it was killed {kills} times");
+        let health = site
+            .member(1)
+            .etcdctl(&["endpoint", "health", "--cluster"])?;
+        assert_eq!(health.matches("is healthy").count(), 3, "{health}");
+        assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
+        site.expect_no_change()?;
+        site.destroy()?.expect_ok();
+        site.down()
+    }
+
+    #[test]
+    fn a_removal_that_is_killed_is_completed_or_undone_by_a_creation() -> Outcome {
+        let site = Site::running("unmade")?;
+        let log = site.directory().join("provider.log");
+        destroy_and_kill(&site, &log)?;
+        // The hosts finish it meanwhile; an apply waits for them, and begins anew when nothing is left.
+        let mut applies = 0;
+        until("an apply makes it anew", || {
+            applies += 1;
+            site.apply().is_ok_and(|apply| apply.is_ok())
+        })?;
+        assert!(applies <= 3, "{applies} applies");
+        assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
+        site.expect_no_change()?;
+        destroy_and_kill(&site, &log)?;
+        site.destroy()?.expect_ok();
+        for host in site.hosts() {
+            host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
+        }
         site.down()
     }
 }

@@ -199,62 +199,6 @@ fn without_ca(
 }
 
 #[test]
-fn a_cluster_goes_to_another_ca_without_a_dead_host_which_joins_later() -> Outcome {
-    let site = without_ca("lost-both", |site| {
-        site.hosts()[2].kill()?;
-        until("the others have a leader", || {
-            ask(site, 1, &["get", "key"]).is_ok()
-        })
-    })?;
-    let plan = site.plan()?;
-    plan.expect_says("which does not answer: it gets certificates from next when it is back");
-    plan.expect_says("restart 2; the cluster stops meanwhile");
-    site.apply()?.expect_ok();
-    assert!(ask(&site, 1, &["get", "key"])?.contains("kept"));
-    site.expect_no_change()?;
-
-    site.hosts()[2].boot()?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    site.apply()?.expect_ok();
-    assert!(ask(&site, 3, &["get", "key"])?.contains("kept"));
-    ask(&site, 3, &["endpoint", "health", "--cluster"])?;
-    site.expect_no_change()?;
-
-    // Both can go at once, in whichever way. The CA alone cannot.
-    let destroy = ["plan", "-destroy", "-no-color"];
-    site.run(&destroy)?.expect_ok();
-    site.write("main.tf", &site.head())?;
-    assert_eq!(site.plan()?.code, 2);
-    site.run(&["state", "rm", "etcd_cluster.demo"])?.expect_ok();
-    let refused = site.run(&destroy)?;
-    assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("CA next still serves demo");
-    site.down()
-}
-
-#[test]
-fn a_cluster_whose_certificates_have_ended_goes_to_another_ca() -> Outcome {
-    let site = without_ca("lost-late", |site| {
-        for number in [1, 2, 3] {
-            expire(site, number)?;
-            let unit = format!("etcd-demo-{number}");
-            let restart = ["systemctl", "restart", "--no-block", &unit];
-            site.hosts()[number - 1].root_text(&restart)?;
-        }
-        until("nobody is let in any more", || {
-            ask(site, 2, &["get", "key"]).is_err()
-        })
-    })?;
-    let plan = site.plan()?;
-    plan.expect_says("restart all members together with new certificates");
-    site.apply()?.expect_ok();
-    assert!(ask(&site, 3, &["get", "key"])?.contains("kept"));
-    site.expect_no_change()?;
-    site.down()
-}
-
-#[test]
 fn a_ca_is_put_back_on_another_host_from_its_backup() -> Outcome {
     put_back("saved-ca", |site, ca, _| {
         site.write("main.tf", ca)?;
@@ -422,5 +366,61 @@ mod soak {
             site.hosts()[1].root_text(&["sh", "-c", "ls /srv/backups/ca-main/*/*/*.db.age"])?;
             site.expect_no_change()
         })
+    }
+
+    #[test]
+    fn a_cluster_goes_to_another_ca_without_a_dead_host_which_joins_later() -> Outcome {
+        let site = without_ca("lost-both", |site| {
+            site.hosts()[2].kill()?;
+            until("the others have a leader", || {
+                ask(site, 1, &["get", "key"]).is_ok()
+            })
+        })?;
+        let plan = site.plan()?;
+        plan.expect_says("which does not answer: it gets certificates from next when it is back");
+        plan.expect_says("restart 2; the cluster stops meanwhile");
+        site.apply()?.expect_ok();
+        assert!(ask(&site, 1, &["get", "key"])?.contains("kept"));
+        site.expect_no_change()?;
+
+        site.hosts()[2].boot()?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        site.apply()?.expect_ok();
+        assert!(ask(&site, 3, &["get", "key"])?.contains("kept"));
+        ask(&site, 3, &["endpoint", "health", "--cluster"])?;
+        site.expect_no_change()?;
+
+        // Both can go at once, in whichever way. The CA alone cannot.
+        let destroy = ["plan", "-destroy", "-no-color"];
+        site.run(&destroy)?.expect_ok();
+        site.write("main.tf", &site.head())?;
+        assert_eq!(site.plan()?.code, 2);
+        site.run(&["state", "rm", "etcd_cluster.demo"])?.expect_ok();
+        let refused = site.run(&destroy)?;
+        assert_eq!(refused.code, 1, "{refused}");
+        refused.expect_says("CA next still serves demo");
+        site.down()
+    }
+
+    #[test]
+    fn a_cluster_whose_certificates_have_ended_goes_to_another_ca() -> Outcome {
+        let site = without_ca("lost-late", |site| {
+            for number in [1, 2, 3] {
+                expire(site, number)?;
+                let unit = format!("etcd-demo-{number}");
+                let restart = ["systemctl", "restart", "--no-block", &unit];
+                site.hosts()[number - 1].root_text(&restart)?;
+            }
+            until("nobody is let in any more", || {
+                ask(site, 2, &["get", "key"]).is_err()
+            })
+        })?;
+        let plan = site.plan()?;
+        plan.expect_says("restart all members together with new certificates");
+        site.apply()?.expect_ok();
+        assert!(ask(&site, 3, &["get", "key"])?.contains("kept"));
+        site.expect_no_change()?;
+        site.down()
     }
 }

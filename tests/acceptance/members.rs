@@ -16,61 +16,6 @@ fn configuration(host: &Host, key: &str) -> Result<String, Box<dyn std::error::E
 }
 
 #[test]
-fn a_bad_option_meets_one_member_and_the_next_apply_mends_it() -> Outcome {
-    let site = Site::running("option")?;
-    let good = fs::read_to_string(site.directory().join("main.tf"))?;
-    // What no etcd takes is refused at plan.
-    site.write(
-        "main.tf",
-        &site.with("extra_options = { log-level = \"nonsense\" }")?,
-    )?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("log-level = \"nonsense\" is not one of debug, info");
-    site.write("main.tf", &good)?;
-    let token = "jwt,sign-method=RS256,priv-key=/etc/etcd/no-key.pem";
-    let bad = site.with(&format!("extra_options = {{ auth-token = \"{token}\" }}"))?;
-    site.write("main.tf", &bad)?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("etcd cannot read /etc/etcd/no-key.pem on 1");
-    // What only etcd can know is met by one member.
-    for host in site.hosts() {
-        host.root_text(&["sh", "-ec", "echo nonsense > /etc/etcd/no-key.pem"])?;
-    }
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("journalctl -u etcd-demo-");
-    apply.expect_says("Key must be a PEM encoded");
-    let mut met = 0;
-    for (host, key) in site.hosts().iter().zip(["1", "2", "3"]) {
-        met += usize::from(configuration(host, key)?.contains("no-key"));
-    }
-    assert_eq!(met, 1, "members that got the option");
-    site.write("main.tf", &good)?;
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    site.expect_no_change()?;
-    // Options by names of other versions, and metrics for a program on another host.
-    let chosen = site.with(
-        "metrics_port = 2381\n  metrics_address = \"node\"\n  extra_options = {\n    \
-         feature-gates = \"StopGRPCServiceOnDefrag=true\"\n    corrupt-check-time = \"4h\"\n    \
-         max-concurrent-streams = \"100\"\n    log-outputs = \"stdout\"\n  }",
-    )?;
-    site.write("main.tf", &chosen)?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    let address = &site.state(CLUSTER)?["members"]["2"]["address"];
-    let url = format!(
-        "http://{}:2381/metrics",
-        address.as_str().expect("an address")
-    );
-    let metrics = site.hosts()[0].root_text(&["curl", "-sS", "--max-time", "10", &url])?;
-    assert!(metrics.contains("etcd_server_has_leader 1"), "{metrics}");
-    site.down()
-}
-
-#[test]
 fn a_member_that_is_down_or_crashes_is_started_however_often() -> Outcome {
     let site = Site::running("again")?;
     let host = &site.hosts()[1];
@@ -175,4 +120,63 @@ fn connections_that_are_cut_all_at_once_are_made_again() -> Outcome {
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     site.expect_no_change()?;
     site.down()
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_bad_option_meets_one_member_and_the_next_apply_mends_it() -> Outcome {
+        let site = Site::running("option")?;
+        let good = fs::read_to_string(site.directory().join("main.tf"))?;
+        // What no etcd takes is refused at plan.
+        site.write(
+            "main.tf",
+            &site.with("extra_options = { log-level = \"nonsense\" }")?,
+        )?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_says("log-level = \"nonsense\" is not one of debug, info");
+        site.write("main.tf", &good)?;
+        let token = "jwt,sign-method=RS256,priv-key=/etc/etcd/no-key.pem";
+        let bad = site.with(&format!("extra_options = {{ auth-token = \"{token}\" }}"))?;
+        site.write("main.tf", &bad)?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_says("etcd cannot read /etc/etcd/no-key.pem on 1");
+        // What only etcd can know is met by one member.
+        for host in site.hosts() {
+            host.root_text(&["sh", "-ec", "echo nonsense > /etc/etcd/no-key.pem"])?;
+        }
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_says("journalctl -u etcd-demo-");
+        apply.expect_says("Key must be a PEM encoded");
+        let mut met = 0;
+        for (host, key) in site.hosts().iter().zip(["1", "2", "3"]) {
+            met += usize::from(configuration(host, key)?.contains("no-key"));
+        }
+        assert_eq!(met, 1, "members that got the option");
+        site.write("main.tf", &good)?;
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        site.expect_no_change()?;
+        // Options by names of other versions, and metrics for a program on another host.
+        let chosen = site.with(
+            "metrics_port = 2381\n  metrics_address = \"node\"\n  extra_options = {\n    \
+         feature-gates = \"StopGRPCServiceOnDefrag=true\"\n    corrupt-check-time = \"4h\"\n    \
+         max-concurrent-streams = \"100\"\n    log-outputs = \"stdout\"\n  }",
+        )?;
+        site.write("main.tf", &chosen)?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
+        let address = &site.state(CLUSTER)?["members"]["2"]["address"];
+        let url = format!(
+            "http://{}:2381/metrics",
+            address.as_str().expect("an address")
+        );
+        let metrics = site.hosts()[0].root_text(&["curl", "-sS", "--max-time", "10", &url])?;
+        assert!(metrics.contains("etcd_server_has_leader 1"), "{metrics}");
+        site.down()
+    }
 }

@@ -108,89 +108,93 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     site.down()
 }
 
-#[test]
-fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
-    let site = Site::prepared("moves", vec![HostSpec::new(Release::Bookworm); 6])?;
-    let ca = format!("{{ host = \"{}\" }}", site.hosts()[0].address());
-    let machines = "resource \"terraform_data\" \"vm\" {\n  for_each         = toset(var.hosts)\n  triggers_replace = \"image 1\"\n}\n";
-    let text = fs::read_to_string(site.directory().join("main.tf"))?
-        .replace(
-            "{ host = host }",
-            "{ host = host, machine = terraform_data.vm[host].id }",
-        )
-        .replace("local.nodes[\"1\"]", &ca);
-    let text = text + machines;
-    site.write("main.tf", &text)?;
-    on(&site, &[1, 2, 3])?;
-    site.apply()?.expect_ok();
-    site.member(1).etcdctl(&["put", "color", "green"])?;
+mod soak {
+    use super::*;
 
-    // Another image for all machines would take all of them away at once.
-    site.write("main.tf", &text.replace("image 1", "image 2"))?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster demo could lose its data by this run");
-    plan.expect_says("of 3 members it can lose 1");
-
-    // The way that the refusal names is open.
-    plan.expect_says("one machine at a time, and apply without -target");
-    let one = "each.key == var.hosts[2] ? \"image 2\" : \"image 1\"";
-    site.write("main.tf", &text.replace("\"image 1\"", one))?;
-    site.apply()?.expect_ok();
-    site.write("main.tf", &text)?;
-    site.apply()?.expect_ok();
-
-    // A shorter list of machines is refused too.
-    on(&site, &[1])?;
-    site.plan()?
-        .expect_says("may replace or destroy the machines of the nodes 2, 3");
-
-    // To machines that are there the members go one after the other, once the user has let go of the former ones.
-    let let_go = || -> Outcome {
-        site.write(
-            "main.tf",
-            &text.replace("terraform_data.vm[host].id", "null"),
-        )?;
+    #[test]
+    fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
+        let site = Site::prepared("moves", vec![HostSpec::new(Release::Bookworm); 6])?;
+        let ca = format!("{{ host = \"{}\" }}", site.hosts()[0].address());
+        let machines = "resource \"terraform_data\" \"vm\" {\n  for_each         = toset(var.hosts)\n  triggers_replace = \"image 1\"\n}\n";
+        let text = fs::read_to_string(site.directory().join("main.tf"))?
+            .replace(
+                "{ host = host }",
+                "{ host = host, machine = terraform_data.vm[host].id }",
+            )
+            .replace("local.nodes[\"1\"]", &ca);
+        let text = text + machines;
+        site.write("main.tf", &text)?;
+        on(&site, &[1, 2, 3])?;
         site.apply()?.expect_ok();
-        site.write("main.tf", &text)
-    };
-    on(&site, &[1, 2, 3])?;
-    let_go()?;
-    on(&site, &[4, 5, 3])?;
-    let machines = [
-        "apply",
-        "-auto-approve",
-        "-no-color",
-        "-target=terraform_data.vm",
-    ];
-    site.run(&machines)?.expect_ok();
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    for key in ["1", "2"] {
-        plan.expect_says(&format!("add {key} as a learner"));
+        site.member(1).etcdctl(&["put", "color", "green"])?;
+
+        // Another image for all machines would take all of them away at once.
+        site.write("main.tf", &text.replace("image 1", "image 2"))?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_says("Cluster demo could lose its data by this run");
+        plan.expect_says("of 3 members it can lose 1");
+
+        // The way that the refusal names is open.
+        plan.expect_says("one machine at a time, and apply without -target");
+        let one = "each.key == var.hosts[2] ? \"image 2\" : \"image 1\"";
+        site.write("main.tf", &text.replace("\"image 1\"", one))?;
+        site.apply()?.expect_ok();
+        site.write("main.tf", &text)?;
+        site.apply()?.expect_ok();
+
+        // A shorter list of machines is refused too.
+        on(&site, &[1])?;
+        site.plan()?
+            .expect_says("may replace or destroy the machines of the nodes 2, 3");
+
+        // To machines that are there the members go one after the other, once the user has let go of the former ones.
+        let let_go = || -> Outcome {
+            site.write(
+                "main.tf",
+                &text.replace("terraform_data.vm[host].id", "null"),
+            )?;
+            site.apply()?.expect_ok();
+            site.write("main.tf", &text)
+        };
+        on(&site, &[1, 2, 3])?;
+        let_go()?;
+        on(&site, &[4, 5, 3])?;
+        let machines = [
+            "apply",
+            "-auto-approve",
+            "-no-color",
+            "-target=terraform_data.vm",
+        ];
+        site.run(&machines)?.expect_ok();
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        for key in ["1", "2"] {
+            plan.expect_says(&format!("add {key} as a learner"));
+        }
+        // Cut off when one has moved, it goes on with the other.
+        let kills = apply_with_kills(&site, Kill::Steps)?;
+        assert!(kills > 8, "it was killed {kills} times");
+        // All at once, and none leaves before its successor votes.
+        on(&site, &[1, 2, 6])?;
+        site.run(&machines)?.expect_ok();
+        site.plan()?
+            .expect_says("may replace or destroy the machines of the nodes 1, 2, 3");
+        on(&site, &[4, 5, 3])?;
+        let_go()?;
+        on(&site, &[1, 2, 6])?;
+        site.run(&machines)?.expect_ok();
+        let all = site.apply()?;
+        all.expect_ok();
+        all.expect_says("which has 3 members then and tolerates 1 failure");
+        let moved = site.member(1);
+        assert!(moved.etcdctl(&["get", "color"])?.ends_with("green"));
+        let list = moved.etcdctl(&["member", "list"])?;
+        assert_eq!(
+            list.lines().filter(|line| line.contains("started")).count(),
+            3
+        );
+        site.expect_no_change()?;
+        site.down()
     }
-    // Cut off when one has moved, it goes on with the other.
-    let kills = apply_with_kills(&site, Kill::Steps)?;
-    assert!(kills > 8, "it was killed {kills} times");
-    // All at once, and none leaves before its successor votes.
-    on(&site, &[1, 2, 6])?;
-    site.run(&machines)?.expect_ok();
-    site.plan()?
-        .expect_says("may replace or destroy the machines of the nodes 1, 2, 3");
-    on(&site, &[4, 5, 3])?;
-    let_go()?;
-    on(&site, &[1, 2, 6])?;
-    site.run(&machines)?.expect_ok();
-    let all = site.apply()?;
-    all.expect_ok();
-    all.expect_says("which has 3 members then and tolerates 1 failure");
-    let moved = site.member(1);
-    assert!(moved.etcdctl(&["get", "color"])?.ends_with("green"));
-    let list = moved.etcdctl(&["member", "list"])?;
-    assert_eq!(
-        list.lines().filter(|line| line.contains("started")).count(),
-        3
-    );
-    site.expect_no_change()?;
-    site.down()
 }

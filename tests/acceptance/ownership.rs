@@ -187,46 +187,6 @@ fn reopen(host: &Host, knows: bool) -> Outcome {
 }
 
 #[test]
-fn a_creation_on_other_ports_spares_what_had_a_quorum() -> Outcome {
-    let site = Site::running("earlier")?;
-    let first = site.member(1);
-    first.etcdctl(&["put", "key", "value"])?;
-    for (host, knows) in site.hosts().iter().zip([false, false, true]) {
-        reopen(host, knows)?;
-    }
-    site.run(&["state", "rm", CLUSTER])?.expect_ok();
-    let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    site.write("main.tf", &site.with("client_port = 4379")?)?;
-    for run in [site.plan()?, site.apply()?] {
-        assert_eq!(run.code, 1, "{run}");
-        run.expect_says("An earlier creation of cluster demo may hold data");
-        run.expect_says("Nothing was changed");
-    }
-    // No host needs to have written anything down: the members themselves say it.
-    reopen(&site.hosts()[2], false)?;
-    site.plan()?.expect_says("has a leader");
-    expect_all_healthy(&site);
-    // Members that were started are changed by updates alone.
-    site.write("main.tf", &text)?;
-    site.write("main.tf", &site.with("version = \"3.6.16\"")?)?;
-    for run in [site.plan()?, site.apply()?] {
-        assert_eq!(run.code, 1, "{run}");
-        run.expect_says("An unfinished creation of cluster demo used other settings");
-        run.expect_says("set version = \"3.5.35\"");
-    }
-    expect_all_healthy(&site);
-    // What the message says is the way.
-    site.write("main.tf", &text)?;
-    let apply = site.apply()?;
-    apply.expect_ok();
-    apply.expect_says("Resuming an unfinished creation of cluster demo");
-    assert!(!apply.text.contains("incomplete"), "{apply}");
-    assert!(first.etcdctl(&["get", "key"])?.contains("value"));
-    site.expect_no_change()?;
-    site.down()
-}
-
-#[test]
 fn a_creation_whose_answer_was_lost_is_completed_where_it_was_begun() -> Outcome {
     let site = Site::running("answer")?;
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
@@ -371,4 +331,48 @@ resource "etcd_cluster" "second" {{
     site.apply()?.expect_ok();
     site.expect_no_change()?;
     site.down()
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_creation_on_other_ports_spares_what_had_a_quorum() -> Outcome {
+        let site = Site::running("earlier")?;
+        let first = site.member(1);
+        first.etcdctl(&["put", "key", "value"])?;
+        for (host, knows) in site.hosts().iter().zip([false, false, true]) {
+            reopen(host, knows)?;
+        }
+        site.run(&["state", "rm", CLUSTER])?.expect_ok();
+        let text = fs::read_to_string(site.directory().join("main.tf"))?;
+        site.write("main.tf", &site.with("client_port = 4379")?)?;
+        for run in [site.plan()?, site.apply()?] {
+            assert_eq!(run.code, 1, "{run}");
+            run.expect_says("An earlier creation of cluster demo may hold data");
+            run.expect_says("Nothing was changed");
+        }
+        // No host needs to have written anything down: the members themselves say it.
+        reopen(&site.hosts()[2], false)?;
+        site.plan()?.expect_says("has a leader");
+        expect_all_healthy(&site);
+        // Members that were started are changed by updates alone.
+        site.write("main.tf", &text)?;
+        site.write("main.tf", &site.with("version = \"3.6.16\"")?)?;
+        for run in [site.plan()?, site.apply()?] {
+            assert_eq!(run.code, 1, "{run}");
+            run.expect_says("An unfinished creation of cluster demo used other settings");
+            run.expect_says("set version = \"3.5.35\"");
+        }
+        expect_all_healthy(&site);
+        // What the message says is the way.
+        site.write("main.tf", &text)?;
+        let apply = site.apply()?;
+        apply.expect_ok();
+        apply.expect_says("Resuming an unfinished creation of cluster demo");
+        assert!(!apply.text.contains("incomplete"), "{apply}");
+        assert!(first.etcdctl(&["get", "key"])?.contains("value"));
+        site.expect_no_change()?;
+        site.down()
+    }
 }

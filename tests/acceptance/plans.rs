@@ -49,53 +49,57 @@ fn every_step_is_shown_by_terraform() -> Outcome {
     shows_every_step("terraform", Cli::Terraform)
 }
 
-#[test]
-fn a_cluster_whose_host_is_gone_can_be_given_up_and_made_anew() -> Outcome {
-    let site = Site::prepared("gone", vec![HostSpec::new(Release::Bookworm); 3])?;
-    let mut variables = site.quickstart();
-    variables["protected"] = true.into();
-    site.set(&variables)?;
-    site.apply()?.expect_ok();
-    // Before anything was read: the host still takes the creation for one whose answer may be lost.
-    let third = &site.hosts()[2];
-    third.kill()?;
-    until("the others have a leader", || {
-        let health = |number| site.member(number).etcdctl(&["endpoint", "health"]);
-        health(1).is_ok() && health(2).is_ok()
-    })?;
-    // The postcondition ends the run, and the settings are stored.
-    let text = fs::read_to_string(site.directory().join("main.tf"))?;
-    site.set(&site.quickstart())?;
-    site.write("main.tf", &site.with("forget_unreachable  = true")?)?;
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("etcd cluster demo: 2 of 3 members healthy; 3 (");
-    let state = site.state(CLUSTER)?;
-    assert_eq!(state["forget_unreachable"], true);
-    assert_eq!(state["deletion_protection"], false);
-    site.destroy()?.expect_ok();
+mod soak {
+    use super::*;
 
-    third.boot()?;
-    let apply = site.apply()?;
-    assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("Remains of a deleted cluster demo are on");
-    let leave = command(&apply, "sudo /opt/etcd-node/current/etcd-node leave ");
-    third.root_text(&["sh", "-ec", leave.trim_start_matches("sudo ")])?;
-    site.write("main.tf", &text)?;
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    site.expect_no_change()?;
+    #[test]
+    fn a_cluster_whose_host_is_gone_can_be_given_up_and_made_anew() -> Outcome {
+        let site = Site::prepared("gone", vec![HostSpec::new(Release::Bookworm); 3])?;
+        let mut variables = site.quickstart();
+        variables["protected"] = true.into();
+        site.set(&variables)?;
+        site.apply()?.expect_ok();
+        // Before anything was read: the host still takes the creation for one whose answer may be lost.
+        let third = &site.hosts()[2];
+        third.kill()?;
+        until("the others have a leader", || {
+            let health = |number| site.member(number).etcdctl(&["endpoint", "health"]);
+            health(1).is_ok() && health(2).is_ok()
+        })?;
+        // The postcondition ends the run, and the settings are stored.
+        let text = fs::read_to_string(site.directory().join("main.tf"))?;
+        site.set(&site.quickstart())?;
+        site.write("main.tf", &site.with("forget_unreachable  = true")?)?;
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_says("etcd cluster demo: 2 of 3 members healthy; 3 (");
+        let state = site.state(CLUSTER)?;
+        assert_eq!(state["forget_unreachable"], true);
+        assert_eq!(state["deletion_protection"], false);
+        site.destroy()?.expect_ok();
 
-    // Without a postcondition too, a cluster that nobody sees is not one that needs nothing.
-    site.write(
-        "main.tf",
-        &text.replace("self.status == \"ready\"", "self.status != \"\""),
-    )?;
-    for host in site.hosts() {
-        host.kill()?;
+        third.boot()?;
+        let apply = site.apply()?;
+        assert_eq!(apply.code, 1, "{apply}");
+        apply.expect_says("Remains of a deleted cluster demo are on");
+        let leave = command(&apply, "sudo /opt/etcd-node/current/etcd-node leave ");
+        third.root_text(&["sh", "-ec", leave.trim_start_matches("sudo ")])?;
+        site.write("main.tf", &text)?;
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        site.expect_no_change()?;
+
+        // Without a postcondition too, a cluster that nobody sees is not one that needs nothing.
+        site.write(
+            "main.tf",
+            &text.replace("self.status == \"ready\"", "self.status != \"\""),
+        )?;
+        for host in site.hosts() {
+            host.kill()?;
+        }
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 1, "{plan}");
+        plan.expect_says("No host of cluster demo was seen");
+        site.down()
     }
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("No host of cluster demo was seen");
-    site.down()
 }

@@ -101,34 +101,6 @@ fn members_that_were_removed_join_again() -> Outcome {
 }
 
 #[test]
-fn a_host_that_was_installed_anew_on_its_data_disk_joins_again() -> Outcome {
-    let site = Site::running("disk")?;
-    let (first, third) = (site.member(1), &site.hosts()[2]);
-    first.etcdctl(&["put", "key", "value"])?;
-    third.root_text(&["sh", "-ec", REINSTALL])?;
-    // Data is never taken over unseen; the way is told before anything is done.
-    for run in [site.plan()?, site.apply()?] {
-        assert_eq!(run.code, 1, "{run}");
-        run.expect_says("/var/lib/etcd/etcd-demo-3 on");
-        run.expect_says("unmanaged data in");
-        run.expect_says("mv /var/lib/etcd/etcd-demo-3 /var/lib/etcd/etcd-demo-3.before");
-    }
-    let data = "/var/lib/etcd/etcd-demo-3";
-    third.root_text(&["mv", data, &format!("{data}.before")])?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("prepare the host of 3");
-    site.apply()?.expect_ok();
-    assert_eq!(site.state(CLUSTER)?["status"], "ready");
-    let value = site
-        .member(3)
-        .etcdctl(&["get", "key", "--print-value-only"])?;
-    assert_eq!(value.trim(), "value");
-    site.expect_no_change()?;
-    site.down()
-}
-
-#[test]
 fn a_cluster_is_saved_from_its_last_member() -> Outcome {
     let site = Site::running("saved")?;
     let first = site.member(1);
@@ -162,4 +134,36 @@ fn a_cluster_is_saved_from_its_last_member() -> Outcome {
     }
     site.expect_no_change()?;
     site.down()
+}
+
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_host_that_was_installed_anew_on_its_data_disk_joins_again() -> Outcome {
+        let site = Site::running("disk")?;
+        let (first, third) = (site.member(1), &site.hosts()[2]);
+        first.etcdctl(&["put", "key", "value"])?;
+        third.root_text(&["sh", "-ec", REINSTALL])?;
+        // Data is never taken over unseen; the way is told before anything is done.
+        for run in [site.plan()?, site.apply()?] {
+            assert_eq!(run.code, 1, "{run}");
+            run.expect_says("/var/lib/etcd/etcd-demo-3 on");
+            run.expect_says("unmanaged data in");
+            run.expect_says("mv /var/lib/etcd/etcd-demo-3 /var/lib/etcd/etcd-demo-3.before");
+        }
+        let data = "/var/lib/etcd/etcd-demo-3";
+        third.root_text(&["mv", data, &format!("{data}.before")])?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "{plan}");
+        plan.expect_says("prepare the host of 3");
+        site.apply()?.expect_ok();
+        assert_eq!(site.state(CLUSTER)?["status"], "ready");
+        let value = site
+            .member(3)
+            .etcdctl(&["get", "key", "--print-value-only"])?;
+        assert_eq!(value.trim(), "value");
+        site.expect_no_change()?;
+        site.down()
+    }
 }

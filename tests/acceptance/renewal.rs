@@ -198,98 +198,6 @@ fn a_cluster_whose_certificates_have_all_expired_comes_back_in_one_apply() -> Ou
     site.down()
 }
 
-#[test]
-fn certificates_are_renewed_under_load_without_a_restart() -> Outcome {
-    let site = Site::running("renewal")?;
-    let members = [1, 2, 3].map(|number| site.member(number));
-    members[0].etcdctl(&["put", "key", "value"])?;
-    let of_all =
-        || -> Result<Vec<_>, Box<dyn Error>> { site.hosts().iter().map(certificates).collect() };
-    let processes = || -> Result<Vec<_>, Box<dyn Error>> { members.iter().map(process).collect() };
-    let (before, started) = (of_all()?, processes()?);
-    let requests = under_load(&members, || {
-        for host in site.hosts() {
-            host.root_text(&["sh", "-ec", AT_ONCE])?;
-        }
-        let renewed = |now: &Vec<[String; 3]>| {
-            let mut pairs = now.iter().flatten().zip(before.iter().flatten());
-            pairs.all(|(now, before)| now != before)
-        };
-        until("all members show renewed certificates", || {
-            of_all().is_ok_and(|now| renewed(&now))
-        })
-    })?;
-    assert!(requests > 0, "clients were at work");
-    assert_eq!(processes()?, started, "nobody was restarted");
-    for host in site.hosts() {
-        host.root_text(&["sh", "-ec", AS_WRITTEN])?;
-        let next = host.root_text(&[
-            "systemctl",
-            "list-timers",
-            "--no-legend",
-            "step-renew-demo-*",
-        ])?;
-        assert_eq!(next.lines().count(), 3, "{next}");
-        assert!(
-            next.lines().all(|line| line.contains(" left ")),
-            "each goes off again: {next}"
-        );
-    }
-    site.expect_no_change()?;
-    // The others take the renewed certificate of one that starts with it.
-    site.hosts()[1].root_text(&["systemctl", "restart", "etcd-demo-2"])?;
-    until("the second member is back", || {
-        members[1].etcdctl(&["endpoint", "health"]).is_ok()
-    })?;
-
-    // A CA that is away is told, and costs nothing meanwhile.
-    let renewed = of_all()?;
-    site.hosts()[0].root_text(&["systemctl", "stop", "step-ca"])?;
-    let third = &site.hosts()[2];
-    third.root_text(&["sh", "-ec", AT_ONCE])?;
-    let service = "step-renew-demo-peer.service";
-    until("the renewal has failed", || {
-        third
-            .root_text(&["systemctl", "is-failed", service])
-            .is_ok()
-    })?;
-    assert_eq!(of_all()?, renewed, "what was there is kept");
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 2, "the CA is stopped: {plan}");
-    plan.expect_says(&format!(
-        "the last renewal of the peer certificate on {} failed",
-        third.address()
-    ));
-    site.apply()?.expect_ok();
-    third.root_text(&["sh", "-ec", AS_WRITTEN])?;
-    third.root_text(&["systemctl", "start", service])?;
-    let plan = site.plan()?;
-    assert_eq!(plan.code, 0, "{plan}");
-    assert!(
-        !plan.text.contains("the last renewal of the peer"),
-        "{plan}"
-    );
-
-    // On request all are issued anew, and the timers rest.
-    let (before, started) = (of_all()?, processes()?);
-    let anew = site.with("renew_trigger = \"a key was seen\"\n  renewal_timers = false")?;
-    site.write("main.tf", &anew)?;
-    under_load(&members, || {
-        let apply = site.apply()?;
-        apply.expect_ok();
-        apply.expect_says("see that every member shows its new certificates");
-        Ok(())
-    })?;
-    let now = of_all()?;
-    let mut pairs = now.iter().flatten().zip(before.iter().flatten());
-    assert!(pairs.all(|(now, before)| now != before), "{now:?}");
-    assert_eq!(processes()?, started, "nobody was restarted");
-    let timer = "step-renew-demo-peer.timer";
-    assert!(third.root_text(&["systemctl", "is-active", timer]).is_err());
-    site.expect_no_change()?;
-    site.down()
-}
-
 mod soak {
     use super::*;
 
@@ -320,6 +228,100 @@ mod soak {
         for host in site.hosts() {
             host.root_text(&["sh", "-ec", AS_WRITTEN])?;
         }
+        site.expect_no_change()?;
+        site.down()
+    }
+
+    #[test]
+    fn certificates_are_renewed_under_load_without_a_restart() -> Outcome {
+        let site = Site::running("renewal")?;
+        let members = [1, 2, 3].map(|number| site.member(number));
+        members[0].etcdctl(&["put", "key", "value"])?;
+        let of_all = || -> Result<Vec<_>, Box<dyn Error>> {
+            site.hosts().iter().map(certificates).collect()
+        };
+        let processes =
+            || -> Result<Vec<_>, Box<dyn Error>> { members.iter().map(process).collect() };
+        let (before, started) = (of_all()?, processes()?);
+        let requests = under_load(&members, || {
+            for host in site.hosts() {
+                host.root_text(&["sh", "-ec", AT_ONCE])?;
+            }
+            let renewed = |now: &Vec<[String; 3]>| {
+                let mut pairs = now.iter().flatten().zip(before.iter().flatten());
+                pairs.all(|(now, before)| now != before)
+            };
+            until("all members show renewed certificates", || {
+                of_all().is_ok_and(|now| renewed(&now))
+            })
+        })?;
+        assert!(requests > 0, "clients were at work");
+        assert_eq!(processes()?, started, "nobody was restarted");
+        for host in site.hosts() {
+            host.root_text(&["sh", "-ec", AS_WRITTEN])?;
+            let next = host.root_text(&[
+                "systemctl",
+                "list-timers",
+                "--no-legend",
+                "step-renew-demo-*",
+            ])?;
+            assert_eq!(next.lines().count(), 3, "{next}");
+            assert!(
+                next.lines().all(|line| line.contains(" left ")),
+                "each goes off again: {next}"
+            );
+        }
+        site.expect_no_change()?;
+        // The others take the renewed certificate of one that starts with it.
+        site.hosts()[1].root_text(&["systemctl", "restart", "etcd-demo-2"])?;
+        until("the second member is back", || {
+            members[1].etcdctl(&["endpoint", "health"]).is_ok()
+        })?;
+
+        // A CA that is away is told, and costs nothing meanwhile.
+        let renewed = of_all()?;
+        site.hosts()[0].root_text(&["systemctl", "stop", "step-ca"])?;
+        let third = &site.hosts()[2];
+        third.root_text(&["sh", "-ec", AT_ONCE])?;
+        let service = "step-renew-demo-peer.service";
+        until("the renewal has failed", || {
+            third
+                .root_text(&["systemctl", "is-failed", service])
+                .is_ok()
+        })?;
+        assert_eq!(of_all()?, renewed, "what was there is kept");
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 2, "the CA is stopped: {plan}");
+        plan.expect_says(&format!(
+            "the last renewal of the peer certificate on {} failed",
+            third.address()
+        ));
+        site.apply()?.expect_ok();
+        third.root_text(&["sh", "-ec", AS_WRITTEN])?;
+        third.root_text(&["systemctl", "start", service])?;
+        let plan = site.plan()?;
+        assert_eq!(plan.code, 0, "{plan}");
+        assert!(
+            !plan.text.contains("the last renewal of the peer"),
+            "{plan}"
+        );
+
+        // On request all are issued anew, and the timers rest.
+        let (before, started) = (of_all()?, processes()?);
+        let anew = site.with("renew_trigger = \"a key was seen\"\n  renewal_timers = false")?;
+        site.write("main.tf", &anew)?;
+        under_load(&members, || {
+            let apply = site.apply()?;
+            apply.expect_ok();
+            apply.expect_says("see that every member shows its new certificates");
+            Ok(())
+        })?;
+        let now = of_all()?;
+        let mut pairs = now.iter().flatten().zip(before.iter().flatten());
+        assert!(pairs.all(|(now, before)| now != before), "{now:?}");
+        assert_eq!(processes()?, started, "nobody was restarted");
+        let timer = "step-renew-demo-peer.timer";
+        assert!(third.root_text(&["systemctl", "is-active", timer]).is_err());
         site.expect_no_change()?;
         site.down()
     }

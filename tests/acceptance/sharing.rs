@@ -170,14 +170,17 @@ fn three_clusters_live_side_by_side_and_refuse_each_other() -> Outcome {
     site.down()
 }
 
-#[test]
-fn a_cluster_may_have_a_ca_of_its_own_on_the_same_host() -> Outcome {
-    let site = Site::new("cas", vec![HostSpec::new(Release::Bookworm)])?;
-    let host = &site.hosts()[0];
-    let address = host.address();
-    let pair = |name: &str, ca: &str, ports: &str| {
-        format!(
-            r#"
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_cluster_may_have_a_ca_of_its_own_on_the_same_host() -> Outcome {
+        let site = Site::new("cas", vec![HostSpec::new(Release::Bookworm)])?;
+        let host = &site.hosts()[0];
+        let address = host.address();
+        let pair = |name: &str, ca: &str, ports: &str| {
+            format!(
+                r#"
 resource "etcd_step_ca" "{name}" {{
   name                = "{name}"
   nodes               = {{ "1" = {{ host = "{address}" }} }}
@@ -193,62 +196,63 @@ resource "etcd_cluster" "{name}" {{
 {ports}
 }}
 "#
-        )
-    };
-    let own = "instance = \"own\"\n  port = 9100";
-    let ports = "client_port = 2479\n  peer_port = 2480";
-    let text = [site.head(), pair("main", "", ""), pair("own", own, ports)].concat();
-    site.write("main.tf", &text)?;
-    site.init()?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
+            )
+        };
+        let own = "instance = \"own\"\n  port = 9100";
+        let ports = "client_port = 2479\n  peer_port = 2480";
+        let text = [site.head(), pair("main", "", ""), pair("own", own, ports)].concat();
+        site.write("main.tf", &text)?;
+        site.init()?;
+        site.apply()?.expect_ok();
+        site.expect_no_change()?;
 
-    // Ten years, and a minute for clocks that are behind.
-    let years = 10 * 365 * 24 * 3600;
-    for directory in ["/etc/step-ca", "/etc/step-ca-own"] {
-        for name in ["root_ca", "intermediate_ca"] {
-            let life = life(host, &format!("{directory}/certs/{name}.crt"))?;
-            assert!((years..=years + 60).contains(&life), "{name}: {life} s");
+        // Ten years, and a minute for clocks that are behind.
+        let years = 10 * 365 * 24 * 3600;
+        for directory in ["/etc/step-ca", "/etc/step-ca-own"] {
+            for name in ["root_ca", "intermediate_ca"] {
+                let life = life(host, &format!("{directory}/certs/{name}.crt"))?;
+                assert!((years..=years + 60).contains(&life), "{name}: {life} s");
+            }
         }
-    }
 
-    host.reboot()?;
-    let clusters = [("main", 2379_u16), ("own", 2479)];
-    for (cluster, port) in clusters {
-        let url = format!("https://{address}:{port}/health");
-        until("the cluster answers after the boot", || {
-            answers(host, &url, cluster, "client", Some(cluster))
+        host.reboot()?;
+        let clusters = [("main", 2379_u16), ("own", 2479)];
+        for (cluster, port) in clusters {
+            let url = format!("https://{address}:{port}/health");
+            until("the cluster answers after the boot", || {
+                answers(host, &url, cluster, "client", Some(cluster))
+            })?;
+            let (other, _) = clusters
+                .iter()
+                .find(|(other, _)| *other != cluster)
+                .ok_or("two clusters")?;
+            assert!(
+                !answers(host, &url, other, "client", None),
+                "{cluster} lets in who has a certificate of {other}"
+            );
+        }
+        until("both CAs are back", || {
+            let units = ["systemctl", "is-active", "step-ca", "step-ca-own"];
+            host.root_text(&units).is_ok()
         })?;
-        let (other, _) = clusters
-            .iter()
-            .find(|(other, _)| *other != cluster)
-            .ok_or("two clusters")?;
-        assert!(
-            !answers(host, &url, other, "client", None),
-            "{cluster} lets in who has a certificate of {other}"
-        );
-    }
-    until("both CAs are back", || {
-        let units = ["systemctl", "is-active", "step-ca", "step-ca-own"];
-        host.root_text(&units).is_ok()
-    })?;
-    site.expect_no_change()?;
+        site.expect_no_change()?;
 
-    // One goes, the other one stays.
-    site.write("main.tf", &[site.head(), pair("main", "", "")].concat())?;
-    site.apply()?.expect_ok();
-    let left = host.root_text(&[
-        "sh",
-        "-c",
-        "ls -d /etc/step-ca-own /etc/systemd/system/step-ca-own*",
-    ]);
-    assert!(left.is_err(), "{left:?}");
-    assert_eq!(
-        host.root_text(&["systemctl", "is-active", "step-ca"])?,
-        "active"
-    );
-    let url = format!("https://{address}:2379/health");
-    assert!(answers(host, &url, "main", "client", Some("main")));
-    site.expect_no_change()?;
-    site.down()
+        // One goes, the other one stays.
+        site.write("main.tf", &[site.head(), pair("main", "", "")].concat())?;
+        site.apply()?.expect_ok();
+        let left = host.root_text(&[
+            "sh",
+            "-c",
+            "ls -d /etc/step-ca-own /etc/systemd/system/step-ca-own*",
+        ]);
+        assert!(left.is_err(), "{left:?}");
+        assert_eq!(
+            host.root_text(&["systemctl", "is-active", "step-ca"])?,
+            "active"
+        );
+        let url = format!("https://{address}:2379/health");
+        assert!(answers(host, &url, "main", "client", Some("main")));
+        site.expect_no_change()?;
+        site.down()
+    }
 }

@@ -141,35 +141,39 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     site.down()
 }
 
-#[test]
-fn a_standby_is_added_on_the_host_of_a_member() -> Outcome {
-    let site = Site::new("beside", vec![HostSpec::new(Release::Bookworm); 3])?;
-    site.write("main.tf", &configuration(&site, &[1], 1))?;
-    site.init()?;
-    site.apply()?.expect_ok();
-    for active in [1, 3] {
-        site.write("main.tf", &configuration(&site, &[1, 3], active))?;
+mod soak {
+    use super::*;
+
+    #[test]
+    fn a_standby_is_added_on_the_host_of_a_member() -> Outcome {
+        let site = Site::new("beside", vec![HostSpec::new(Release::Bookworm); 3])?;
+        site.write("main.tf", &configuration(&site, &[1], 1))?;
+        site.init()?;
+        site.apply()?.expect_ok();
+        for active in [1, 3] {
+            site.write("main.tf", &configuration(&site, &[1, 3], active))?;
+            site.apply()?.expect_ok();
+            site.expect_no_change()?;
+        }
+        renew(&site.hosts()[2])?;
+
+        // A standby may renew before any apply has made it active, and still gives no new certificate.
+        let renews = configuration(&site, &[1, 3], 3).replace(
+            "active_node",
+            "standbys_renew = true\nmay_issue = { demo = [\"%users\"] }\nactive_node",
+        );
+        site.write("main.tf", &renews)?;
         site.apply()?.expect_ok();
         site.expect_no_change()?;
-    }
-    renew(&site.hosts()[2])?;
-
-    // A standby may renew before any apply has made it active, and still gives no new certificate.
-    let renews = configuration(&site, &[1, 3], 3).replace(
-        "active_node",
-        "standbys_renew = true\nmay_issue = { demo = [\"%users\"] }\nactive_node",
-    );
-    site.write("main.tf", &renews)?;
-    site.apply()?.expect_ok();
-    site.expect_no_change()?;
-    site.hosts()[2].root_text(&["systemctl", "stop", "step-ca"])?;
-    renew(&site.hosts()[2])?;
-    let issue = "useradd -G users ada; runuser -u ada -- sudo -n /opt/etcd-node/current/etcd-node issue --cluster demo \
+        site.hosts()[2].root_text(&["systemctl", "stop", "step-ca"])?;
+        renew(&site.hosts()[2])?;
+        let issue = "useradd -G users ada; runuser -u ada -- sudo -n /opt/etcd-node/current/etcd-node issue --cluster demo \
                  --ca main < /dev/null";
-    let refused = site.hosts()[0]
-        .root_text(&["sh", "-ec", issue])
-        .expect_err("a standby")
-        .to_string();
-    assert!(refused.contains("stands by"), "{refused}");
-    site.down()
+        let refused = site.hosts()[0]
+            .root_text(&["sh", "-ec", issue])
+            .expect_err("a standby")
+            .to_string();
+        assert!(refused.contains("stands by"), "{refused}");
+        site.down()
+    }
 }

@@ -81,44 +81,48 @@ fn a_cluster_goes_over_two_minor_versions_in_one_apply() -> Outcome {
     site.down()
 }
 
-#[test]
-fn v2_data_stops_an_upgrade_before_any_restart() -> Outcome {
-    let site = Site::prepared("v2", vec![HostSpec::new(Release::Bookworm)])?;
-    let old = site.with("version = \"3.5.21\"")?;
-    site.write("main.tf", &old)?;
-    site.apply()?.expect_ok();
-    let (member, host) = (site.member(1), &site.hosts()[0]);
-    let v2 = "cd /etc/etcd; echo 'enable-v2: true' >> etcd-demo-1-conf.yaml; systemctl restart etcd-demo-1; cd ssl; \
+mod soak {
+    use super::*;
+
+    #[test]
+    fn v2_data_stops_an_upgrade_before_any_restart() -> Outcome {
+        let site = Site::prepared("v2", vec![HostSpec::new(Release::Bookworm)])?;
+        let old = site.with("version = \"3.5.21\"")?;
+        site.write("main.tf", &old)?;
+        site.apply()?.expect_ok();
+        let (member, host) = (site.member(1), &site.hosts()[0]);
+        let v2 = "cd /etc/etcd; echo 'enable-v2: true' >> etcd-demo-1-conf.yaml; systemctl restart etcd-demo-1; cd ssl; \
               curl -fsS --cacert root_ca.crt --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key -XPUT -d value=1 \
               https://127.0.0.1:2379/v2/keys/old";
-    host.root_text(&["sh", "-ec", v2])?;
-    site.apply()?.expect_ok();
-    let guide = code("docs/guides/upgrade.md", "# Upgrade etcd", "terraform")?.concat();
-    let version = guide
-        .lines()
-        .find(|line| line.contains("version"))
-        .ok_or("no version")?;
-    let new = old.replace("version = \"3.5.21\"", version);
-    site.write("main.tf", &new)?;
-    let refused = site.apply()?;
-    assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("etcd 3.6 would not start on 1");
-    assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.5.21"));
+        host.root_text(&["sh", "-ec", v2])?;
+        site.apply()?.expect_ok();
+        let guide = code("docs/guides/upgrade.md", "# Upgrade etcd", "terraform")?.concat();
+        let version = guide
+            .lines()
+            .find(|line| line.contains("version"))
+            .ok_or("no version")?;
+        let new = old.replace("version = \"3.5.21\"", version);
+        site.write("main.tf", &new)?;
+        let refused = site.apply()?;
+        assert_eq!(refused.code, 1, "{refused}");
+        refused.expect_says("etcd 3.6 would not start on 1");
+        assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.5.21"));
 
-    // The way out that the guide gives.
-    member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
-    fs::copy(
-        host.root_directory().join("root/snapshot.db"),
-        site.directory().join("snapshot.db"),
-    )?;
-    site.write("main.tf", &old)?;
-    site.write(
-        "main.tf",
-        &site.with("restore {\n from = \"./snapshot.db\"\n trigger = \"now\"\n }")?,
-    )?;
-    site.apply()?.expect_ok();
-    site.write("main.tf", &new)?;
-    site.apply()?.expect_ok();
-    assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.6.16"));
-    site.down()
+        // The way out that the guide gives.
+        member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
+        fs::copy(
+            host.root_directory().join("root/snapshot.db"),
+            site.directory().join("snapshot.db"),
+        )?;
+        site.write("main.tf", &old)?;
+        site.write(
+            "main.tf",
+            &site.with("restore {\n from = \"./snapshot.db\"\n trigger = \"now\"\n }")?,
+        )?;
+        site.apply()?.expect_ok();
+        site.write("main.tf", &new)?;
+        site.apply()?.expect_ok();
+        assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.6.16"));
+        site.down()
+    }
 }

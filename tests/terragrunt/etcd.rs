@@ -180,53 +180,57 @@ fn a_shared_default_meets_one_member(site: &Site, tree: &Tree) -> Outcome {
     Ok(())
 }
 
-#[test]
-fn a_host_that_is_off_keeps_no_unit_from_its_work() -> Outcome {
-    let (site, mut tree) = prepared("terragrunt-off")?;
-    let [first, second, third] = site.hosts() else {
-        return Err("three hosts".into());
-    };
-    tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
+mod soak {
+    use super::*;
 
-    // The CA and a member of each cluster are away, and one cluster has lost its quorum.
-    second.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
-    first.kill()?;
-    let night = tree.shell("etcd", "../nightly.sh 2>&1")?;
-    assert_eq!(night.code, 2, "{night}");
-    let lines: Vec<_> = night.text.lines().rev().take(10).collect();
-    let says = |words: &[&str]| {
-        let told = |line: &&str| words.iter().all(|word| line.contains(word));
-        assert!(lines.iter().any(told), "{words:?}: {lines:#?}");
-    };
-    says(&[
-        "k8s",
-        "etcd-k8s-2.service is stopped",
-        "(cd k8s && terragrunt apply)",
-    ]);
-    says(&["ca", &first.address().to_string(), "unreachable"]);
+    #[test]
+    fn a_host_that_is_off_keeps_no_unit_from_its_work() -> Outcome {
+        let (site, mut tree) = prepared("terragrunt-off")?;
+        let [first, second, third] = site.hosts() else {
+            return Err("three hosts".into());
+        };
+        tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
 
-    let apply = tree.all("etcd", &["apply", "-no-color"])?;
-    apply.expect_ok();
-    apply.expect_says("2 of 3 members healthy");
-    let member = Member {
-        host: third,
-        cluster: "k8s",
-        key: "3",
-        port: 2379,
-        other_port: None,
-    };
-    member.etcdctl(&["endpoint", "health"])?;
+        // The CA and a member of each cluster are away, and one cluster has lost its quorum.
+        second.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
+        first.kill()?;
+        let night = tree.shell("etcd", "../nightly.sh 2>&1")?;
+        assert_eq!(night.code, 2, "{night}");
+        let lines: Vec<_> = night.text.lines().rev().take(10).collect();
+        let says = |words: &[&str]| {
+            let told = |line: &&str| words.iter().all(|word| line.contains(word));
+            assert!(lines.iter().any(told), "{words:?}: {lines:#?}");
+        };
+        says(&[
+            "k8s",
+            "etcd-k8s-2.service is stopped",
+            "(cd k8s && terragrunt apply)",
+        ]);
+        says(&["ca", &first.address().to_string(), "unreachable"]);
 
-    // It never comes back.
-    for (name, value) in [
-        ("ETCD_PROTECTED", "false"),
-        ("ETCD_FORGET_UNREACHABLE", "true"),
-    ] {
-        tree.set(name, value);
+        let apply = tree.all("etcd", &["apply", "-no-color"])?;
+        apply.expect_ok();
+        apply.expect_says("2 of 3 members healthy");
+        let member = Member {
+            host: third,
+            cluster: "k8s",
+            key: "3",
+            port: 2379,
+            other_port: None,
+        };
+        member.etcdctl(&["endpoint", "health"])?;
+
+        // It never comes back.
+        for (name, value) in [
+            ("ETCD_PROTECTED", "false"),
+            ("ETCD_FORGET_UNREACHABLE", "true"),
+        ] {
+            tree.set(name, value);
+        }
+        tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
+        tree.all("etcd", &["destroy", "-no-color"])?.expect_ok();
+        let units = third.root_text(&["sh", "-c", "ls /etc/systemd/system | grep etcd || true"])?;
+        assert_eq!(units, "");
+        site.down()
     }
-    tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
-    tree.all("etcd", &["destroy", "-no-color"])?.expect_ok();
-    let units = third.root_text(&["sh", "-c", "ls /etc/systemd/system | grep etcd || true"])?;
-    assert_eq!(units, "");
-    site.down()
 }
