@@ -28,7 +28,7 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
             mode,
         }),
     );
-    items.push(Item::File(tmpfiles_rule(desired)));
+    items.push(tmpfiles_rule(desired));
     items.extend(data(desired, key));
     items.extend(desired.issuer.items(root));
     let roots = &desired.trusted_roots;
@@ -48,13 +48,16 @@ pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
 /// Flatcar ships `d /var/lib/etcd 0700 etcd etcd`, which is applied at every boot and locks out members that run as another
 /// user. Of several `d` lines for one path, only the one in the file whose name sorts first is applied (tmpfiles.d(5)). This
 /// one sets no mode or owner, so a directory that existed before the cluster keeps its own.
-fn tmpfiles_rule(desired: &Desired) -> RenderedFile {
+pub fn tmpfiles_rule(desired: &Desired) -> Item {
     let content = format!(
         "# Written by terraform-provider-etcd. Overrides rules that would lock members out of their data at boot.\n\
          d {} - - - -\n",
         names::HOME
     );
-    RenderedFile::public(names::tmpfiles_rule(&desired.name), content)
+    Item::File(RenderedFile::public(
+        names::tmpfiles_rule(&desired.name),
+        content,
+    ))
 }
 
 /// What a host needs before its member is taken over from another tool. Its data may lie where that of others will.

@@ -131,6 +131,7 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
         }
         // These stop no member and change neither data nor membership.
         Step::PrepareHost { .. }
+        | Step::InstallTmpfilesRule { .. }
         | Step::InstallPrograms { .. }
         | Step::IssueCertificate { .. }
         | Step::WriteFiles { .. }

@@ -84,7 +84,7 @@ pub use former::{Former, FormerPlace};
 pub use from_kept::{kept_before, stages_to_issuer};
 pub use install::{
     before_takeover, borrowed_client, data, handed_over, idle_timers, kept_copies, next_disks,
-    prepared, to_start, to_vote, units, user, written,
+    prepared, tmpfiles_rule, to_start, to_vote, units, user, written,
 };
 pub use kept::{Trust, roots as kept_roots, server_name, stem as kept_stem};
 pub use leave::knowing;

@@ -15,6 +15,7 @@ use super::{
     observed::Observed,
     permission::denied,
     place,
+    reach::port_conflict,
     readdress::{is_expected_back, is_renamed, update},
     rejoin::{can_run, is_idle, make_way, rejoin},
     relocate,
@@ -114,6 +115,12 @@ fn plan_for(
             }
         }
         if let Some(restore) = restore::in_place(desired, observed, lacking) {
+            // A member whose port is taken could not start again.
+            if port_conflict::is_port_taken(desired, observed) {
+                plan.blocked
+                    .extend(port_conflict::blocker(desired, observed));
+                return plan;
+            }
             return restore;
         }
         plan.blocked.extend(impasse(desired, observed));
@@ -303,6 +310,8 @@ fn prepared(desired: &Desired, key: &NodeKey, found: &[Finding], steps: &mut Vec
     let node = || key.clone();
     if has(found, |remedy| remedy == Remedy::Prepare) {
         steps.push(Step::PrepareHost { node: node() });
+    } else if has(found, |remedy| remedy == Remedy::InstallTmpfilesRule) {
+        steps.push(Step::InstallTmpfilesRule { node: node() });
     }
     if has(found, |remedy| remedy == Remedy::Install) {
         let version = desired.version.to_string();

@@ -387,6 +387,19 @@ mod tests {
     }
 
     #[test]
+    fn no_member_is_stopped_for_a_restore_while_a_port_is_taken() {
+        let desired = wanted(Some("now"));
+        let mut seen = observed(&desired);
+        assert!(!plan(&desired, &seen).steps.is_empty());
+        host_mut(&mut seen, "2").port_conflicts = vec![crate::facts::PortConflict {
+            service: "etcd.service".to_owned(),
+            held_address: Some("10.0.1.12:2379".to_owned()),
+        }];
+        let blocked = plan(&desired, &seen);
+        assert_eq!((blocked.steps.len(), blocked.blocked.len()), (0, 1));
+    }
+
+    #[test]
     fn a_restore_that_was_cut_off_goes_on_with_the_same_backup() {
         let wanted = wanted(Some("now"));
         let mut seen = observed(&desired(3));

@@ -29,6 +29,11 @@ pub enum Step {
         /// On which node.
         node: NodeKey,
     },
+    /// The tmpfiles.d rule alone. Preparing the host would also rewrite links that other clusters share.
+    InstallTmpfilesRule {
+        /// On which node.
+        node: NodeKey,
+    },
     /// Programs of the wanted version, and links to them.
     InstallPrograms {
         /// On which node.
@@ -250,6 +255,10 @@ impl Step {
         let follows = |node, sentence| about(Some(node), Class::Follows, sentence);
         match self {
             Self::PrepareHost { node } => quiet(node, format!("prepare the host of {node}")),
+            Self::InstallTmpfilesRule { node } => quiet(
+                node,
+                format!("install the tmpfiles.d rule on the host of {node}"),
+            ),
             Self::InstallPrograms { node, version } => {
                 quiet(node, format!("install etcd {version} on {node}"))
             }

@@ -33,6 +33,7 @@ pub(super) struct Finding {
 pub(super) enum Remedy {
     TakeOver,
     Prepare,
+    InstallTmpfilesRule,
     Install,
     Issue(Role),
     Write,

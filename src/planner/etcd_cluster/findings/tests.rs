@@ -754,5 +754,8 @@ fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
             "2 (10.0.1.12): /etc/tmpfiles.d/00-etcd-k8s.conf, which keeps /var/lib/etcd accessible after a reboot, is missing"
         ]
     );
-    assert_eq!(planned(&desired, &seen), "prepare the host of 2\n");
+    assert_eq!(
+        planned(&desired, &seen),
+        "install the tmpfiles.d rule on the host of 2\n"
+    );
 }

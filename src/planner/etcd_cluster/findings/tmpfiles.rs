@@ -16,5 +16,5 @@ pub(super) fn rule(desired: &Desired, host: &HostFacts) -> Option<Finding> {
     };
     let home = names::HOME;
     let sentence = format!("{path}, which keeps {home} accessible after a reboot, {fault}");
-    Some(drift(sentence, Remedy::Prepare))
+    Some(drift(sentence, Remedy::InstallTmpfilesRule))
 }

@@ -39,14 +39,16 @@ pub(in crate::etcd_cluster) fn drift(desired: &Desired, observed: &Observed) -> 
     desired.nodes.keys().flat_map(of_node).collect()
 }
 
+/// Whether another service listens on the port of a member now.
+pub(in crate::etcd_cluster) fn is_port_taken(desired: &Desired, observed: &Observed) -> bool {
+    let mut keys = desired.nodes.keys();
+    keys.any(|key| observed.port_holder(key).is_some())
+}
+
 /// Why no step may run: a member that is stopped or restarted could lose its ports to the other service.
 pub(in crate::etcd_cluster) fn blocker(desired: &Desired, observed: &Observed) -> Option<String> {
     let conflicts = drift(desired, observed);
-    let is_serving = desired
-        .nodes
-        .keys()
-        .any(|key| observed.port_holder(key).is_some());
-    let writes = if is_serving {
+    let writes = if is_port_taken(desired, observed) {
         " Writes that it has accepted are not in the cluster: save those that you need."
     } else {
         ""

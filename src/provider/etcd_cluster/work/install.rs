@@ -23,6 +23,12 @@ impl ClusterWork<'_> {
         Ok(Ensure::Added)
     }
 
+    pub(super) async fn install_tmpfiles_rule(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let request = self.request(vec![cluster::tmpfiles_rule(self.desired)]);
+        self.write_down(key, Note::Nothing, request).await?;
+        Ok(Ensure::Added)
+    }
+
     pub(super) async fn install(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let machine = held(&self.last)
             .host(key)

@@ -351,6 +351,7 @@ impl ClusterWork<'_> {
     async fn carry_out(&self, step: &Step) -> Result<Ensure, HostError> {
         match step {
             Step::PrepareHost { node } => self.prepare(node).await,
+            Step::InstallTmpfilesRule { node } => self.install_tmpfiles_rule(node).await,
             Step::InstallPrograms { node, .. } => self.install(node).await,
             Step::IssueCertificate { node, role } => self.issue(node, *role).await,
             Step::WriteFiles { node, owes_restart } => {
