@@ -70,7 +70,7 @@ fn overlaps(own: SocketAddr, other: SocketAddr) -> bool {
     own.port() == other.port() && (other.ip().is_unspecified() || own.ip() == other.ip())
 }
 
-/// Enabled services that start an etcd server and are not in the ledger, each with the addresses that it would listen on.
+/// Enabled services that start an etcd server, are not running, and are not in the ledger, each with the addresses that it would listen on.
 fn enabled_etcd(root: &Root) -> Result<Vec<(String, Vec<SocketAddr>)>, Failed> {
     let ledger = Ledger::load(root)?;
     let is_candidate = |unit: &String| {
@@ -83,9 +83,10 @@ fn enabled_etcd(root: &Root) -> Result<Vec<(String, Vec<SocketAddr>)>, Failed> {
     for unit in file::enabled(root).into_iter().filter(is_candidate) {
         // Unlike the unit file, these include drop-ins.
         let shown = unit::properties(&unit, "ActiveState,ExecStart,Environment,EnvironmentFiles")?;
-        // A running etcd may have got its options from a script, so the defaults say nothing about it.
-        let is_running = shown.lines().any(|line| line == "ActiveState=active");
-        found.push((unit, listen_addresses(&settings(root, shown), !is_running)));
+        // The kernel knows the addresses of a running etcd. Its options may be those of a container's own network.
+        if !shown.lines().any(|line| line == "ActiveState=active") {
+            found.push((unit, listen_addresses(&settings(root, shown))));
+        }
     }
     Ok(found)
 }
@@ -133,11 +134,11 @@ fn values<'a>(text: &'a str, option: &str) -> Vec<&'a str> {
     found
 }
 
-fn listen_addresses(settings: &str, assumes_defaults: bool) -> Vec<SocketAddr> {
+fn listen_addresses(settings: &str) -> Vec<SocketAddr> {
     let mut addresses = Vec::new();
     for (option, default_port) in LISTEN_OPTIONS {
         let lists = values(settings, option);
-        if lists.is_empty() && assumes_defaults {
+        if lists.is_empty() {
             addresses.push(SocketAddr::from((Ipv4Addr::LOCALHOST, default_port)));
         }
         let urls = lists.into_iter().flat_map(|list| list.split(','));
@@ -179,17 +180,17 @@ mod tests {
             "/etc/a.yaml",
             "listen-client-urls: 'https://10.0.0.1:4001,http://localhost:4002'\n",
         );
-        let addresses = |shown: &str, assumes_defaults| {
+        let addresses = |shown: &str| {
             let settings = settings(host.root(), shown.to_owned());
-            format!("{:?}", listen_addresses(&settings, assumes_defaults))
+            format!("{:?}", listen_addresses(&settings))
         };
         assert_eq!(
-            addresses("EnvironmentFiles=/etc/a.env (ignore_errors=no)", true),
+            addresses("EnvironmentFiles=/etc/a.env (ignore_errors=no)"),
             "[10.0.0.1:4001, 127.0.0.1:4002, 127.0.0.1:2380]"
         );
         let flags =
             "ExecStart={ argv[]=/usr/bin/etcd --listen-peer-urls https://[::]:7001 ; pid=0 }";
-        assert_eq!(addresses(flags, false), "[[::]:7001]");
+        assert_eq!(addresses(flags), "[127.0.0.1:2379, [::]:7001]");
     }
 
     #[test]

@@ -448,7 +448,7 @@ pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problem
             format!("Members of {name} stop serving the gRPC gateway"),
             "Clients that use JSON over HTTP, such as Patroni and APISIX, work only while take_over is set, and it cannot be set \
              again.\nHint: To find such clients first, keep take_over and set enable-grpc-gateway = \"false\" in extra_options. \
-             That can be reverted.",
+             Setting it to \"true\" enables the gateway again.",
         );
     }
     problems.warning(

@@ -49,7 +49,7 @@ pub(super) fn find(
         let kept: Vec<&str> = urls(&after, successor).collect();
         for url in urls(&before, option).filter(|url| !url.is_empty()) {
             let mut served = served_urls(url, host).into_iter();
-            if let Some(lost) = served.find(|url| !kept.contains(&url.as_str())) {
+            if let Some(lost) = served.find(|url| !kept.iter().any(|kept| covers(kept, url))) {
                 losses.insert(url.to_owned(), format!("the listener at {lost} ({option})"));
             }
         }
@@ -75,9 +75,7 @@ pub(super) fn find(
 /// The URLs under which a listener is reached: a wildcard stands for each address of the host.
 fn served_urls(url: &str, host: &HostFacts) -> Vec<String> {
     let url = url.replace("//localhost:", "//127.0.0.1:");
-    let parts = url.split_once("://");
-    let parts = parts.and_then(|(scheme, rest)| Some((scheme, rest.parse::<SocketAddr>().ok()?)));
-    match parts {
+    match parse(&url) {
         Some((scheme, socket)) if socket.ip().is_unspecified() => {
             let addresses = host
                 .addresses
@@ -89,6 +87,21 @@ fn served_urls(url: &str, host: &HostFacts) -> Vec<String> {
         }
         _ => vec![url.clone()],
     }
+}
+
+/// Whether a listener serves a URL: it is the same, or a wildcard with the same scheme and port.
+fn covers(listener: &str, url: &str) -> bool {
+    let is_wildcard_for =
+        |((scheme, wildcard), (other_scheme, other)): ((&str, SocketAddr), (&str, SocketAddr))| {
+            wildcard.ip().is_unspecified()
+                && (scheme, wildcard.port()) == (other_scheme, other.port())
+        };
+    listener == url || parse(listener).zip(parse(url)).is_some_and(is_wildcard_for)
+}
+
+fn parse(url: &str) -> Option<(&str, SocketAddr)> {
+    let (scheme, authority) = url.split_once("://")?;
+    Some((scheme, authority.parse().ok()?))
 }
 
 /// Refuses losses that the configuration does not acknowledge.
@@ -112,4 +125,17 @@ pub(super) fn refuse(desired: &Desired, losses: &Losses, problems: &mut Problems
             losses.keys().collect::<Vec<_>>()
         ),
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wildcard_covers_every_address_on_its_port() {
+        assert!(covers("http://0.0.0.0:2381", "http://127.0.0.1:2381"));
+        assert!(!covers("http://0.0.0.0:2381", "https://127.0.0.1:2381"));
+        assert!(!covers("http://0.0.0.0:2381", "http://127.0.0.1:4001"));
+        assert!(!covers("http://10.0.1.11:2381", "http://127.0.0.1:2381"));
+    }
 }

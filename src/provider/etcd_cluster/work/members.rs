@@ -170,7 +170,8 @@ impl ClusterWork<'_> {
                 ),
             };
         }
-        if let Some(refusal) = self.desired.unresolved_refusal(&observed, key) {
+        // A DNS record that the same apply creates may still appear.
+        if is_over && let Some(refusal) = self.desired.unresolved_refusal(&observed, key) {
             *held(&self.waiting) = None;
             return refusal.into();
         }
