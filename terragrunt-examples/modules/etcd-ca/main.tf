@@ -20,7 +20,7 @@ resource "etcd_step_ca" "this" {
   default_lifetime    = var.default_lifetime
   max_lifetime        = var.max_lifetime
   deletion_protection = local.deletion_protection
-  delete_data         = local.delete_data
+  delete_data         = var.delete_data
   forget_unreachable  = var.forget_unreachable
 
   dynamic "timeouts" {

@@ -6,6 +6,6 @@ resource "etcd_client_certificate" "api_servers" {
   cluster             = etcd_cluster.this.cluster
   nodes               = var.api_servers
   deletion_protection = local.deletion_protection
-  delete_data         = local.delete_data
+  delete_data         = var.delete_data
   forget_unreachable  = var.forget_unreachable
 }

@@ -1,4 +1,4 @@
-# Former names of variables. They keep their meaning, and a plan warns about them.
+# Former names of variables. A plan warns about them.
 
 variable "hosts" {
   description = "Deprecated: use nodes. Host names or addresses by node key."
@@ -11,12 +11,12 @@ variable "hosts" {
 }
 
 variable "protected" {
-  description = "Deprecated: use deletion_protection and delete_data, which this overrides. With false, a destroy also deletes the data."
+  description = "Deprecated: use deletion_protection, which this overrides."
   type        = bool
   default     = null
   validation {
-    condition     = var.protected == null || (var.deletion_protection != false && var.delete_data != true)
-    error_message = "protected is deprecated and overrides deletion_protection and delete_data. Remove protected."
+    condition     = var.protected == null || var.deletion_protection != false
+    error_message = "protected is deprecated and overrides deletion_protection. Remove protected."
   }
 }
 
@@ -24,7 +24,6 @@ locals {
   # An index, because a conditional would convert nodes with different attributes to one type.
   nodes               = [var.nodes, { for key, host in coalesce(var.hosts, {}) : key => { host = host } }][var.hosts == null ? 0 : 1]
   deletion_protection = var.protected == null ? var.deletion_protection : var.protected
-  delete_data         = var.protected == null ? var.delete_data : !var.protected
 }
 
 check "deprecated_variables" {
@@ -34,6 +33,6 @@ check "deprecated_variables" {
   }
   assert {
     condition     = var.protected == null
-    error_message = "protected is deprecated. Remove protected = true. Replace protected = false with deletion_protection = false and delete_data = true."
+    error_message = "protected is deprecated. Remove protected = true. Replace protected = false with deletion_protection = false."
   }
 }

@@ -44,7 +44,7 @@ resource "etcd_cluster" "this" {
   auto_compaction_retention = var.auto_compaction_retention
   extra_options             = var.extra_options
   deletion_protection       = local.deletion_protection
-  delete_data               = local.delete_data
+  delete_data               = var.delete_data
   forget_unreachable        = var.forget_unreachable
 
   dynamic "restore" {

@@ -29,8 +29,8 @@ run "deprecated_variables_keep_their_meaning" {
     error_message = jsonencode(etcd_step_ca.this.nodes)
   }
   assert {
-    condition     = !etcd_step_ca.this.deletion_protection && etcd_step_ca.this.delete_data
-    error_message = "protected = false allows a destroy that deletes the data"
+    condition     = !etcd_step_ca.this.deletion_protection && !etcd_step_ca.this.delete_data
+    error_message = "protected = false allows a destroy, which keeps the data"
   }
   expect_failures = [check.deprecated_variables]
 }

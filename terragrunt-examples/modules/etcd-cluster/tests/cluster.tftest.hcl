@@ -65,8 +65,8 @@ run "deprecated_variables_keep_their_meaning" {
     error_message = jsonencode(etcd_cluster.this.nodes)
   }
   assert {
-    condition     = !etcd_cluster.this.deletion_protection && etcd_cluster.this.delete_data
-    error_message = "protected = false allows a destroy that deletes the data"
+    condition     = !etcd_cluster.this.deletion_protection && !etcd_cluster.this.delete_data
+    error_message = "protected = false allows a destroy, which keeps the data"
   }
   expect_failures = [check.deprecated_variables]
 }
