@@ -94,7 +94,7 @@ impl Diagnostics {
     }
 
     /// Makes each of them at most that bad.
-    pub(crate) fn soften(&mut self, severity: Severity) {
+    pub fn soften(&mut self, severity: Severity) {
         for diagnostic in &mut self.0 {
             diagnostic.severity = severity;
         }

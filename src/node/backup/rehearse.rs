@@ -134,7 +134,8 @@ async fn restore(
     }
     let place = root.at(PLACE).join(job.name.as_str());
     let prepared = prepare(&place, manifest.size);
-    let limit = BASE + Duration::from_secs(manifest.size / SLOWEST);
+    // The backup is restored twice.
+    let limit = 2 * (BASE + Duration::from_secs(manifest.size / SLOWEST));
     let trial = Trial {
         root,
         job,

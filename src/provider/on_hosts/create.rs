@@ -114,7 +114,9 @@ async fn create_locked<K: Kind>(
         }
         Err(error) => {
             let is_cancelled = matches!(error, Error::Cancelled(_));
-            let next = if rolls_back && !is_cancelled && roll_back(target, &desired, change).await {
+            // Another apply that took over the locks resumes the same creation.
+            let may_roll_back = rolls_back && !is_cancelled && locked.keep().await.is_ok();
+            let next = if may_roll_back && roll_back(target, &desired, change).await {
                 format!(
                     "The {} was removed from its hosts again, with its credentials. The next apply starts over.",
                     K::Desired::WHAT

@@ -51,7 +51,12 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
         }
     }
     if planned.get(change_plan::CHANGE_PLAN) != change.prior.get(change_plan::CHANGE_PLAN) {
-        diagnostics.extend(K::check_write_only(&change.config));
+        let mut found = K::check_write_only(&change.config);
+        // Core plans an update before a destroy, so drift alone must not fail for lack of secrets.
+        if change.planned == change.prior {
+            found.soften(tf_plugin::Severity::Warning);
+        }
+        diagnostics.extend(found);
     }
     let identity = import::identity_of(&planned);
     Plan {

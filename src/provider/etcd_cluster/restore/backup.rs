@@ -60,8 +60,8 @@ impl Backup {
         manifest.map_or(self.stored_size, |manifest| manifest.size)
     }
 
-    /// Checks what the start of the backup shows: that it exists, that the key decrypts it, and that it has the size in
-    /// its manifest. Hosts check the content before a member is stopped.
+    /// Checks what the start of the backup shows: that it exists, that the key decrypts it, and that it is not shorter
+    /// than its content. Hosts check the content before a member is stopped.
     pub(super) async fn verified(mut self) -> Result<Self, store::Error> {
         let (head, size) = match &self.place {
             Place::Bucket { bucket, path } => bucket.head(path, PIECE).await?,
@@ -72,9 +72,9 @@ impl Backup {
             Key::Identity(identity) => Opened::check(head, identity)?,
             Key::Envelope(kms) => check_envelope(&head, kms).await?,
         }
-        // A store that sends no Content-Length reports 0.
+        // A store that sends no Content-Length reports 0. A backup that was re-encrypted does not have its `object_size`.
         if let Some(manifest) = &self.manifest
-            && ![0, manifest.object_size].contains(&size)
+            && (1..manifest.size).contains(&size)
         {
             let why = format!(
                 "it has {size} bytes, but its manifest records {}",
