@@ -15,7 +15,7 @@ systemctl disable --now step-ca etcd-demo-1 step-renew-demo-peer.timer step-rene
   step-renew-demo-client.timer
 rm -rf /etc/systemd/system/step-ca.service /etc/systemd/system/etcd-demo-1.service \
   /etc/systemd/system/step-renew-demo-* /etc/step-ca /etc/etcd /etc/etcd-node /opt/etcd /opt/step /opt/step-ca \
-  /opt/bin /opt/etcd-node /var/lib/etcd /var/lib/etcd-node
+  /opt/bin /opt/etcd-node /var/lib/etcd /var/lib/etcd-node /etc/tmpfiles.d/00-etcd-demo.conf
 systemctl daemon-reload
 userdel etcd-demo
 userdel step-ca

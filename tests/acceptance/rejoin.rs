@@ -9,6 +9,7 @@ const CLUSTER: &str = "etcd_cluster.demo";
 /// What an installation leaves of a host whose data disk is kept: the disk, with a user that is nobody's.
 const REINSTALL: &str = "
 systemctl disable --now etcd-demo-3 step-renew-demo-peer.timer step-renew-demo-server.timer step-renew-demo-client.timer
+rm /etc/tmpfiles.d/00-etcd-demo.conf
 rm -rf /etc/systemd/system/etcd-demo-3.service /etc/systemd/system/step-renew-demo-* /etc/etcd /etc/etcd-node \
   /opt/etcd /opt/step /opt/bin /opt/etcd-node /var/lib/etcd-node
 systemctl daemon-reload

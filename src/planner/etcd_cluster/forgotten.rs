@@ -42,6 +42,7 @@ pub(super) fn clearing(desired: &Desired, key: &NodeKey) -> String {
     let mut paths = desired.paths(key).directories();
     let written = files(desired, key, &desired.nodes[key], Phase::Existing);
     paths.extend(written.into_iter().map(|file| file.path));
+    paths.push(names::tmpfiles_rule(cluster));
     for role in Role::ALL {
         let stem = names::certificate_stem(cluster, key, role.as_str());
         paths.extend([format!("{stem}.crt"), format!("{stem}.key")]);
