@@ -366,12 +366,12 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Installs the base roots and the real programs. The soak uses exactly the pinned versions.
+    /// Installs the base roots and the real programs. A whole soak uses exactly the pinned versions.
     fn install_peers(&self) -> Result<(), Error> {
         let home = self.home;
         let _lock = home.lock("peers")?;
         prerequisite::for_hosts(home)?;
-        let is_soak = self.selection.is_soak();
+        let is_soak = self.selection.is_soak() && self.selection.filters().is_empty();
         thread::scope(|scope| {
             let bases = scope.spawn(|| {
                 Release::ALL
