@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::error::Error;
 
-use lab::stage::Report;
+use lab::stage::{Report, Stage};
 use lab::suite::{Finished, Selection, Verdict};
 use lab::{Home, times};
 
@@ -98,7 +98,10 @@ fn result(report: &Report) -> String {
             let causes: Vec<_> = causes.map(ToString::to_string).collect();
             format!("{outcome}: {}", causes.join(": "))
         }
-        (None, 0) => outcome.to_owned(),
+        (None, 0) if matches!(report.stage, Stage::Format | Stage::Build | Stage::Lint) => {
+            outcome.to_owned()
+        }
+        (None, 0) => "no tests selected".to_owned(),
         (None, count) => format!("{outcome}, {count} tests"),
     }
 }
