@@ -16,7 +16,8 @@ use crate::prerequisite;
 use crate::repository;
 
 /// Variables that control tests, and so reach them in the root.
-const PASSED_ON: [&str; 4] = [
+const PASSED_ON: [&str; 5] = [
+    "FREEZE",
     "RUST_BACKTRACE",
     "SIMULATION_LIVES",
     "SIMULATION_SEED",
