@@ -11,19 +11,19 @@ variable "hosts" {
 }
 
 variable "protected" {
-  description = "Deprecated: use deletion_protection, which this overrides."
+  description = "Deprecated: use deletion_protection."
   type        = bool
   default     = null
   validation {
-    condition     = var.protected == null || var.deletion_protection != false
-    error_message = "protected is deprecated and overrides deletion_protection. Remove protected."
+    condition     = var.protected == null || var.deletion_protection == null
+    error_message = "Set deletion_protection or its deprecated alias protected, but not both."
   }
 }
 
 locals {
   # An index, because a conditional would convert nodes with different attributes to one type.
   nodes               = [var.nodes, { for key, host in coalesce(var.hosts, {}) : key => { host = host } }][var.hosts == null ? 0 : 1]
-  deletion_protection = var.protected == null ? var.deletion_protection : var.protected
+  deletion_protection = coalesce(var.deletion_protection, var.protected, true)
 }
 
 check "deprecated_variables" {

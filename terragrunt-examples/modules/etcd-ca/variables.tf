@@ -66,9 +66,9 @@ variable "max_lifetime" {
 }
 
 variable "deletion_protection" {
-  description = "Set to false, apply, and only then destroy."
+  description = "Default: true. Set it to false and apply before you destroy."
   type        = bool
-  default     = true
+  default     = null
 }
 
 variable "delete_data" {

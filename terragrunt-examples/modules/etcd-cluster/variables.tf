@@ -194,9 +194,9 @@ variable "extra_options" {
 }
 
 variable "deletion_protection" {
-  description = "Set to false, apply, and only then destroy."
+  description = "Default: true. Set it to false and apply before you destroy."
   type        = bool
-  default     = true
+  default     = null
 }
 
 variable "delete_data" {

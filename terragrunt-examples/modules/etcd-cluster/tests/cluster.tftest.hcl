@@ -79,3 +79,12 @@ run "rejects_hosts_together_with_nodes" {
   }
   expect_failures = [var.hosts]
 }
+
+run "rejects_protected_together_with_deletion_protection" {
+  command = plan
+  variables {
+    protected           = false
+    deletion_protection = true
+  }
+  expect_failures = [var.protected]
+}
