@@ -50,6 +50,7 @@ modules! {
     artifact_overrides: "artifact-overrides",
     etcd_ca: "etcd-ca",
     etcd_cluster: "etcd-cluster",
+    etcd_clusters: "etcd-clusters",
     no_mocks: "no-mocks",
     proxmox_firewall: "proxmox-firewall",
     proxmox_sdn: "proxmox-sdn",

@@ -1,0 +1,66 @@
+mock_provider "etcd" {
+  mock_resource "etcd_client_certificate" {
+    defaults = {
+      apiserver_flags = ["--etcd-certfile=/etc/etcd-client/ssl/etcd-k8s-client.crt"]
+    }
+  }
+  mock_resource "etcd_cluster" {
+    defaults = {
+      status           = "ready"
+      endpoints_joined = "https://10.0.1.10:2379,https://10.0.1.11:2379"
+      client_certificate = {
+        ca_file          = "/etc/etcd/ssl/main-root_ca.crt"
+        certificate_file = "/etc/etcd/ssl/etcd-k8s-1-client.crt"
+        key_file         = "/etc/etcd/ssl/etcd-k8s-1-client.key"
+      }
+    }
+  }
+}
+
+variables {
+  defaults = {
+    nodes = { "1" = { host = "10.0.1.10" } }
+  }
+  issuer = {
+    directory        = "/etc/step-ca"
+    name             = "main"
+    nodes            = []
+    port             = 9000
+    provisioner      = "etcd-provisioner"
+    root_fingerprint = "0000000000000000000000000000000000000000000000000000000000000000"
+    urls             = ["https://10.0.1.10:9000"]
+  }
+}
+
+run "a_cluster_overrides_the_defaults_and_chooses_its_wave" {
+  variables {
+    clusters = {
+      canary = {}
+      main   = { wave = 3, nodes = { "1" = { host = "10.0.1.11" } } }
+    }
+  }
+  assert {
+    condition     = keys(module.wave_1.clusters) == ["canary"] && keys(module.wave_3.clusters) == ["main"]
+    error_message = "Each cluster belongs to exactly one wave."
+  }
+  assert {
+    condition     = local.waves[1].canary.nodes["1"].host == "10.0.1.10" && local.waves[3].main.nodes["1"].host == "10.0.1.11"
+    error_message = jsonencode(local.waves)
+  }
+}
+
+run "rejects_an_unknown_setting" {
+  command = plan
+  variables {
+    clusters = { main = { quota = 1 } }
+  }
+  expect_failures = [var.clusters]
+}
+
+run "rejects_a_fourth_wave" {
+  command = plan
+  variables {
+    clusters = { main = { wave = 4 } }
+  }
+  expect_failures = [var.clusters]
+}
