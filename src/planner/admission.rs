@@ -44,6 +44,16 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     }
 }
 
+/// Refuses unsupported hosts among those that a change adds.
+pub(crate) fn admit_joining<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    for key in &view.joining {
+        if let Some(host) = view.seen.host(key) {
+            let place = ["nodes", key.as_str(), "host"];
+            check_host(&view.wanted.nodes()[key].host, host, &place, problems);
+        }
+    }
+}
+
 /// With a capital at its beginning.
 fn sentence(what: &str) -> String {
     let (first, rest) = what.split_at(1);

@@ -11,6 +11,8 @@ pub enum Stage {
     Creation,
     /// A change is planned, mostly by the facts of the last refresh.
     PlanChange,
+    /// A change that adds hosts is planned. The facts are those of the new hosts only.
+    PlanJoin,
     /// A change is about to begin.
     Change,
     /// The object is refreshed.
@@ -22,8 +24,16 @@ pub enum Stage {
 /// A creation is planned, or about to begin.
 pub(crate) const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 
-/// The same, or a change is about to begin.
-pub(crate) const ALL_WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::Change];
+/// Something is about to be written to hosts that were just observed, or is planned for new hosts.
+pub(crate) const ALL_WRITES: &[Stage] = &[
+    Stage::PlanCreation,
+    Stage::Creation,
+    Stage::PlanJoin,
+    Stage::Change,
+];
+
+/// A change that adds hosts is planned, or about to begin.
+pub(crate) const JOINS: &[Stage] = &[Stage::PlanJoin, Stage::Change];
 
 /// One check of a resource whose facts are a `V`.
 pub(crate) struct Check<V: 'static> {
@@ -41,7 +51,7 @@ pub(crate) fn run<V>(checks: &[Check<V>], stage: Stage, view: &V) -> Problems {
     // Plans name all that is wrong at once. On hosts that are not those of this object, everything else is wrong too.
     let is_patient = matches!(
         stage,
-        Stage::PlanCreation | Stage::PlanChange | Stage::Creation
+        Stage::PlanCreation | Stage::PlanChange | Stage::PlanJoin | Stage::Creation
     );
     let mut problems = Problems::default();
     for check in checks {

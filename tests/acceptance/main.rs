@@ -19,6 +19,7 @@ mod faults;
 mod fleet;
 mod full;
 mod installation;
+mod joining;
 mod killed;
 mod logins;
 mod lost_ca;

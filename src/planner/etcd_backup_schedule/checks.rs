@@ -4,7 +4,7 @@ use super::{desired::Desired, findings::record, install::time_zones, time_zone};
 use crate::{
     admission,
     backup::job_file,
-    check::{self, ALL_WRITES, CREATIONS, Check, Stage, row},
+    check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
     observed::Observed,
     on_hosts::{self, OnHosts as _},
     place,
@@ -19,11 +19,12 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CHECKS: [Check<View>; 9] = [
+const CHECKS: [Check<View>; 10] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan: the same apply may make the new machine.
     row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
+    row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
     row(&[Stage::PlanChange], |view, problems| {
         check_hosts(&view.wanted, &view.answers, problems);

@@ -3,7 +3,7 @@
 use super::desired::Desired;
 use crate::{
     admission,
-    check::{self, ALL_WRITES, CREATIONS, Check, Stage, row},
+    check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
     on_hosts, place,
     problem::Problems,
 };
@@ -16,11 +16,12 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
-const CHECKS: [Check<View>; 9] = [
+const CHECKS: [Check<View>; 10] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan: the same apply may make the new machine.
     row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
+    row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
     // Hosts may have changed since the plan.
     row(ALL_WRITES, is_free),

@@ -5,7 +5,7 @@ use super::{
     render::file as unit_file, root::other_root, warnings::warnings,
 };
 use crate::{
-    check::{self, CREATIONS, Check, Stage, row},
+    check::{self, CREATIONS, Check, JOINS, Stage, row},
     creation, on_hosts,
     problem::Problems,
 };
@@ -32,7 +32,7 @@ const CHECKS: [Check<View>; 12] = [
         earlier(&view.wanted, &view.seen, problems);
     }),
     // New nodes of a CA that exists.
-    row(&[Stage::Change], |view, problems| {
+    row(JOINS, |view, problems| {
         let mut new = view.wanted.clone();
         new.nodes.retain(|key, _| view.joining.contains(key));
         admit(&new, &view.seen, Some(&view.wanted.id), problems);

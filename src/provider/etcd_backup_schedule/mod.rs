@@ -19,7 +19,7 @@ use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 use crate::{
     executor::{Ensure, Limits},
-    on_hosts::{Job, Kind, Ran, Read, Steps, Target, observe::probe, take_all},
+    on_hosts::{Job, Kind, Ran, Read, Steps, Target, check_joining, observe::probe, take_all},
     report::HostError,
 };
 
@@ -86,8 +86,9 @@ impl Kind for EtcdBackupSchedule {
         stage: Stage,
         view: &mut View,
         _config: &Value,
-        _diagnostics: &mut Diagnostics,
+        diagnostics: &mut Diagnostics,
     ) {
+        check_joining::<Self>(target, view, diagnostics).await;
         let (Some(before), wanted) = (&view.before, &view.wanted) else {
             return;
         };

@@ -17,11 +17,11 @@ use planner::{
 use semver::Version;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
-use super::{certify, observe, restore};
+use super::{EtcdCluster, certify, observe, restore};
 use crate::{
     download::{self, Architecture, Program, Release},
     facts::{Facts, from_response},
-    on_hosts::{Target, observe::probe},
+    on_hosts::{Target, check_joining, observe::probe},
     report,
 };
 
@@ -50,11 +50,13 @@ pub(super) async fn ask(
             ask_leftovers(target, view).await;
         }
         Stage::PlanChange => {
+            ask_joining(target, view, diagnostics).await;
             let before = view.before.as_ref();
-            if before.is_some_and(|before| before.version != target.desired.version) {
+            let is_upgrade = before.is_some_and(|before| before.version != target.desired.version);
+            // A new host may have another architecture.
+            if is_upgrade || !view.joining.is_empty() {
                 offered(target, &view.seen.hosts, diagnostics).await;
             }
-            ask_joining(target, view, diagnostics).await;
             ask_access(target, view).await;
             ask_sizes(target, view).await;
             ask_places(target, view).await;
@@ -114,35 +116,11 @@ async fn ask_disks(target: &Target<Desired>, view: &mut View) {
     }
 }
 
-/// Looks at hosts that the cluster was not on before. Those that are away may be made in the same apply.
+/// Adds the facts of the hosts that the change adds. The steps of the plan depend on them.
 async fn ask_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mut Diagnostics) {
-    let Some(before) = &view.before else { return };
-    let joining = target.desired.joining(before);
-    let looks = joining.iter().map(|key| {
-        let look = target
-            .hosts
-            .observe(key, observe::first(&target.desired, key));
-        async move { (key, tokio::time::timeout(LOOK, look).await) }
-    });
-    for (key, look) in join_all(looks).await {
-        let why = match look {
-            Ok(Ok(response)) => {
-                let fact = from_response(response, &target.desired.owner());
-                view.seen.hosts.insert(key.clone(), Fact::Known(fact));
-                view.joining.insert(key.clone());
-                continue;
-            }
-            Ok(Err(error)) => error.line(),
-            Err(_) => format!("it did not answer within {} s", LOOK.as_secs()),
-        };
-        let host = &target.hosts.target(key).host;
-        let detail = format!(
-            "{} If it is made in the same apply, that is expected.",
-            report::sentence(&why)
-        );
-        let warning = Diagnostic::warning(format!("Host {host} cannot be checked now"), detail);
-        diagnostics.push(warning.at(Path::attribute("nodes").key(key.as_str())));
-    }
+    let facts = check_joining::<EtcdCluster>(target, view, diagnostics).await;
+    view.joining.extend(facts.keys().cloned());
+    view.seen.hosts.extend(facts);
 }
 
 /// Asks about the files that a new `auth-token` names or another user has to read, and about that user. A creation is

@@ -1,5 +1,6 @@
 //! `etcd_step_ca`: a certificate authority, with nodes that stand by.
 
+mod archives;
 mod config;
 mod consumers;
 mod observe;
@@ -13,13 +14,14 @@ use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use planner::{
     archives::Archives, check::Stage, etcd_step_ca::Desired, name::NodeKey, observed::Observed,
+    on_hosts::View,
 };
 use tf_plugin::{Diagnostics, Schema, Value};
 
 use crate::{
     context::Context,
     executor::Limits,
-    on_hosts::{Job, Kind, Ran, Read, Target},
+    on_hosts::{Job, Kind, Ran, Read, Target, check_joining},
 };
 
 /// The resource.
@@ -58,6 +60,20 @@ impl Kind for EtcdStepCa {
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
         observe::request(desired)
+    }
+
+    async fn ask(
+        target: &Target<Desired>,
+        stage: Stage,
+        view: &mut View<Desired>,
+        _config: &Value,
+        diagnostics: &mut Diagnostics,
+    ) {
+        let new_hosts = match stage {
+            Stage::PlanCreation => view.seen.hosts.clone(),
+            _ => check_joining::<Self>(target, view, diagnostics).await,
+        };
+        archives::check(target, &new_hosts, diagnostics).await;
     }
 
     async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {

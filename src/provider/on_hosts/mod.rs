@@ -5,6 +5,7 @@
 
 mod create;
 mod delete;
+mod joining;
 pub(crate) mod observe;
 mod plan;
 mod read;
@@ -30,6 +31,7 @@ use tf_plugin::{
     provider::{Change, Current, Identity, Import, Outcome, Plan, Resource},
 };
 
+pub(crate) use joining::check_joining;
 pub(crate) use steps::{Steps, take_all};
 pub(crate) use target::{Read, Target};
 
@@ -53,7 +55,7 @@ const LOOK: Duration = Duration::from_secs(30);
 
 /// What a resource on hosts has of its own beside its planner.
 #[async_trait]
-pub(crate) trait Kind: Send + Sync + 'static {
+pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// Its configuration.
     type Desired: OnHosts;
 
@@ -121,14 +123,15 @@ pub(crate) trait Kind: Send + Sync + 'static {
         target.hosts.observe_all(&owner, limit, request).await
     }
 
-    /// Asks what only this resource needs to know before a creation or the plan of a change.
+    /// Gathers what only this resource needs to know before a creation or the plan of a change.
     async fn ask(
-        _target: &Target<Self::Desired>,
+        target: &Target<Self::Desired>,
         _stage: Stage,
-        _view: &mut View<Self::Desired>,
+        view: &mut View<Self::Desired>,
         _config: &Value,
-        _diagnostics: &mut Diagnostics,
+        diagnostics: &mut Diagnostics,
     ) {
+        check_joining::<Self>(target, view, diagnostics).await;
     }
 
     /// Plans what the answers have decided.

@@ -1,0 +1,48 @@
+//! Checks at plan time that the release archives of a CA can be obtained.
+
+use std::collections::BTreeSet;
+
+use planner::{etcd_step_ca::Desired, version};
+use tf_plugin::{Diagnostic, Diagnostics};
+
+use crate::{
+    download::{Architecture, Error, Program, Release},
+    facts::Facts,
+    on_hosts::Target,
+    report,
+};
+
+/// Reports the archives that are missing for the architectures of these hosts. Other failures may be transient, and the
+/// apply retries them.
+pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: &mut Diagnostics) {
+    let architectures: BTreeSet<Architecture> = hosts
+        .values()
+        .filter_map(|fact| Architecture::from_machine(&fact.known()?.architecture))
+        .collect();
+    let downloads = &target.hosts.context().downloads;
+    for architecture in architectures {
+        for (program, version) in [
+            (Program::StepCa, version::STEP_CA),
+            (Program::Step, version::STEP),
+        ] {
+            let release = Release {
+                program,
+                version,
+                architecture,
+            };
+            let checksum = target.desired.archives.wanted(&release);
+            if let Err(error @ (Error::NoSuchRelease { .. } | Error::Unverified { .. })) =
+                downloads.offers(&release, checksum.as_ref()).await
+            {
+                diagnostics.push(Diagnostic::error(
+                    format!("The archive {} is not available", release.file_name()),
+                    format!(
+                        "{} Nothing was changed.{}",
+                        report::sentence(&report::chain(&error)),
+                        report::hint(&error.hint())
+                    ),
+                ));
+            }
+        }
+    }
+}
