@@ -8,9 +8,10 @@ use store::Places;
 use tokio::sync::mpsc;
 
 use super::{
+    attempt::{BASE, Done},
     claim::{self, Turn},
+    destination::{directory, of_store, open},
     job,
-    run::{BASE, Done, directory, of_store, open},
 };
 use crate::{ca, clock, failure::Failed, ledger::Ledger, proto::failure::Kind, root::Root};
 

@@ -3,7 +3,7 @@
 use formats::backup::{Job, Listed, Owner, Secrets, expired, folder};
 use store::{Bucket, Error};
 
-use super::{report, run};
+use super::{destination, report};
 use crate::{clock, root::Root};
 
 /// In the bucket, if this host is named for it, whichever host took the newest backup.
@@ -22,7 +22,7 @@ pub(super) async fn bucket(root: &Root, job: &Job, secrets: &Secrets) -> Option<
 
 /// In the directory on this host. Blocks.
 pub(super) fn directory(root: &Root, job: &Job) -> Option<String> {
-    let directory = run::directory(root, job)?;
+    let directory = destination::directory(root, job)?;
     let deleted = directory.list().and_then(|files| {
         let paths = due(job, &files);
         directory.delete(&paths).map(|()| paths.len())

@@ -3,7 +3,7 @@
 use std::fs;
 
 use formats::{
-    backup::{JOB_FORMAT, Job, Secrets, log_file, metrics_file, record_file},
+    backup::{JOB_FORMAT, Job, Secrets, record_file},
     name::Name,
 };
 
@@ -37,31 +37,6 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
             .hint("The next apply writes it anew.")
     })?;
     Ok((job, secrets))
-}
-
-/// Removes what backups wrote down here by themselves, when their schedule goes.
-pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
-    let name = owner
-        .strip_prefix("etcd_backup_schedule/")
-        .and_then(|name| Name::parse(name).ok());
-    let Some(name) = name else { return Ok(()) };
-    super::rehearse::forget(root, &name);
-    let log = log_file(&name);
-    for path in [
-        record_file(&name),
-        metrics_file(&name),
-        format!("{log}.1"),
-        log,
-    ] {
-        let place = root.at(&path);
-        match fs::remove_file(&place) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                return Err(Failed::io("removing", &place, &error));
-            }
-            _ => {}
-        }
-    }
-    Ok(())
 }
 
 /// The record of runs, for the provider.

@@ -1,8 +1,10 @@
 //! Backups, as timers run them: one host of a cluster takes each, and the store confirms it.
 
+mod attempt;
 mod ca;
 mod claim;
 mod clean;
+mod destination;
 mod job;
 mod limits;
 mod metrics;
@@ -12,10 +14,11 @@ mod run;
 mod send;
 mod snapshot;
 mod source;
+mod uninstall;
 
-pub(crate) use job::forget;
 pub(crate) use run::once;
 pub use run::{rehearse, run};
 pub(crate) use send::{Stream, send};
 pub(crate) use snapshot::read;
 pub(crate) use source::find;
+pub(crate) use uninstall::forget;

@@ -21,7 +21,7 @@ use store::{Bucket, Checked, Guarded, Kms, Opened};
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use super::{
-    run::{of_store, open},
+    destination::{of_store, open},
     source,
 };
 use crate::{

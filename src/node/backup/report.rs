@@ -12,7 +12,7 @@ use formats::{
     name::Name,
 };
 
-use super::{job, metrics, run::Done};
+use super::{attempt::Done, job, metrics};
 use crate::{clock, root::Root};
 
 /// From this size on, in bytes, a log makes room for the next one. One old log is kept.

@@ -3,16 +3,19 @@
 use std::time::{Duration, Instant};
 
 use formats::{
-    backup::{BackupName, Credentials, Job, Manifest, Secrets, folder},
+    backup::{BackupName, Job, Manifest, Secrets, folder},
     name::Name,
 };
-use store::{Bucket, Directory, Places, Written};
+use store::{Bucket, Places, Written};
 use tokio::sync::mpsc;
 
 use super::{
+    attempt::{BASE, Done},
     ca,
     claim::{self, Turn},
-    clean, job,
+    clean,
+    destination::{directory, of_store, open},
+    job,
     rehearse::{self, Outcome},
     report,
     snapshot::{self, PIECES},
@@ -26,9 +29,6 @@ use crate::{
     root::Root,
     space,
 };
-
-/// How long a backup may take beside what its size needs.
-pub(super) const BASE: Duration = Duration::from_mins(2);
 
 /// Bytes in a second that every way to a store has.
 const SLOWEST: u64 = 2 << 20;
@@ -180,28 +180,6 @@ pub(crate) async fn once(root: &Root, request: &BackUpRequest) -> Result<BackUpR
     })
 }
 
-pub(super) struct Done {
-    pub(super) text: String,
-    pub(super) taken_ms: i64,
-    pub(super) place: String,
-    /// This host took it, or found that it is still current.
-    pub(super) is_ours: bool,
-    /// SHA-256 of what is saved only when it changes; else empty.
-    pub(super) content: String,
-    /// What went wrong and cost no backup, in sentences.
-    pub(super) warnings: Vec<String>,
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
-pub(super) fn of_store(error: store::Error) -> Failed {
-    let kind = if error.is_transient() {
-        Kind::NotYet
-    } else {
-        Kind::ProgramFailed
-    };
-    Failed::new(kind, "backup", error.to_string()).hint(error.hint())
-}
-
 async fn attempt(
     root: &Root,
     job: &Job,
@@ -316,26 +294,10 @@ fn check_room(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
         .hint("Make room there, or lower retention.days."))
 }
 
-/// The directory of a job for backups of its cluster.
-pub(super) fn directory(root: &Root, job: &Job) -> Option<Directory> {
-    let path = root.at(job.directory.as_ref()?);
-    Some(Directory::new(path.join(job.cluster.as_str())))
-}
-
 /// Where the copy on this host lies.
 fn local(root: &Root, job: &Job, name: &BackupName) -> String {
     let path = directory(root, job).map(|directory| directory.path(&name.snapshot()));
     path.unwrap_or_default().display().to_string()
-}
-
-pub(super) async fn open(
-    job: &Job,
-    credentials: Option<&Credentials>,
-) -> Result<Option<Bucket>, store::Error> {
-    match &job.s3 {
-        Some(s3) => Bucket::open(s3, credentials).await.map(Some),
-        None => Ok(None),
-    }
 }
 
 /// A failure of the bucket, with the copy that there is all the same.

@@ -12,7 +12,7 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
 };
 
-use super::Configuration;
+use super::configuration::Configuration;
 use crate::failure::{Failed, chain};
 
 /// For the TCP connection alone: hosts of one site answer in milliseconds or not at all.

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::{
     client::{LONGEST, client, text_up_to, unverified},
     password, request,
-    sign::{Signed, reason},
+    response::{Signed, reason},
     token::{self, Grant, Signer},
 };
 use crate::{

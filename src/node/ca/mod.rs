@@ -12,6 +12,7 @@ mod password;
 mod protection;
 mod register;
 mod request;
+mod response;
 mod short_lived;
 mod sign;
 mod token;
@@ -26,7 +27,8 @@ pub(crate) use key::trial;
 pub(crate) use pair::lost;
 pub(crate) use protection::{closed, exposed};
 pub(crate) use register::{Register, enter_again, forget};
-pub(crate) use sign::{Signed, sign, stands_by};
+pub(crate) use response::Signed;
+pub(crate) use sign::{sign, stands_by};
 
 /// The root certificate below the directory of a CA.
 pub(crate) const ROOT: &str = "certs/root_ca.crt";

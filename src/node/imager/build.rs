@@ -48,7 +48,7 @@ fn begin(
 ) -> Result<Built, Failed> {
     let order = Order::new(root, request)?;
     let engine = engine::find(root, &order.engine)?;
-    let _ = place::sweep(root, &engine, operator);
+    let _ = place::sweep(root, operator, |name| engine.remove_container(name));
     check_space(root)?;
     let place = Place::new(root, operator)?;
     let result = attempt(&order, &place, &engine, events);

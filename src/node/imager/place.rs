@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use super::{engine::Engine, request::Order};
+use super::request::Order;
 use crate::{
     departure::BUILDS,
     failure::Failed,
@@ -92,10 +92,14 @@ impl Place {
 }
 
 /// Ends and removes what helpers that were killed left behind.
-pub(super) fn sweep(root: &Root, engine: &Engine, operator: &str) -> Result<(), Failed> {
+pub(super) fn sweep(
+    root: &Root,
+    operator: &str,
+    remove_container: impl Fn(&str) -> Result<(), Failed>,
+) -> Result<(), Failed> {
     for name in names(&root.at(BUILDS)) {
         if let Ok(_lock) = lock::take(root, &lock_of(&name), operator, Duration::ZERO) {
-            engine.remove_container(&container(&name))?;
+            remove_container(&container(&name))?;
             remove(&root.at(BUILDS).join(name))?;
         }
     }

@@ -8,6 +8,7 @@ mod file;
 mod host;
 mod name;
 mod shown;
+mod space;
 mod stranger;
 
 use tokio::task::{self, JoinError};
@@ -21,7 +22,7 @@ use crate::{
     proto::{IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, UserFact},
     renew,
     root::Root,
-    space, unit, x509,
+    unit, x509,
 };
 
 pub(crate) use etcd::{Client, fact as member, failed as etcd_failed, member as etcd_member};

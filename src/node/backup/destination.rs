@@ -1,0 +1,32 @@
+//! Opens the bucket and the local directory of a backup job.
+
+use formats::backup::{Credentials, Job};
+use store::{Bucket, Directory};
+
+use crate::{failure::Failed, proto::failure::Kind, root::Root};
+
+pub(super) async fn open(
+    job: &Job,
+    credentials: Option<&Credentials>,
+) -> Result<Option<Bucket>, store::Error> {
+    match &job.s3 {
+        Some(s3) => Bucket::open(s3, credentials).await.map(Some),
+        None => Ok(None),
+    }
+}
+
+/// The directory of a job for backups of its cluster.
+pub(super) fn directory(root: &Root, job: &Job) -> Option<Directory> {
+    let path = root.at(job.directory.as_ref()?);
+    Some(Directory::new(path.join(job.cluster.as_str())))
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
+pub(super) fn of_store(error: store::Error) -> Failed {
+    let kind = if error.is_transient() {
+        Kind::NotYet
+    } else {
+        Kind::ProgramFailed
+    };
+    Failed::new(kind, "backup", error.to_string()).hint(error.hint())
+}

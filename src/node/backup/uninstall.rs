@@ -1,0 +1,36 @@
+//! Removes the files that a backup schedule wrote on this host.
+
+use std::fs;
+
+use formats::{
+    backup::{log_file, metrics_file, record_file},
+    name::Name,
+};
+
+use super::rehearse;
+use crate::{failure::Failed, root::Root};
+
+/// Removes what backups wrote down here by themselves, when their schedule goes.
+pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
+    let name = owner
+        .strip_prefix("etcd_backup_schedule/")
+        .and_then(|name| Name::parse(name).ok());
+    let Some(name) = name else { return Ok(()) };
+    rehearse::forget(root, &name);
+    let log = log_file(&name);
+    for path in [
+        record_file(&name),
+        metrics_file(&name),
+        format!("{log}.1"),
+        log,
+    ] {
+        let place = root.at(&path);
+        match fs::remove_file(&place) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                return Err(Failed::io("removing", &place, &error));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}

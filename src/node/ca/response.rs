@@ -1,0 +1,61 @@
+//! Parses step-ca's responses to signing and renewal requests.
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+
+/// The answer to /1.0/sign and /1.0/renew (`api/api.go`).
+#[derive(Deserialize)]
+pub(crate) struct Signed {
+    crt: String,
+    ca: String,
+    #[serde(default, rename = "certChain")]
+    chain: Vec<String>,
+}
+
+impl Signed {
+    /// Leaf and intermediates, as a server or client shows them.
+    pub(crate) fn chain_pem(&self) -> String {
+        let parts = if self.chain.is_empty() {
+            vec![&self.crt, &self.ca]
+        } else {
+            self.chain.iter().collect()
+        };
+        parts
+            .into_iter()
+            .flat_map(|part| [part.trim_end(), "\n"])
+            .collect()
+    }
+}
+
+/// What step-ca's answer to a refused request says in words (`errs/error.go`).
+pub(super) fn reason(text: &str) -> Option<String> {
+    let answer: Json = serde_json::from_str(text).ok()?;
+    let words = answer["message"].as_str()?.trim_end_matches('.');
+    (!words.is_empty()).then(|| words.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_is_told_in_the_words_of_the_ca() {
+        let text = r#"{"status":403,"message":"The request was forbidden."}"#;
+        assert_eq!(reason(text).as_deref(), Some("The request was forbidden"));
+        for other in ["", "Bad Gateway", "{}", r#"{"message":""}"#] {
+            assert_eq!(reason(other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn puts_the_whole_chain_into_the_file() {
+        let signed = Signed {
+            crt: "leaf\n".into(),
+            ca: "ca".into(),
+            chain: Vec::new(),
+        };
+        assert_eq!(signed.chain_pem(), "leaf\nca\n");
+        let chain = vec!["leaf".into(), "one\n".into(), "two".into()];
+        assert_eq!(Signed { chain, ..signed }.chain_pem(), "leaf\none\ntwo\n");
+    }
+}
