@@ -66,7 +66,7 @@ impl Failed {
             format!("{doing} {shown} failed: {error}"),
         );
         if kind == Kind::DiskFull {
-            let free_mib = crate::space::free_bytes(path) >> 20;
+            let free_mib = crate::disk_space::free_bytes(path) >> 20;
             return failed.hint(format!(
                 "Make room on the file system of {shown}: {free_mib} MiB are free."
             ));

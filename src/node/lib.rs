@@ -7,52 +7,26 @@
 //! It must never decide what to do next, use SSH or the plugin protocol, or send a private key
 //! anywhere.
 
-mod account;
-mod atomic;
 mod backup;
-mod bounded;
-mod busy;
-mod ca;
-mod certificate;
 mod clock;
-mod defragment;
-mod departure;
-mod digest;
+mod disk_space;
 mod ensure;
+mod etcd;
 mod failure;
-mod ids;
+mod files;
 mod imager;
 mod install;
-mod journal;
-mod ledger;
-mod lock;
-mod log;
-mod maintenance;
-mod membership;
-mod name_service;
 mod observe;
-mod other_jobs;
-mod port;
-mod program;
-mod record;
-mod recorded;
+mod pki;
 mod remove;
-mod renew;
-mod restore;
-mod root;
 mod secret;
-mod serve;
-mod service;
-mod space;
+mod server;
+mod state;
 mod status;
-mod stdio;
+mod system;
 mod takeover;
 #[cfg(test)]
 mod test_host;
-mod tree;
-mod unit;
-mod v2;
-mod x509;
 
 /// Messages and server of the helper's interface, generated from `proto/node.proto`.
 #[expect(
@@ -67,10 +41,10 @@ pub mod proto {
 }
 
 pub use backup::{rehearse, run as backup};
-pub use ca::issue;
-pub use defragment::run as defragment;
-pub use record::VERSION_LINE;
+pub use etcd::defragment::run as defragment;
+pub use files::record::VERSION_LINE;
+pub use pki::ca::issue;
+pub use pki::renew::run as renew;
 pub use remove::leave;
-pub use renew::run as renew;
-pub use serve::serve;
+pub use server::serve;
 pub use status::status;

@@ -3,14 +3,16 @@
 use std::fmt::Write;
 
 use crate::{
-    clock, departure, ensure,
+    clock, ensure,
     failure::Failed,
-    journal,
-    ledger::{ItemKind, Ledger, has_extension},
-    lock, record,
-    root::Root,
-    tree::Tree,
-    unit, x509,
+    files::{record, root::Root, tree::Tree},
+    pki::x509,
+    state::{
+        journal,
+        ledger::{ItemKind, Ledger, has_extension},
+        lock, uninstall,
+    },
+    system::unit,
 };
 
 /// Everything that we made here, in words; secrets have none. Must be called from a thread for
@@ -28,7 +30,7 @@ fn text(root: &Root) -> Result<String, Failed> {
     if let Some(version) = ensure::timer_helper_version(root) {
         line(&mut out, &format!("timers use etcd-node {version}"));
     }
-    if ledger.owners.is_empty() && !departure::has_builds(root) {
+    if ledger.owners.is_empty() && !uninstall::has_builds(root) {
         line(&mut out, "nothing was made here");
     }
     for (name, owner) in &ledger.owners {

@@ -3,7 +3,7 @@
 
 use std::{fs, os::unix::fs::symlink};
 
-use crate::root::Root;
+use crate::files::root::Root;
 
 /// Directories that every host has before us, those that hold others after these.
 pub(crate) const EVERYWHERE: [&str; 4] = ["/etc", "/run", "/var", "/var/lib"];
@@ -27,7 +27,7 @@ impl TestHost {
         for path in EVERYWHERE {
             fs::create_dir_all(host.root.at(path)).expect("a directory");
         }
-        let own = crate::record::root_ids();
+        let own = crate::files::record::root_ids();
         host.write(
             "/etc/passwd",
             &format!("root:x:{}:{}::/root:/bin/sh\n", own.uid, own.gid),

@@ -10,7 +10,7 @@ use crate::root;
 /// What works below directories of a service's user.
 const MODULES: [(&str, &str); 2] = [
     (
-        "src/node/tree.rs",
+        "src/node/files/tree.rs",
         "walks, gives and removes data directories",
     ),
     (

@@ -13,7 +13,9 @@ use super::{
     destination::{directory, of_store, open},
     job,
 };
-use crate::{ca, clock, failure::Failed, ledger::Ledger, proto::failure::Kind, root::Root};
+use crate::{
+    clock, failure::Failed, files::root::Root, pki::ca, proto::failure::Kind, state::ledger::Ledger,
+};
 
 /// Saves the CA in `ca_directory` as a tar archive, in the same form as a snapshot: its checksum comes at its end, which
 /// tar does not read.

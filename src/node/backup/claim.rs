@@ -10,7 +10,7 @@ use store::{Bucket, Created, Error};
 use tokio::time::{Instant, sleep};
 
 use super::report;
-use crate::root::Root;
+use crate::files::root::Root;
 
 /// Between two reads of the list while another host works.
 const PAUSE: Duration = Duration::from_secs(5);

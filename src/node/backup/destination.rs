@@ -3,7 +3,7 @@
 use formats::backup::{Credentials, Job};
 use store::{Bucket, Directory};
 
-use crate::{failure::Failed, proto::failure::Kind, root::Root};
+use crate::{failure::Failed, files::root::Root, proto::failure::Kind};
 
 pub(super) async fn open(
     job: &Job,

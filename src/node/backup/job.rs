@@ -9,9 +9,11 @@ use formats::{
 
 use crate::{
     failure::Failed,
+    files::{
+        record::{self, root_ids},
+        root::Root,
+    },
     proto::failure::Kind,
-    record::{self, root_ids},
-    root::Root,
 };
 
 /// What to do, and what to log in with.

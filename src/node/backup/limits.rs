@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use crate::bounded;
+use crate::files::bounded;
 
 /// Keys of etcd's configuration file.
 const KEYS: [&str; 2] = ["max-request-bytes", "quota-backend-bytes"];

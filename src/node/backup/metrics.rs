@@ -4,7 +4,10 @@ use std::fmt::Write as _;
 
 use formats::backup::{Job, Record, metrics_file};
 
-use crate::{atomic, failure::Failed, record::root_ids, root::Root};
+use crate::{
+    failure::Failed,
+    files::{atomic, record::root_ids, root::Root},
+};
 
 /// One figure of a schedule; its name says the unit.
 struct Gauge {

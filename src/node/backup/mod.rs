@@ -3,11 +3,11 @@
 mod attempt;
 mod ca;
 mod claim;
-mod clean;
 mod destination;
 mod job;
 mod limits;
 mod metrics;
+mod prune;
 mod rehearse;
 mod report;
 mod run;

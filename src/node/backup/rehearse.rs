@@ -25,13 +25,14 @@ use super::{
     source,
 };
 use crate::{
-    ca, clock,
+    clock, disk_space,
     failure::Failed,
-    observe, program,
+    files::root::Root,
+    observe,
+    pki::ca,
     proto::{EtcdFact, EtcdQuery, failure::Kind},
-    root::Root,
     secret::Secret,
-    space,
+    system::command,
 };
 
 /// Where it happens. A run that was cut off leaves it to the next one.
@@ -177,7 +178,7 @@ fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
         .mode(0o700)
         .create(place);
     made.map_err(|error| Failed::io("making", place, &error))?;
-    let (needed, free) = (size * COPIES + LOG, space::free_bytes(place));
+    let (needed, free) = (size * COPIES + LOG, disk_space::free_bytes(place));
     if free / 2 < needed {
         let (needed, free) = (needed >> 20, free >> 20);
         let message = format!(
@@ -340,7 +341,7 @@ impl Trial<'_> {
         let words = [words.as_slice(), flags].concat();
         let restored = spawn_blocking(move || {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            program::run_with(&etcdutl, &words, &[HEAP], BASE * 10)
+            command::run_with(&etcdutl, &words, &[HEAP], BASE * 10)
         });
         restored
             .await

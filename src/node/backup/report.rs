@@ -13,7 +13,7 @@ use formats::{
 };
 
 use super::{attempt::Done, job, metrics};
-use crate::{clock, root::Root};
+use crate::{clock, files::root::Root};
 
 /// From this size on, in bytes, a log makes room for the next one. One old log is kept.
 const LOG_SIZE: u64 = 1 << 20;

@@ -13,21 +13,19 @@ use super::{
     attempt::{BASE, Done},
     ca,
     claim::{self, Turn},
-    clean,
     destination::{directory, of_store, open},
-    job,
+    job, prune,
     rehearse::{self, Outcome},
     report,
     snapshot::{self, PIECES},
     source::{self, Source},
 };
 use crate::{
-    clock,
+    clock, disk_space,
     failure::Failed,
-    lock,
+    files::root::Root,
     proto::{BackUpRequest, BackUpResponse, failure::Kind},
-    root::Root,
-    space,
+    state::lock,
 };
 
 /// Bytes in a second that every way to a store has.
@@ -49,13 +47,13 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     rehearse::forget(&root, &name);
     let is_changed = job::is_changed(&root, &job);
     // Before the backup, which may need the room.
-    let uncleaned = clean::directory(&root, &job);
+    let uncleaned = prune::directory(&root, &job);
     let mut result = Box::pin(attempt(&root, &job, &secrets, is_forced)).await;
     let (text, is_ours) = match &mut result {
         Ok(done) => {
             done.warnings.extend(uncleaned);
             done.warnings
-                .extend(Box::pin(clean::bucket(&root, &job, &secrets)).await);
+                .extend(Box::pin(prune::bucket(&root, &job, &secrets)).await);
             for warning in &done.warnings {
                 report::log(&root, &name, warning);
             }
@@ -281,7 +279,10 @@ fn check_room(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
     let Some(directory) = &job.directory else {
         return Ok(());
     };
-    let (needed, free) = (2 * size + RESERVE, space::free_bytes(&root.at(directory)));
+    let (needed, free) = (
+        2 * size + RESERVE,
+        disk_space::free_bytes(&root.at(directory)),
+    );
     if free >= needed {
         return Ok(());
     }

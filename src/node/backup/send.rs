@@ -10,8 +10,8 @@ use super::{
 };
 use crate::{
     failure::Failed,
+    files::root::Root,
     proto::{ReadSnapshotRequest, ReadSnapshotResponse, read_snapshot_response::Part},
-    root::Root,
 };
 
 /// What the provider gets.

@@ -7,9 +7,9 @@ use tokio::sync::mpsc;
 use super::source::Source;
 use crate::{
     failure::Failed,
+    files::root::Root,
     observe::{Client, etcd_failed},
     proto::failure::Kind,
-    root::Root,
 };
 
 /// Longest silence in the stream.

@@ -6,9 +6,9 @@ use futures::future::join_all;
 use super::limits;
 use crate::{
     failure::Failed,
+    files::root::Root,
     observe,
     proto::{EtcdFact, EtcdQuery, ReadSnapshotRequest, SnapshotSource, failure::Kind},
-    root::Root,
 };
 
 /// Limit for the questions to a member, in milliseconds.

@@ -8,7 +8,7 @@ use formats::{
 };
 
 use super::rehearse;
-use crate::{failure::Failed, root::Root};
+use crate::{failure::Failed, files::root::Root};
 
 /// Removes what backups wrote down here by themselves, when their schedule goes.
 pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {

@@ -3,12 +3,11 @@
 use std::{fs, io, time::Duration};
 
 use crate::{
-    atomic,
     failure::Failed,
-    ledger::{ItemKind, Ledger, Standing},
+    files::{atomic, root::Root},
     proto::{Outcome, control_unit_request::Verb},
-    root::Root,
-    unit,
+    state::ledger::{ItemKind, Ledger, Standing},
+    system::unit,
 };
 
 /// Only what the owner has may go.

@@ -7,14 +7,11 @@ use std::{
 };
 
 use crate::{
-    account, atomic,
     failure::Failed,
-    ids::Ids,
-    ledger::{ItemKind, Ledger, SharedKind, Standing},
+    files::{atomic, ownership::Ids, record, root::Root, tree::Tree},
     proto::{Directory, Outcome, failure::Kind},
-    record,
-    root::Root,
-    tree::Tree,
+    state::ledger::{ItemKind, Ledger, SharedKind, Standing},
+    system::account,
 };
 
 pub(super) fn enter(

@@ -4,12 +4,11 @@ use std::{fs, os::unix::fs::MetadataExt};
 
 use super::directory::make_parents;
 use crate::{
-    account, atomic,
     failure::Failed,
-    ids::Ids,
-    ledger::{ItemKind, Ledger, SharedKind, Standing},
+    files::{atomic, ownership::Ids, root::Root},
     proto::{File, Outcome},
-    root::Root,
+    state::ledger::{ItemKind, Ledger, SharedKind, Standing},
+    system::account,
 };
 
 /// A file's owner.

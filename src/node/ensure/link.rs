@@ -6,11 +6,10 @@ use semver::Version;
 
 use super::directory::make_parents;
 use crate::{
-    atomic,
     failure::Failed,
-    ledger::{ItemKind, Ledger, SharedKind, Standing},
+    files::{atomic, root::Root},
     proto::{Link, Outcome},
-    root::Root,
+    state::ledger::{ItemKind, Ledger, SharedKind, Standing},
 };
 
 /// Whether the link is ours to make.

@@ -8,18 +8,19 @@ mod directory;
 mod file;
 mod link;
 mod mount;
-mod owned;
+mod ownership;
 mod port;
 mod timer_helper;
 
 use crate::{
-    account,
     failure::Failed,
-    ledger::{Ledger, Standing},
-    lock,
+    files::root::Root,
     proto::{EnsureRequest, EnsureResponse, Item, Outcome, item::Item as Desired},
-    root::Root,
-    unit,
+    state::{
+        ledger::{Ledger, Standing},
+        lock,
+    },
+    system::{account, unit},
 };
 
 pub(crate) use directory::{is_populated, make_parents, open_to_services, refuse_data_of_others};
@@ -132,7 +133,7 @@ fn enter(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<(
         Some(Desired::File(desired)) => file::enter(root, ledger, owner, &desired.into()),
         Some(Desired::Link(desired)) => link::enter(root, ledger, owner, desired).map(|_| ()),
         Some(Desired::Absent(desired)) => absent::check(root, ledger, owner, &desired.path),
-        Some(Desired::Owned(desired)) => owned::check(root, ledger, owner, desired),
+        Some(Desired::Owned(desired)) => ownership::check(root, ledger, owner, desired),
         Some(Desired::TimerHelper(_) | Desired::Reload(_)) => Ok(()),
         None => Err(Failed::invalid(owner, "an item is empty")),
     }
@@ -156,7 +157,7 @@ fn apply(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<O
         }
         Some(Desired::TimerHelper(_)) => timer_helper::point(root),
         Some(Desired::Absent(desired)) => absent::remove(root, ledger, owner, &desired.path),
-        Some(Desired::Owned(desired)) => owned::give(root, desired),
+        Some(Desired::Owned(desired)) => ownership::give(root, desired),
         Some(Desired::Reload(_)) | None => Ok(Outcome::NotNeeded),
     }
 }

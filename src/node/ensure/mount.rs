@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::{failure::Failed, proto::failure::Kind, root::Root};
+use crate::{failure::Failed, files::root::Root, proto::failure::Kind};
 
 /// Refuses a directory below such a mount point: the next mount would hide it, and bring older data back.
 pub(super) fn refuse_unmounted(root: &Root, path: &str) -> Result<(), Failed> {

@@ -1,6 +1,6 @@
 //! Ports that an owner claims.
 
-use crate::{failure::Failed, ledger::Ledger, port, proto::failure::Kind};
+use crate::{failure::Failed, proto::failure::Kind, state::ledger::Ledger, system::port};
 
 /// Enters the claim, unless another owner has a port or a process that is not the owner's listens on
 /// it.

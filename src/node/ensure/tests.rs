@@ -7,7 +7,8 @@ use std::{
 
 use super::*;
 use crate::{
-    digest, observe,
+    files::digest,
+    observe,
     proto::{Absent, Directory, File, Link, ObserveRequest, failure::Kind},
     test_host::TestHost,
 };
@@ -192,7 +193,7 @@ fn a_directory_of_others_is_roots_to_write_and_services_pass_it() {
     let done = put(&host, A, vec![public.clone()]);
     assert_eq!(done.expect("entered"), [Outcome::Updated]);
     let found = path.metadata().expect("there");
-    let root = crate::record::root_ids();
+    let root = crate::files::record::root_ids();
     let access = (found.uid(), found.gid(), found.mode() & 0o7777);
     assert_eq!(access, (root.uid, 12345, 0o755));
 

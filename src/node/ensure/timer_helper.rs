@@ -9,7 +9,12 @@ use std::{
 use semver::Version;
 
 use super::directory::make_parents;
-use crate::{atomic, digest, failure::Failed, program, proto::Outcome, record, root::Root};
+use crate::{
+    failure::Failed,
+    files::{atomic, digest, record, root::Root},
+    proto::Outcome,
+    system::command,
+};
 
 /// Directory with the helper that timers use.
 pub(crate) const CURRENT: &str = "/opt/etcd-node/current";
@@ -81,14 +86,14 @@ pub(crate) fn version(root: &Root) -> Option<String> {
     if is_running(root) {
         return Some(record::VERSION.to_owned());
     }
-    let text = program::run(path.to_str()?, &["--version"]).ok()?;
+    let text = command::run(path.to_str()?, &["--version"]).ok()?;
     text.split_whitespace().nth(1).map(str::to_owned)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{program::on_a_thread, test_host::TestHost};
+    use crate::{system::command::on_a_thread, test_host::TestHost};
 
     #[test]
     fn timers_never_get_an_older_helper() {

@@ -5,17 +5,19 @@ use tokio::time::Instant;
 use super::{
     engine::{self, Engine},
     event::Events,
-    place::{self, Place},
     request::Order,
+    workspace::{self, Place},
 };
 use crate::{
-    departure::{BUILDS, leave_if_last},
+    disk_space,
     failure::Failed,
-    ledger::Ledger,
-    lock,
+    files::root::Root,
     proto::{BuildImageRequest, build_image_event::Phase, failure::Kind},
-    root::Root,
-    space,
+    state::{
+        ledger::Ledger,
+        lock,
+        uninstall::{BUILDS, leave_if_last},
+    },
 };
 
 /// An ISO and what xz and mkisofs need beside it.
@@ -48,7 +50,7 @@ fn begin(
 ) -> Result<Built, Failed> {
     let order = Order::new(root, request)?;
     let engine = engine::find(root, &order.engine)?;
-    let _ = place::sweep(root, operator, |name| engine.remove_container(name));
+    let _ = workspace::sweep(root, operator, |name| engine.remove_container(name));
     check_space(root)?;
     let place = Place::new(root, operator)?;
     let result = attempt(&order, &place, &engine, events);
@@ -92,7 +94,7 @@ fn leave(root: &Root, operator: &str) -> Result<(), Failed> {
 
 fn check_space(root: &Root) -> Result<(), Failed> {
     let directory = root.at(BUILDS);
-    let free = space::free_bytes(&directory);
+    let free = disk_space::free_bytes(&directory);
     if free >= SPACE_BYTES {
         return Ok(());
     }

@@ -9,17 +9,17 @@ use tokio::time::Instant;
 
 use super::{
     event::Events,
-    place::Place,
     process::{self, Call, Ran},
     request::Order,
+    workspace::Place,
 };
 use crate::{
-    departure::BUILDS,
+    disk_space,
     failure::Failed,
-    program::{self, PATH},
+    files::root::Root,
     proto::{ProbeEngineResponse, failure::Kind},
-    root::Root,
-    space,
+    state::uninstall::BUILDS,
+    system::command::{self, PATH},
 };
 
 /// Without a daemon first: nothing has to be running.
@@ -104,7 +104,7 @@ pub(crate) fn probe(root: &Root, wanted: &str) -> Result<ProbeEngineResponse, Fa
         engine: engine.name.to_owned(),
         version: engine.version,
         path: engine.program.display().to_string(),
-        free_bytes: space::free_bytes(&root.at(BUILDS)),
+        free_bytes: disk_space::free_bytes(&root.at(BUILDS)),
     })
 }
 
@@ -234,7 +234,7 @@ impl Engine {
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()))
             .collect();
-        program::run_with(&program, words, &environment, QUESTION)
+        command::run_with(&program, words, &environment, QUESTION)
     }
 
     pub(super) fn has_image(&self, image: &str) -> Result<bool, Failed> {

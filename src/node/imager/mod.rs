@@ -7,10 +7,10 @@ mod build;
 mod engine;
 mod event;
 mod line;
-mod percent;
-mod place;
 mod process;
+mod progress;
 mod request;
+mod workspace;
 
 pub(crate) use build::{Built, build};
 pub(crate) use engine::probe;

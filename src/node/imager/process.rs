@@ -16,7 +16,7 @@ use tokio::{
     time::{Instant, sleep_until, timeout},
 };
 
-use super::{event::Events, line::Lines, percent::Percent};
+use super::{event::Events, line::Lines, progress::Percent};
 
 /// Lines that travel with a failure are fewer.
 const KEPT_LINES: usize = 40;

@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use crate::{
     failure::Failed,
+    files::root::Root,
     proto::{BuildImageRequest, failure::Kind},
-    root::Root,
 };
 
 /// For pulling and building: a cold build takes minutes.

@@ -12,14 +12,14 @@ use super::{
 };
 use crate::{
     failure::Failed,
-    journal,
     proto::{
         BuildImageRequest, Failure, JournalEntry, OciLayout,
         build_image_event::{Event, Phase},
         failure::Kind,
         node_server::Node,
     },
-    service::Service,
+    server::Service,
+    state::journal,
     test_host::TestHost,
 };
 

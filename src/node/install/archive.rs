@@ -11,8 +11,8 @@ use prost::bytes::Bytes;
 use tokio::sync::mpsc;
 
 use crate::{
-    digest::Running,
     failure::Failed,
+    files::digest::Running,
     proto::{InstallHeader, InstallProgram, failure::Kind},
 };
 

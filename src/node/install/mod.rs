@@ -1,7 +1,7 @@
 //! Programs out of a release archive: hashed while it arrives, laid down by rename, shared.
 
-mod access;
 mod archive;
+mod permissions;
 
 use std::{
     fs,
@@ -10,17 +10,21 @@ use std::{
 };
 
 use crate::{
-    digest::{self, Identity},
     ensure,
     failure::Failed,
-    ledger::{Ledger, SharedKind},
-    lock,
+    files::{
+        digest::{self, Identity},
+        root::Root,
+    },
     proto::{InstallHeader, InstallResponse, InstalledProgram, Link, Outcome},
-    root::Root,
+    state::{
+        ledger::{Ledger, SharedKind},
+        lock,
+    },
 };
 
-pub(crate) use access::linked_directory;
 pub(crate) use archive::{Pieces, Sender, channel};
+pub(crate) use permissions::linked_directory;
 
 /// Another resource that sends the same archive just now is waited for, and then there is nothing to
 /// do.
@@ -42,7 +46,7 @@ pub(crate) fn install(
     )?;
     if let Some(programs) = present(root, header)? {
         enter(root, header, &programs, operator, |_| Ok(()))?;
-        let outcome = if access::open(root, header)? {
+        let outcome = if permissions::open(root, header)? {
             Outcome::Updated
         } else {
             Outcome::NotNeeded
@@ -82,7 +86,7 @@ pub(crate) fn install(
     let moved = lay_down(root, &scratch.0, &directory, &programs);
     moved.map_err(|error| Failed::io("installing to", &directory, &error))?;
     confirm(root, header, &programs, operator)?;
-    access::open(root, header)?;
+    permissions::open(root, header)?;
     let outcome = if existed {
         Outcome::Updated
     } else {
@@ -270,7 +274,7 @@ fn lay_down(
         let parent = directory.parent().unwrap_or(directory);
         fs::create_dir_all(parent)?;
         fs::rename(scratch, directory)?;
-        return crate::atomic::sync_directory(parent);
+        return crate::files::atomic::sync_directory(parent);
     }
     for program in programs {
         let to = root.at(&program.path);
@@ -279,7 +283,7 @@ fn lay_down(
             fs::rename(scratch.join(name), &to)?;
         }
     }
-    crate::atomic::sync_directory(directory)
+    crate::files::atomic::sync_directory(directory)
 }
 
 /// A directory on the target's file system that goes away unless it was renamed.

@@ -3,11 +3,13 @@
 use std::{fs, path::Path, time::Duration};
 
 use crate::{
-    ca::{self, Configuration, Register},
     failure::{Failed, chain},
+    files::root::Root,
+    pki::{
+        ca::{self, Configuration, Register},
+        x509,
+    },
     proto::{CaFact, CaQuery},
-    root::Root,
-    x509,
 };
 
 /// step-ca answers from memory.

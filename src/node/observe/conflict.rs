@@ -6,13 +6,14 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use crate::{
-    bounded,
     failure::Failed,
-    ledger::{Ledger, Standing, has_extension},
-    port,
+    files::{bounded, root::Root},
     proto::{ListenerQuery, PortConflict},
-    root::Root,
-    unit::{self, file},
+    state::ledger::{Ledger, Standing, has_extension},
+    system::{
+        port,
+        unit::{self, unit_file},
+    },
 };
 
 /// Options of etcd that open a port, and the port on localhost without them.
@@ -74,13 +75,13 @@ fn overlaps(own: SocketAddr, other: SocketAddr) -> bool {
 fn enabled_etcd(root: &Root) -> Result<Vec<(String, Vec<SocketAddr>)>, Failed> {
     let ledger = Ledger::load(root)?;
     let is_candidate = |unit: &String| {
-        let commands = || file::values(root, unit, "ExecStart");
+        let commands = || unit_file::values(root, unit, "ExecStart");
         has_extension(unit, "service")
             && ledger.standing(&format!("/etc/systemd/system/{unit}"), "") == Standing::Unknown
             && commands().iter().any(|command| starts_server(command))
     };
     let mut found = Vec::new();
-    for unit in file::enabled(root).into_iter().filter(is_candidate) {
+    for unit in unit_file::enabled(root).into_iter().filter(is_candidate) {
         // Unlike the unit file, these include drop-ins.
         let shown = unit::properties(&unit, "ActiveState,ExecStart,Environment,EnvironmentFiles")?;
         // The kernel knows the addresses of a running etcd. Its options may be those of a container's own network.

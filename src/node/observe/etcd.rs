@@ -9,10 +9,10 @@ use serde::Deserialize;
 use tokio::{net::TcpStream, time::timeout};
 
 use crate::{
-    bounded, ca,
     failure::{Failed, chain},
+    files::{bounded, root::Root},
+    pki::ca,
     proto::{EtcdAlarm, EtcdFact, EtcdMember, EtcdQuery, failure::Kind},
-    root::Root,
 };
 
 /// Limit for a request that comes without one.

@@ -3,14 +3,13 @@
 use std::{fs, os::unix::fs::MetadataExt};
 
 use crate::{
-    account, bounded, ensure,
+    ensure,
     failure::Failed,
+    files::{bounded, record, root::Root, tree::Tree},
     install,
-    ledger::{Ledger, is_secret},
     proto::{FileFact, FileQuery, file_fact::Kind},
-    record,
-    root::Root,
-    tree::Tree,
+    state::ledger::{Ledger, is_secret},
+    system::account,
 };
 
 /// Largest content that is answered.
@@ -55,7 +54,7 @@ pub(super) fn fact(
                 && !has_private_key(&content);
             fact.content = is_told.then(|| String::from_utf8(content).ok()).flatten();
         } else if found.uid() == record::root_ids().uid {
-            fact.sha256 = crate::digest::program(&path).unwrap_or_default();
+            fact.sha256 = crate::files::digest::program(&path).unwrap_or_default();
         }
         // Another user could make a file that takes days to hash, and nothing of ours is so large there.
         // A run that was killed between the write and the ledger.

@@ -7,11 +7,11 @@ use std::{
     sync::LazyLock,
 };
 
-use crate::{clock, program, proto::Host, root::Root};
+use crate::{clock, files::root::Root, proto::Host, system::command};
 
 /// Asked once for all resources of a run; 0 without systemd.
 static SYSTEMD_VERSION: LazyLock<u32> = LazyLock::new(|| {
-    let text = program::run("systemctl", &["--version"]).unwrap_or_default();
+    let text = command::run("systemctl", &["--version"]).unwrap_or_default();
     systemd_version(&text).unwrap_or(0)
 });
 

@@ -6,23 +6,24 @@ mod dial;
 mod etcd;
 mod file;
 mod host;
-mod name;
-mod shown;
+mod processes;
+mod resolve;
+mod served_certificate;
 mod space;
-mod stranger;
 
 use tokio::task::{self, JoinError};
 
 use crate::{
-    account, ensure,
+    ensure,
     failure::Failed,
-    journal,
-    ledger::{ItemKind, Ledger, SharedKind},
-    log, port,
+    files::root::Root,
+    pki::{renew, x509},
     proto::{IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, UserFact},
-    renew,
-    root::Root,
-    unit, x509,
+    state::{
+        audit_log, journal,
+        ledger::{ItemKind, Ledger, SharedKind},
+    },
+    system::{account, port, unit},
 };
 
 pub(crate) use etcd::{Client, fact as member, failed as etcd_failed, member as etcd_member};
@@ -64,7 +65,7 @@ pub(crate) async fn observe(
         move || look(&root, &request, &ledger)
     });
     let dials = dial::all(&request.dials);
-    let names = name::unresolved(root, &request.names);
+    let names = resolve::unresolved(root, &request.names);
     let (etcd, cas, issuers, host, units, local, dials, unresolved) =
         tokio::join!(members, cas, issuers, host, units, local, dials, names);
     let mut response = local.map_err(|error| panicked(&error))??;
@@ -105,7 +106,7 @@ fn panicked(error: &JoinError) -> Failed {
 fn look(root: &Root, request: &ObserveRequest, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
     let is_wanted = |name: &String| request.whole_ledger || request.owners.contains(name);
     let others = if request.strangers {
-        stranger::all(root, ledger)?
+        processes::all(root, ledger)?
     } else {
         ObserveResponse::default()
     };
@@ -145,8 +146,8 @@ fn look(root: &Root, request: &ObserveRequest, ledger: &Ledger) -> Result<Observ
         stopped: others.stopped,
         ca_units: others.ca_units,
         jobs: others.jobs,
-        log: log::last(root, request.log_lines),
-        shown: shown::fingerprints(&request.shown),
+        log: audit_log::last(root, request.log_lines),
+        shown: served_certificate::fingerprints(&request.shown),
         space: request
             .space
             .iter()

@@ -3,9 +3,9 @@
 use rustix::fs::StatVfsMountFlags;
 
 use crate::{
+    disk_space::{free_bytes, nearest},
+    files::root::Root,
     proto::SpaceFact,
-    root::Root,
-    space::{free_bytes, nearest},
 };
 
 pub(super) fn fact(root: &Root, path: &str) -> SpaceFact {

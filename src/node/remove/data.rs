@@ -8,9 +8,11 @@ use std::{io, path::Path};
 use crate::{
     clock,
     failure::Failed,
-    record,
-    root::Root,
-    tree::{KEPT, LOST_AND_FOUND, Tree},
+    files::{
+        record,
+        root::Root,
+        tree::{KEPT, LOST_AND_FOUND, Tree},
+    },
 };
 
 /// Moves a directory to `<parent>/deleted/<name>-<UTC time>`, root's alone. One that was there

@@ -3,29 +3,32 @@
 //! The owner's own things go first and without a lock, the shared ones under it, the entry in the
 //! ledger last: a run that is cut off is done again from the start.
 
-mod by_hand;
 mod data;
+mod leave;
 
 use std::{fs, io, os::unix::fs::lchown, path::Path, time::Duration};
 
 use crate::{
-    account, atomic, backup,
-    departure::leave_if_last,
-    ensure,
+    backup, ensure,
     failure::Failed,
-    journal,
-    ledger::{ItemKind, Ledger, Owner, SharedKind, check_owner, has_extension},
-    lock,
+    files::{
+        atomic, record,
+        root::{Root, parents},
+    },
     proto::{
         Outcome, RemoveRequest, RemoveResponse, UnitFact, control_unit_request::Verb, failure::Kind,
     },
-    record,
-    root::{Root, parents},
-    unit,
+    state::{
+        journal,
+        ledger::{ItemKind, Ledger, Owner, SharedKind, check_owner, has_extension},
+        lock,
+        uninstall::leave_if_last,
+    },
+    system::{account, unit},
 };
 
-pub use by_hand::leave;
 pub(crate) use data::set_aside;
+pub use leave::leave;
 
 /// `TimeoutStopSec` of members is 90 s.
 const STOP: Duration = Duration::from_mins(2);

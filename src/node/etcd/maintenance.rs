@@ -1,0 +1,72 @@
+//! Maintenance of a cluster, asked of the local member.
+
+use etcd_client::{AlarmAction, AlarmOptions, AlarmType, DowngradeOptions};
+
+use super::membership::connect;
+use crate::{
+    failure::Failed,
+    files::root::Root,
+    proto::{MaintainRequest, Outcome, maintain_request::Work},
+};
+
+/// Does one piece of it; what was done before is done.
+pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<Outcome, Failed> {
+    let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
+    let mut maintenance = client.maintenance_client();
+    if request.work() == Work::Downgrade {
+        // Asked again, etcd measures by the version that it is on the way to, and refuses.
+        let status = client.status().await.map_err(&failed)?;
+        let on_the_way = status.downgrade_info().filter(|info| info.enabled());
+        if on_the_way.is_some_and(|info| info.target_version() == request.version) {
+            return Ok(Outcome::NotNeeded);
+        }
+    }
+    // Texts of `api/v3rpc/rpctypes/error.go`.
+    let (downgrade, is_done) = match request.work() {
+        Work::Defragment => {
+            client.defragment().await.map_err(&failed)?;
+            return Ok(Outcome::Updated);
+        }
+        Work::Disarm => {
+            return disarm(&mut client, AlarmType::Nospace)
+                .await
+                .map_err(&failed);
+        }
+        Work::DisarmCorrupt => {
+            return disarm(&mut client, AlarmType::Corrupt)
+                .await
+                .map_err(&failed);
+        }
+        Work::Downgrade => (
+            DowngradeOptions::Enable(request.version.clone()),
+            "downgrade job in progress",
+        ),
+        Work::CancelDowngrade => (DowngradeOptions::Cancel, "no inflight downgrade"),
+    };
+    match maintenance.downgrade(downgrade).await.map_err(&failed) {
+        Ok(_) => Ok(Outcome::Updated),
+        Err(failed) if failed.0.message.contains(is_done) => Ok(Outcome::NotNeeded),
+        Err(failed) => Err(failed),
+    }
+}
+
+/// Takes back all alarms of one kind.
+async fn disarm(
+    client: &mut etcd_client::Client,
+    kind: AlarmType,
+) -> Result<Outcome, etcd_client::Error> {
+    let raised = client.alarm(AlarmAction::Get, kind, None).await?;
+    let mut outcome = Outcome::NotNeeded;
+    for alarm in raised.alarms() {
+        if alarm.alarm() != kind {
+            continue;
+        }
+        let mut options = AlarmOptions::new();
+        options.with_member(alarm.member_id());
+        client
+            .alarm(AlarmAction::Deactivate, kind, Some(options))
+            .await?;
+        outcome = Outcome::Updated;
+    }
+    Ok(outcome)
+}

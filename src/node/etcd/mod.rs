@@ -1,0 +1,7 @@
+//! Operations on the local etcd member and its data.
+
+pub(crate) mod defragment;
+pub(crate) mod maintenance;
+pub(crate) mod membership;
+pub(crate) mod restore;
+pub(crate) mod v2_store;

@@ -1,0 +1,235 @@
+//! Every etcd and step-ca here, ours or not.
+
+use std::{
+    collections::HashMap,
+    ffi::OsStr,
+    fs,
+    os::unix::{ffi::OsStrExt, fs::MetadataExt},
+    path::Path,
+};
+
+use crate::{
+    failure::Failed,
+    files::{bounded, root::Root},
+    proto::{EtcdProcess, ObserveResponse},
+    state::ledger::{Ledger, Standing},
+    system::{
+        account,
+        port::unit_of,
+        unit::{self, unit_file},
+    },
+    takeover::jobs,
+};
+
+/// Members, CAs and jobs.
+pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
+    let (mut processes, enabled) = (processes(root), unit_file::enabled(root));
+    for process in &mut processes {
+        process.is_enabled = enabled.contains(&process.unit);
+        process.environment_files = unit_file::values(root, &process.unit, "EnvironmentFile");
+        process
+            .environment_files
+            .retain(|path| root.at(path).exists());
+        let path = format!("/etc/systemd/system/{}", process.unit);
+        let is_unmanaged = ledger.standing(&path, "") == Standing::Unknown;
+        if is_unmanaged && !process.is_contained && !process.unit.is_empty() {
+            process.dependents = unit::dependents(&process.unit)?;
+        }
+    }
+    let units = unit_file::named(root, "etcd").into_iter();
+    let idle = units.filter(|unit| processes.iter().all(|process| process.unit != *unit));
+    let cas = unit_file::named(root, "step").into_iter();
+    Ok(ObserveResponse {
+        stopped: idle.filter_map(|unit| stopped(root, unit)).collect(),
+        ca_units: cas
+            .filter(|unit| unit_file::command(root, unit, "step-ca").is_some())
+            .collect(),
+        jobs: jobs::names(root, ledger),
+        processes,
+        ..ObserveResponse::default()
+    })
+}
+
+/// The etcd that a service would start.
+fn stopped(root: &Root, unit: String) -> Option<EtcdProcess> {
+    let arguments = unit_file::command(root, &unit, "etcd")?;
+    let text = |path: String| bounded::text(&root.at(&path));
+    let mut variables = unit_file::values(root, &unit, "Environment");
+    variables.extend(
+        unit_file::values(root, &unit, "EnvironmentFile")
+            .into_iter()
+            .filter_map(text),
+    );
+    let environment = environment(variables.join("\0").replace('\n', "\0").as_bytes());
+    Some(EtcdProcess {
+        unit,
+        executable: arguments[0].clone(),
+        configuration: configuration_file(&arguments, &environment)
+            .and_then(text)
+            .unwrap_or_default(),
+        arguments,
+        environment,
+        ..EtcdProcess::default()
+    })
+}
+
+/// All processes of a program that is called etcd.
+fn processes(root: &Root) -> Vec<EtcdProcess> {
+    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let found = processes.filter_map(|entry| {
+        let pid = entry.file_name().to_str()?.parse().ok()?;
+        process(root, pid, &entry.path())
+    });
+    found.collect()
+}
+
+fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
+    let text = |name: &str| fs::read_to_string(place.join(name)).unwrap_or_default();
+    let executable = fs::read_link(place.join("exe")).unwrap_or_default();
+    // One is started by a link with its version, another is a binary of some other name that calls itself etcd.
+    let name = executable.file_name().and_then(OsStr::to_str);
+    let is_etcd = matches!(name, Some("etcd" | "etcd (deleted)")) || text("comm").trim() == "etcd";
+    if !is_etcd {
+        return None;
+    }
+    let arguments = words(&fs::read(place.join("cmdline")).unwrap_or_default());
+    let environment = environment(&fs::read(place.join("environ")).unwrap_or_default());
+    // A container has a root directory of its own.
+    let of = |path: &Path| {
+        fs::metadata(path)
+            .map(|found| (found.dev(), found.ino()))
+            .ok()
+    };
+    let is_contained = of(&place.join("root")) != of(Path::new("/"));
+    let own_root = place.join("root");
+    let file = configuration_file(&arguments, &environment);
+    let configuration = file.filter(|_| !is_contained).and_then(|file| {
+        let path = own_root.join(file.trim_start_matches('/'));
+        bounded::text(&path)
+    });
+    let user = fs::metadata(place).map(|found| found.uid());
+    let unit = unit_of(&text("cgroup"));
+    Some(EtcdProcess {
+        pid,
+        unit: if is_contained || runs_only(&unit, pid) {
+            unit
+        } else {
+            String::new()
+        },
+        executable: executable.display().to_string(),
+        user: user
+            .map(|uid| account::user_name(root, uid))
+            .unwrap_or_default(),
+        arguments,
+        environment,
+        configuration: configuration.unwrap_or_default(),
+        is_contained,
+        ..EtcdProcess::default()
+    })
+}
+
+/// Whether a unit exists for this etcd. One such as cron or supervisor runs other things too, and must never be stopped for it.
+fn runs_only(name: &str, pid: u32) -> bool {
+    name.contains("etcd")
+        || unit::facts(&[name.to_owned()]).is_ok_and(|facts| facts[0].main_pid == pid)
+}
+
+/// Words that end with a zero byte each.
+fn words(bytes: &[u8]) -> Vec<String> {
+    let words = bytes
+        .split(|byte| *byte == 0)
+        .filter(|word| !word.is_empty());
+    words
+        .map(|word| OsStr::from_bytes(word).to_string_lossy().into_owned())
+        .collect()
+}
+
+/// Variables that are options of etcd. Images of others keep a password beside them.
+fn environment(bytes: &[u8]) -> HashMap<String, String> {
+    let variables = words(bytes).into_iter();
+    let option = |variable: String| {
+        let (name, value) = variable.split_once('=')?;
+        let is_option = name.starts_with("ETCD_") && !name.contains("PASSWORD");
+        is_option.then(|| (name.to_owned(), value.to_owned()))
+    };
+    variables.filter_map(option).collect()
+}
+
+fn configuration_file(
+    arguments: &[String],
+    environment: &HashMap<String, String>,
+) -> Option<String> {
+    let mut arguments = arguments.iter();
+    while let Some(argument) = arguments.next() {
+        let option = argument.trim_start_matches('-');
+        if option == "config-file" {
+            return arguments.next().cloned();
+        }
+        if let Some(file) = option.strip_prefix("config-file=") {
+            return Some(file.to_owned());
+        }
+    }
+    environment.get("ETCD_CONFIG_FILE").cloned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_the_file_that_an_etcd_is_configured_by() {
+        let none = HashMap::new();
+        let file = |line: &[u8]| configuration_file(&words(line), &none);
+        for line in [
+            &b"etcd\0--config-file\0/etc/a.yaml\0"[..],
+            b"etcd\0--config-file=/etc/a.yaml\0",
+            b"etcd\0-config-file=/etc/a.yaml\0",
+        ] {
+            assert_eq!(file(line).as_deref(), Some("/etc/a.yaml"));
+        }
+        assert_eq!(file(b"etcd\0--name\0a\0"), None);
+        let by_variable = environment(b"ETCD_CONFIG_FILE=/b\0PATH=/bin\0ETCD_ROOT_PASSWORD=x\0");
+        assert_eq!(by_variable.len(), 1);
+        assert_eq!(configuration_file(&[], &by_variable).as_deref(), Some("/b"));
+    }
+
+    #[test]
+    fn finds_stopped_members_and_cas_by_their_units() {
+        let host = crate::test_host::TestHost::new();
+        let unit = |name: &str, text: &str| {
+            host.write(&format!("/usr/lib/systemd/system/{name}.service"), text);
+        };
+        unit(
+            "etcd-idle",
+            "Environment=ETCD_NAME=a\nEnvironmentFile=-/etc/idle\nExecStart=/usr/bin/etcd \\\n --data-dir /d\n",
+        );
+        host.write("/etc/idle", "ETCD_NAME=b\nETCD_ROOT_PASSWORD=x\n");
+        unit(
+            "etcd-backup",
+            "ExecStart=/usr/bin/etcdctl snapshot save x\n",
+        );
+        unit("etcd-masked", "ExecStart=/usr/bin/etcd\n");
+        host.write(
+            "/etc/systemd/system/step-ca.service",
+            "ExecStart=/opt/bin/step-ca ca.json\n",
+        );
+        std::os::unix::fs::symlink(
+            "/dev/null",
+            host.root().at("/etc/systemd/system/etcd-masked.service"),
+        )
+        .expect("linked");
+        let root = host.root().clone();
+        let found = crate::system::command::on_a_thread(move || {
+            all(&root, &Ledger::load(&root).expect("a ledger")).expect("observed")
+        });
+        assert_eq!(found.ca_units, ["step-ca.service"]);
+        let [member] = &found.stopped[..] else {
+            panic!("{:?}", found.stopped)
+        };
+        assert_eq!(member.arguments, ["/usr/bin/etcd", "--data-dir", "/d"]);
+        assert_eq!(
+            member.environment,
+            [("ETCD_NAME".to_owned(), "b".to_owned())].into()
+        );
+    }
+}

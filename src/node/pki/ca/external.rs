@@ -1,0 +1,246 @@
+//! A step-ca that others run: its root, and signatures by a provisioner whose password is known.
+//!
+//! It is asked from the host that needs the certificate, which must reach it for renewals anyway. The password is in memory for
+//! as long as a request takes.
+
+use reqwest::{Client, Url};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::{
+    client::{LONGEST, client, text_up_to, unverified},
+    csr, jwe,
+    response::{Signed, reason},
+    token::{self, Grant, Signer},
+};
+use crate::{
+    failure::{Failed, chain},
+    pki::x509,
+    proto::{ForeignCa, SignRequest, SignResponse, failure::Kind},
+    secret::Secret,
+};
+
+/// Provisioners on one page of the list: step-ca's default. Each comes with its certificate templates.
+const PAGE_LENGTH: &str = "20";
+/// Largest page that is read.
+const PAGE_BYTES: usize = 4 << 20;
+/// Pages after which a list is taken to have no end.
+const MAX_PAGES: usize = 500;
+
+/// The answer to /provisioners (`api/api.go` of smallstep/certificates).
+#[derive(Deserialize)]
+struct Provisioners {
+    provisioners: Vec<Provisioner>,
+    /// Empty on the last page.
+    #[serde(default, rename = "nextCursor")]
+    next_cursor: String,
+}
+
+#[derive(Deserialize)]
+struct Provisioner {
+    #[serde(default)]
+    name: String,
+    #[serde(default, rename = "encryptedKey")]
+    encrypted_key: String,
+}
+
+/// The answer to /root/{sha256}.
+#[derive(Deserialize)]
+struct Root {
+    ca: String,
+}
+
+/// The root with a fingerprint that is known, and the first URL that has it.
+async fn find(urls: &[String], fingerprint: &str) -> Result<(String, String), Failed> {
+    let (untrusted, mut whys) = (unverified()?, Vec::new());
+    for url in urls.iter().map(|url| url.trim_end_matches('/')) {
+        let why = match get(&untrusted, &format!("{url}/root/{fingerprint}")).await {
+            Ok(answer) => match serde_json::from_str::<Root>(&answer) {
+                Ok(root) if x509::fingerprint(&root.ca) == fingerprint => {
+                    return Ok((url.to_owned(), root.ca));
+                }
+                _ => "it shows another root".to_owned(),
+            },
+            Err(why) => why,
+        };
+        whys.push(format!("{url}: {why}"));
+    }
+    let subject = urls.first().map_or("urls", String::as_str);
+    let message = format!(
+        "no CA with the root {fingerprint} answers: {}",
+        whys.join("; ")
+    );
+    Err(Failed::new(Kind::CaUnavailable, subject, message))
+}
+
+/// The root of a CA that others run, by its fingerprint.
+pub(crate) async fn root(urls: &[String], fingerprint: &str) -> Result<String, Failed> {
+    find(urls, fingerprint).await.map(|(_, root)| root)
+}
+
+/// Has a CA of others sign a request, after the same checks of its names.
+pub(super) async fn sign(request: &SignRequest, ca: &ForeignCa) -> Result<SignResponse, Failed> {
+    let der = csr::check(request)?;
+    let (url, root_pem) = find(&ca.urls, &ca.root_fingerprint).await?;
+    let client = client(&root_pem, None, None)?;
+    let provisioner = signer(&client, &url, ca).await?;
+    let sans = request.dns_names.iter().chain(&request.ip_addresses);
+    let sans: Vec<String> = sans.cloned().collect();
+    // The CA takes a token for one of its names, whatever the port is.
+    let grant = Grant {
+        provisioner: &ca.provisioner,
+        audience: &format!("{url}/1.0/sign"),
+        root_fingerprint: &ca.root_fingerprint,
+        subject: &request.common_name,
+        sans: &sans,
+        request: &der,
+    };
+    let body = json!({
+        "csr": request.csr_pem,
+        "ott": token::mint(Some(&provisioner), &grant)?,
+        "notAfter": format!("{}s", request.lifetime_seconds),
+    });
+    let answer = client.post(format!("{url}/1.0/sign")).json(&body).send();
+    let name = &request.common_name;
+    let refused = |why: String| {
+        let message = format!("the CA at {url} does not sign for {name}: {why}");
+        Failed::new(Kind::CaRefused, name, message)
+    };
+    let answer = read(answer.await, LONGEST).await.map_err(refused)?;
+    let signed: Signed =
+        serde_json::from_str(&answer).map_err(|error| refused(error.to_string()))?;
+    Ok(SignResponse {
+        chain_pem: signed.chain_pem(),
+        root_pem,
+    })
+}
+
+/// The key of the provisioner, which the CA gives to any client and the password opens.
+async fn signer(client: &Client, url: &str, ca: &ForeignCa) -> Result<Signer, Failed> {
+    let name = &ca.provisioner;
+    let refused = |why: String| {
+        let message = format!("the provisioner {name} of the CA at {url} cannot be used: {why}");
+        Failed::new(Kind::CaRefused, name, message)
+    };
+    let own = find_provisioner(client, url, name).await.map_err(refused)?;
+    let own = own.ok_or_else(|| {
+        refused("there is none of this name that has the type JWK and shows its key".to_owned())
+    })?;
+    let password = Secret::new(ca.password.clone());
+    // Half a million rounds of SHA-256.
+    let opened = tokio::task::spawn_blocking(move || {
+        let key = jwe::open(&own.encrypted_key, password.expose())?;
+        Signer::read(&key).ok_or("its key is not on the curve P-256")
+    });
+    let opened = opened.await;
+    let opened = opened.map_err(|error| Failed::internal("Sign", error))?;
+    opened.map_err(|why| refused(why.to_owned()))
+}
+
+/// The provisioner of this name that has an encrypted key, on whichever page of the list.
+async fn find_provisioner(
+    client: &Client,
+    url: &str,
+    name: &str,
+) -> Result<Option<Provisioner>, String> {
+    let mut cursor = String::new();
+    for _ in 0..MAX_PAGES {
+        let query = [("limit", PAGE_LENGTH), ("cursor", cursor.as_str())];
+        let page = Url::parse_with_params(&format!("{url}/provisioners"), query)
+            .map_err(|error| error.to_string())?;
+        let page = read(client.get(page).send().await, PAGE_BYTES).await?;
+        let page: Provisioners = serde_json::from_str(&page)
+            .map_err(|error| format!("the list of provisioners cannot be parsed: {error}"))?;
+        let mut listed = page.provisioners.into_iter();
+        let found = listed.find(|one| one.name == name && !one.encrypted_key.is_empty());
+        if found.is_some() || page.next_cursor.is_empty() {
+            return Ok(found);
+        }
+        cursor = page.next_cursor;
+    }
+    Err(format!(
+        "it is not on the first {MAX_PAGES} pages of the list of provisioners"
+    ))
+}
+
+async fn get(client: &Client, url: &str) -> Result<String, String> {
+    read(client.get(url).send().await, LONGEST).await
+}
+
+/// The text of a good answer, or why there is none.
+async fn read(
+    answer: reqwest::Result<reqwest::Response>,
+    limit_bytes: usize,
+) -> Result<String, String> {
+    let answer = answer.map_err(|error| chain(&error.without_url()))?;
+    let status = answer.status();
+    // The text of an error goes into messages and logs.
+    let limit_bytes = if status.is_success() {
+        limit_bytes
+    } else {
+        LONGEST
+    };
+    let text = text_up_to(answer, limit_bytes).await;
+    let text = text.map_err(|error| chain(&error.without_url()))?;
+    if status.is_success() {
+        Ok(text)
+    } else {
+        Err(reason(&text).unwrap_or_else(|| status.to_string()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        io::{Read, Write},
+        net::{Ipv4Addr, TcpListener},
+    };
+
+    use super::*;
+
+    /// Looks for a provisioner on a CA that has `count` of them, each with a template of 4 KiB. The list is paged as by
+    /// `Collection.Find` in authority/provisioner/collection.go of smallstep/certificates.
+    async fn look_up(name: &str, count: usize) -> String {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        std::thread::spawn(move || {
+            for stream in listener.incoming() {
+                let mut stream = stream.expect("a client");
+                let mut request = [0; 4096];
+                let length = stream.read(&mut request).expect("a request");
+                let request = String::from_utf8_lossy(&request[..length]);
+                let parameter = |name: &str| -> Option<usize> {
+                    let mut words = request.split(['?', '&', ' ']);
+                    words.find_map(|word| word.strip_prefix(name)?.parse().ok())
+                };
+                let start = parameter("cursor=").unwrap_or(0);
+                let end = count.min(start + parameter("limit=").unwrap_or(20).min(100));
+                let one = |index| json!({"name": format!("p{index}"), "encryptedKey": "x", "template": "t".repeat(4096)});
+                let next = if end < count {
+                    end.to_string()
+                } else {
+                    String::new()
+                };
+                let page = json!({"provisioners": (start..end).map(one).collect::<Vec<_>>(), "nextCursor": next});
+                let answer = format!("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{page}");
+                let _ = stream.write_all(answer.as_bytes());
+            }
+        });
+        let ca = ForeignCa {
+            provisioner: name.to_owned(),
+            ..ForeignCa::default()
+        };
+        let client = client("", None, None).expect("a client");
+        let failed = signer(&client, &url, &ca).await.err();
+        failed.expect("no provisioner has a real key").to_string()
+    }
+
+    #[tokio::test]
+    async fn finds_a_provisioner_on_a_later_page() {
+        // Its key is found, and is no JWE.
+        let found = look_up("p129", 130).await;
+        assert!(found.contains("it is torn"), "{found}");
+        let absent = look_up("p130", 130).await;
+        assert!(absent.contains("none of this name"), "{absent}");
+    }
+}

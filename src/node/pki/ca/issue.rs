@@ -1,0 +1,91 @@
+//! `etcd-node issue`: a short-lived client certificate for a user whom sudo lets run this one command.
+//!
+//! That user is not trusted. The sudo rule fixes the arguments, the register gives the names, and no file of the user's is
+//! read or written.
+
+use std::io::{self, Read};
+
+use formats::{
+    ca::{self, Manifest},
+    name::Name,
+    role::{Role, common_name},
+};
+
+use super::{consumers::Register, short_lived, sign::refuse_standby};
+use crate::{
+    failure::Failed,
+    files::root::Root,
+    pki::x509,
+    proto::SignRequest,
+    state::{audit_log, ledger::Ledger},
+};
+
+const LIFETIME_S: u32 = 3600;
+/// A request for the largest RSA key has 3 KiB.
+const LONGEST_BYTES: u64 = 16 * 1024;
+
+/// Signs the key of the request on standard input. Gives certificate, intermediate and root in PEM.
+///
+/// # Errors
+/// What failed and what to do, for a person.
+pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
+    let name = |text| Name::parse(text).map_err(|error| error.to_string());
+    let (cluster, ca) = (name(cluster)?, name(ca)?);
+    let mut csr_pem = String::new();
+    io::stdin()
+        .take(LONGEST_BYTES)
+        .read_to_string(&mut csr_pem)
+        .map_err(|error| format!("reading the request from standard input failed: {error}"))?;
+    let root = Root::host();
+    let chain = issue(&root, &cluster, &ca, csr_pem)
+        .map_err(|failed| format!("{failed}. {}", failed.0.hint).trim().to_owned())?;
+    let line = audit_log::Line {
+        operator: &std::env::var("SUDO_USER").unwrap_or_else(|_| "root".to_owned()),
+        call: "issue",
+        owner: &ca::owner(&ca),
+        subject: cluster.as_str(),
+        outcome: &format!("issued {}", x509::fingerprint(&chain)),
+    };
+    audit_log::try_add(&root, &line).map_err(|error| {
+        format!(
+            "no certificate is given out, because the log of this host cannot be written: {error}"
+        )
+    })?;
+    Ok(chain)
+}
+
+fn issue(root: &Root, cluster: &Name, ca: &Name, csr_pem: String) -> Result<String, Failed> {
+    let ledger = Ledger::load(root)?;
+    let owner = ledger.owners.get(&ca::owner(ca));
+    let manifest = owner
+        .and_then(|owner| Manifest::parse(&owner.manifest))
+        .ok_or_else(|| {
+            Failed::invalid(ca.as_str(), format!("there is no CA {ca} on this host"))
+                .hint("Run this on its active node.")
+        })?;
+    let instance = manifest.instance.as_deref().map(Name::parse).transpose();
+    let instance = instance.map_err(|error| Failed::invalid(ca.as_str(), error.to_string()))?;
+    let directory = ca::directory(instance.as_ref());
+    refuse_standby(root, &directory)?;
+    let place = root.wanted(&directory)?;
+    let client_name = Register::load(&place)?
+        .client_names
+        .remove(cluster.as_str());
+    let client_name = client_name.ok_or_else(|| {
+        Failed::invalid(
+            cluster.as_str(),
+            format!("the CA {ca} does not know the clients of a cluster {cluster}"),
+        )
+        .hint("If that cluster has this issuer, change its renew_trigger and apply.")
+    })?;
+    let request = SignRequest {
+        ca_directory: directory,
+        csr_pem,
+        common_name: common_name(cluster, Role::Client),
+        dns_names: vec![client_name],
+        lifetime_seconds: LIFETIME_S,
+        ..SignRequest::default()
+    };
+    let signed = short_lived::sign(&place, &request)?;
+    Ok(signed.chain_pem + &signed.root_pem)
+}

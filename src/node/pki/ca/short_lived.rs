@@ -1,0 +1,84 @@
+//! Client certificates that end for good (ADR 18).
+//!
+//! step-ca renews every certificate of its provisioner for any holder of the key. So the helper signs these itself, in the
+//! name of a provisioner that step-ca does not have.
+
+use std::{error::Error, fs, path::Path};
+
+use rcgen::{
+    CertificateParams, CustomExtension, DistinguishedName, DnType, ExtendedKeyUsagePurpose, Issuer,
+    KeyUsagePurpose, SubjectPublicKeyInfo,
+};
+use time::{Duration, OffsetDateTime};
+use x509_parser::{certification_request::X509CertificationRequest, pem::Pem, prelude::FromDer};
+
+use super::{INTERMEDIATE, ROOT, signing_key};
+use crate::{
+    failure::Failed,
+    proto::{SignRequest, SignResponse, failure::Kind},
+};
+
+/// The extension by which step-ca finds the provisioner of a certificate (`StepOIDProvisioner`). It renews one that has none.
+const PROVISIONER: [u64; 10] = [1, 3, 6, 1, 4, 1, 37476, 9000, 64, 1];
+/// Its value in DER: the type JWK, an empty name, which no provisioner can have, and an empty key id.
+const NO_PROVISIONER: [u8; 9] = [0x30, 7, 2, 1, 1, 4, 0, 4, 0];
+/// For clocks that are behind, as step-ca does it.
+const BACKDATE: Duration = Duration::minutes(1);
+
+/// Signs for the names that the caller has chosen. Nothing but the public key is taken from the signing request.
+pub(super) fn sign(place: &Path, request: &SignRequest) -> Result<SignResponse, Failed> {
+    let key = public_key(&request.csr_pem).ok_or_else(|| {
+        Failed::invalid(
+            &request.common_name,
+            "the input is no certificate signing request in PEM with a valid signature",
+        )
+    })?;
+    certify(place, request, &key).map_err(|why| {
+        let directory = &request.ca_directory;
+        Failed::new(
+            Kind::CaUnavailable,
+            directory,
+            format!("the CA in {directory} cannot sign: {why}"),
+        )
+        .hint("A plan of the CA says what it lacks.")
+    })
+}
+
+fn public_key(pem: &str) -> Option<SubjectPublicKeyInfo> {
+    let block = Pem::iter_from_buffer(pem.as_bytes()).next()?.ok()?;
+    let (_, csr) = X509CertificationRequest::from_der(&block.contents).ok()?;
+    csr.verify_signature().ok()?;
+    SubjectPublicKeyInfo::from_der(csr.certification_request_info.subject_pki.raw).ok()
+}
+
+fn certify(
+    place: &Path,
+    request: &SignRequest,
+    key: &SubjectPublicKeyInfo,
+) -> Result<SignResponse, Box<dyn Error>> {
+    let signer = signing_key::open(place)?;
+    let intermediate = fs::read_to_string(place.join(INTERMEDIATE))?;
+    let mut params = CertificateParams::new(request.dns_names.clone())?;
+    params.distinguished_name = DistinguishedName::new();
+    params
+        .distinguished_name
+        .push(DnType::CommonName, &request.common_name);
+    let mut serial = [0; 16];
+    aws_lc_rs::rand::fill(&mut serial)?;
+    params.serial_number = Some(serial.to_vec().into());
+    let now = OffsetDateTime::now_utc();
+    params.not_before = now - BACKDATE;
+    params.not_after = now + Duration::seconds(request.lifetime_seconds.into());
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    params.use_authority_key_identifier_extension = true;
+    params.custom_extensions = vec![CustomExtension::from_oid_content(
+        &PROVISIONER,
+        NO_PROVISIONER.to_vec(),
+    )];
+    let leaf = params.signed_by(key, &Issuer::from_ca_cert_pem(&intermediate, signer)?)?;
+    Ok(SignResponse {
+        chain_pem: leaf.pem() + &intermediate,
+        root_pem: fs::read_to_string(place.join(ROOT))?,
+    })
+}

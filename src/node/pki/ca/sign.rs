@@ -1,0 +1,242 @@
+//! Has the local step-ca sign a request after checking every name in it.
+
+use std::{
+    fs,
+    path::Path,
+    time::{Duration, Instant},
+};
+
+use formats::ca::Manifest;
+use rcgen::KeyPair;
+use reqwest::StatusCode;
+use serde_json::{Value as Json, json};
+
+use super::{
+    PROVISIONER_KEY, ROOT,
+    client::{loopback, text},
+    configuration::Configuration,
+    consumers, csr, external,
+    response::{Signed, reason},
+    short_lived,
+    token::{self, Grant, Signer},
+};
+use crate::{
+    failure::{Failed, chain},
+    files::root::Root,
+    pki::x509,
+    proto::{SignRequest, SignResponse, failure::Kind},
+    secret::Secret,
+    state::ledger::Ledger,
+};
+
+/// step-ca that was just started is not listening yet.
+const STARTING: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The provisioner's private key; it never leaves this host.
+pub(super) fn provisioner_key(place: &Path) -> Result<KeyPair, Failed> {
+    let unavailable = |why: String| {
+        let shown = place.display().to_string();
+        Failed::new(
+            Kind::CaUnavailable,
+            &shown,
+            format!("there is no usable CA in {shown}: {why}"),
+        )
+    };
+    let pem = fs::read(place.join(PROVISIONER_KEY))
+        .map(Secret::new)
+        .map_err(|error| unavailable(error.to_string()))?;
+    let pem = std::str::from_utf8(pem.expose()).map_err(|error| unavailable(error.to_string()))?;
+    KeyPair::from_pem(pem).map_err(|error| unavailable(error.to_string()))
+}
+
+pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignResponse, Failed> {
+    if let Some(foreign) = &request.foreign {
+        return external::sign(&request, foreign).await;
+    }
+    if request.is_short_lived {
+        csr::check(&request)?;
+        refuse_standby(root, &request.ca_directory)?;
+        return short_lived::sign(&root.wanted(&request.ca_directory)?, &request);
+    }
+    // Checking and entering wait for locks and disks.
+    let prepared = tokio::task::spawn_blocking({
+        let (root, request) = (root.clone(), request.clone());
+        move || prepare(&root, &request)
+    });
+    let prepared = prepared
+        .await
+        .map_err(|error| Failed::internal("Sign", format!("preparing ended early: {error}")))??;
+    let (client, url) = loopback(&prepared.configuration, request.ca_port, &prepared.root_pem)?;
+    let signed = post(&client, &url, &request, &prepared).await?;
+    Ok(SignResponse {
+        chain_pem: signed.chain_pem(),
+        root_pem: prepared.root_pem,
+    })
+}
+
+/// Whether another node signs, by what the last apply wrote down.
+pub(crate) fn stands_by(ledger: &Ledger, directory: &str) -> bool {
+    let mut owners = ledger.owners.values();
+    let owner = owners.find(|owner| owner.items.contains_key(directory));
+    let manifest = owner.and_then(|owner| Manifest::parse(&owner.manifest));
+    manifest.is_some_and(|manifest| !manifest.signs)
+}
+
+/// Only the active node signs.
+pub(super) fn refuse_standby(root: &Root, directory: &str) -> Result<(), Failed> {
+    if stands_by(&Ledger::load(root)?, directory) {
+        let message = format!("the CA in {directory} stands by");
+        let hint = "If the active node is lost, name this one in active_node and apply.";
+        return Err(Failed::new(Kind::Standby, directory, message).hint(hint));
+    }
+    Ok(())
+}
+
+struct Prepared {
+    configuration: Configuration,
+    root_pem: String,
+    /// The request in DER.
+    der: Vec<u8>,
+    key: KeyPair,
+}
+
+fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
+    let place = root.wanted(&request.ca_directory)?;
+    if request.lifetime_seconds == 0 {
+        return Err(Failed::invalid(
+            &request.common_name,
+            "a certificate needs a lifetime",
+        ));
+    }
+    let der = csr::check(request)?;
+    let key = provisioner_key(&place)?;
+    let configuration = Configuration::load(&place)?;
+    let root_path = place.join(ROOT);
+    let root_pem = fs::read_to_string(&root_path).map_err(|error| {
+        let shown = root_path.display().to_string();
+        Failed::new(
+            Kind::CaUnavailable,
+            &shown,
+            format!("reading {shown} failed: {error}"),
+        )
+    })?;
+    let consumer = request.consumer.clone().unwrap_or_default();
+    consumers::enter(root, &request.ca_directory, &consumer)?;
+    // It knows the consumer from now on, should it have to take over.
+    refuse_standby(root, &request.ca_directory)?;
+    Ok(Prepared {
+        configuration,
+        root_pem,
+        der,
+        key,
+    })
+}
+
+/// What step-ca is asked, with a token of its own for each try: it refuses those from before its start.
+fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
+    let Prepared {
+        configuration,
+        root_pem,
+        der,
+        key,
+    } = prepared;
+    let provisioner = configuration.provisioner(key).ok_or_else(|| {
+        Failed::new(
+            Kind::CaUnavailable,
+            &request.ca_directory,
+            "ca.json has no provisioner with the key of this host",
+        )
+    })?;
+    let sans: Vec<String> = request
+        .dns_names
+        .iter()
+        .chain(&request.ip_addresses)
+        .cloned()
+        .collect();
+    let token = token::mint(
+        Signer::of(key).as_ref(),
+        &Grant {
+            provisioner,
+            audience: &audience(configuration.own_name()?),
+            root_fingerprint: &x509::fingerprint(root_pem),
+            subject: &request.common_name,
+            sans: &sans,
+            request: der,
+        },
+    )?;
+    Ok(json!({
+        "csr": request.csr_pem,
+        "ott": token,
+        "notAfter": format!("{}s", request.lifetime_seconds),
+    }))
+}
+
+/// What step-ca takes a token for, by one of its names (`config.GetAudiences`).
+fn audience(name: &str) -> String {
+    if name.parse::<std::net::Ipv6Addr>().is_ok() {
+        format!("https://[{name}]/1.0/sign")
+    } else {
+        format!("https://{name}/1.0/sign")
+    }
+}
+
+async fn post(
+    client: &reqwest::Client,
+    url: &str,
+    request: &SignRequest,
+    prepared: &Prepared,
+) -> Result<Signed, Failed> {
+    let deadline = Instant::now() + STARTING;
+    let response = loop {
+        match client
+            .post(format!("{url}/1.0/sign"))
+            .json(&body(request, prepared)?)
+            .send()
+            .await
+        {
+            // The clock of the host was set back a little since step-ca started.
+            Ok(response)
+                if response.status() == StatusCode::UNAUTHORIZED && Instant::now() < deadline =>
+            {
+                tokio::time::sleep(PAUSE).await;
+            }
+            Ok(response) => break response,
+            Err(error) if error.is_connect() && Instant::now() < deadline => {
+                tokio::time::sleep(PAUSE).await;
+            }
+            Err(error) => {
+                let why = chain(&error);
+                return Err(Failed::new(
+                    Kind::CaUnavailable,
+                    &request.ca_directory,
+                    format!("step-ca does not answer on port {}: {why}", request.ca_port),
+                )
+                .hint("Look with `journalctl -u step-ca` on the CA host."));
+            }
+        }
+    };
+    let status = response.status();
+    let text = text(response).await.unwrap_or_default();
+    let refused = |why: String| {
+        let name = &request.common_name;
+        Failed::new(
+            Kind::CaRefused,
+            name,
+            format!("step-ca refused to sign for {name}: {why}"),
+        )
+        .output(&text)
+    };
+    if !status.is_success() {
+        let failed = refused(reason(&text).unwrap_or_else(|| status.to_string()));
+        return Err(if status == StatusCode::UNAUTHORIZED {
+            failed.hint(
+                "If the clock of the CA host was set back since step-ca started, restart step-ca.",
+            )
+        } else {
+            failed
+        });
+    }
+    serde_json::from_str(&text)
+        .map_err(|error| refused(format!("its answer cannot be read: {error}")))
+}

@@ -1,0 +1,216 @@
+//! The key of the intermediate, tried without step-ca: a node that stands by must be able to take over.
+//!
+//! step encrypts keys as OpenSSL once did (RFC 1423, `pemutil` of go.step.sm/crypto): AES in CBC, with a key that MD5
+//! makes of the password and the first bytes of the initialisation vector.
+
+use std::path::Path;
+
+use aws_lc_rs::{
+    cipher::{AES_256, DecryptionContext, PaddedBlockDecryptingKey, UnboundCipherKey},
+    iv::FixedLength,
+    rand::{self, SystemRandom},
+    signature::{
+        ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, UnparsedPublicKey,
+    },
+};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use md5::{Digest as _, Md5};
+use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
+
+use super::{INTERMEDIATE, ROOT};
+use crate::{files::bounded, pki::x509, secret::Secret};
+
+/// A certificate of the CA itself with its key and what opens that: files below its directory.
+pub(super) struct Pair {
+    pub(super) certificate: &'static str,
+    pub(super) key: &'static str,
+    pub(super) password: &'static str,
+}
+
+/// What signs for clusters and clients.
+pub(super) const INTERMEDIATE_PAIR: Pair = Pair {
+    certificate: INTERMEDIATE,
+    key: "secrets/intermediate_ca_key",
+    password: "secrets/intermediate_password",
+};
+
+/// What signs the intermediate. Its key may be kept elsewhere.
+pub(super) const ROOT_PAIR: Pair = Pair {
+    certificate: ROOT,
+    key: "secrets/root_ca_key",
+    password: "secrets/root_password",
+};
+
+/// An uncompressed point of P-256, as certificates of step have it.
+const POINT: usize = 65;
+
+/// Signs something with the key of the intermediate, and checks it with its certificate. Keys of other kinds, which
+/// the user supplied, are not tried.
+///
+/// # Errors
+/// Why the CA could not sign.
+pub(crate) fn trial(place: &Path) -> Result<(), String> {
+    let read = |name| read(place, name);
+    let pair = INTERMEDIATE_PAIR;
+    let certificate = read(pair.certificate)?;
+    let certificate = std::str::from_utf8(certificate.expose()).unwrap_or_default();
+    let (key, password) = (read(pair.key)?, read(pair.password)?);
+    signs(&pair, certificate, key.expose(), password.expose())
+}
+
+/// The same with the content of the files of a pair.
+pub(super) fn signs(
+    pair: &Pair,
+    certificate: &str,
+    key: &[u8],
+    password: &[u8],
+) -> Result<(), String> {
+    let Pair {
+        certificate: certificate_file,
+        key: key_file,
+        password: password_file,
+    } = pair;
+    let unusable = || format!("{certificate_file} is not a certificate");
+    let der = x509::first_in_pem(certificate).ok_or_else(unusable)?;
+    let (_, certificate) = X509Certificate::from_der(&der).map_err(|_| unusable())?;
+    let public = &certificate.public_key().subject_public_key.data;
+    let text = std::str::from_utf8(key).unwrap_or_default().trim();
+    // A power cut leaves empty files, and ends others in the middle.
+    if !text.starts_with("-----BEGIN ") || !text.ends_with("PRIVATE KEY-----") {
+        return Err(format!("{key_file} is missing or torn"));
+    }
+    let key = Encrypted::parse(text);
+    let Some(key) = key.filter(|_| public.len() == POINT) else {
+        return Ok(());
+    };
+    let pair = key
+        .open(password.trim_ascii_end())
+        .and_then(|der| {
+            let algorithm = &ECDSA_P256_SHA256_ASN1_SIGNING;
+            EcdsaKeyPair::from_private_key_der(algorithm, der.expose()).ok()
+        })
+        .ok_or_else(|| format!("{password_file} does not open {key_file}"))?;
+    let mut text = [0; 32];
+    rand::fill(&mut text).map_err(|_| "there are no random numbers")?;
+    let signature = pair
+        .sign(&SystemRandom::new(), &text)
+        .map_err(|_| format!("{key_file} does not sign"))?;
+    UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, public)
+        .verify(&text, signature.as_ref())
+        .map_err(|_| format!("{key_file} does not belong to {certificate_file}"))
+}
+
+fn read(place: &Path, name: &str) -> Result<Secret, String> {
+    let read = bounded::read(&place.join(name));
+    read.map(|content| Secret::new(content.bytes))
+        .map_err(|error| format!("reading {name} failed: {error}"))
+}
+
+/// The key of the intermediate, ready to sign.
+pub(super) fn open(place: &Path) -> Result<rcgen::KeyPair, String> {
+    trial(place)?;
+    let pair = INTERMEDIATE_PAIR;
+    let (key, password) = (read(place, pair.key)?, read(place, pair.password)?);
+    std::str::from_utf8(key.expose())
+        .ok()
+        .and_then(Encrypted::parse)
+        .and_then(|key| key.open(password.expose().trim_ascii_end()))
+        .and_then(|der| rcgen::KeyPair::try_from(der.expose()).ok())
+        .ok_or_else(|| format!("{} is not encrypted as step does it", pair.key))
+}
+
+struct Encrypted {
+    vector: [u8; 16],
+    content: Vec<u8>,
+}
+
+impl Encrypted {
+    /// Reads PEM; `None` if it is encrypted otherwise, or not at all.
+    fn parse(pem: &str) -> Option<Self> {
+        let (_, rest) = pem.split_once("DEK-Info: AES-256-CBC,")?;
+        let (vector, rest) = rest.split_once('\n')?;
+        let (body, _) = rest.split_once("-----END")?;
+        let body: String = body.split_whitespace().collect();
+        Some(Self {
+            vector: hex::decode(vector.trim()).ok()?.try_into().ok()?,
+            content: STANDARD.decode(body).ok()?,
+        })
+    }
+
+    /// The key in DER; `None` with a wrong password, but for one in some hundred, which gives nonsense.
+    fn open(self, password: &[u8]) -> Option<Secret> {
+        let hash = |before: &[u8]| -> [u8; 16] {
+            let mut hash = Md5::new();
+            for part in [before, password, &self.vector[..8]] {
+                hash.update(part);
+            }
+            hash.finalize().into()
+        };
+        let first = hash(&[]);
+        let key = Secret::new([first, hash(&first)].concat());
+        let key = UnboundCipherKey::new(&AES_256, key.expose()).ok()?;
+        let key = PaddedBlockDecryptingKey::cbc_pkcs7(key).ok()?;
+        let mut der = self.content;
+        let context = DecryptionContext::Iv128(FixedLength::from(self.vector));
+        let length = key.decrypt(&mut der, context).ok()?.len();
+        der.truncate(length);
+        Some(Secret::new(der))
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use std::fs;
+
+    use super::*;
+
+    const OTHER: &str = include_str!("sample/root_ca.crt");
+    const KEY: &str = INTERMEDIATE_PAIR.key;
+    const PASSWORD: &str = INTERMEDIATE_PAIR.password;
+
+    /// A CA that is whole, made by `step certificate create` with the password `s3cret`.
+    pub(in crate::pki::ca) fn files() -> [(&'static str, &'static str); 4] {
+        [
+            (ROOT, OTHER),
+            (INTERMEDIATE, include_str!("sample/intermediate_ca.crt")),
+            (KEY, include_str!("sample/intermediate_ca_key")),
+            (PASSWORD, "s3cret\n"),
+        ]
+    }
+
+    fn place() -> tempfile::TempDir {
+        let directory = tempfile::tempdir().expect("a directory");
+        for name in ["certs", "secrets"] {
+            fs::create_dir(directory.path().join(name)).expect("a directory");
+        }
+        for (name, content) in files() {
+            fs::write(directory.path().join(name), content).expect("a file");
+        }
+        directory
+    }
+
+    #[test]
+    fn a_key_signs_only_with_its_password_and_for_its_certificate() {
+        let directory = place();
+        let path = directory.path();
+        assert_eq!(trial(path), Ok(()));
+        fs::write(path.join(PASSWORD), "another").expect("a file");
+        let closed = "secrets/intermediate_password does not open secrets/intermediate_ca_key";
+        assert_eq!(trial(path), Err(closed.to_owned()));
+        fs::write(path.join(PASSWORD), "s3cret").expect("a file");
+        fs::write(path.join(INTERMEDIATE), OTHER).expect("a file");
+        let foreign = "secrets/intermediate_ca_key does not belong to certs/intermediate_ca.crt";
+        assert_eq!(trial(path), Err(foreign.to_owned()));
+        // Half written before a power cut.
+        fs::write(path.join(INTERMEDIATE), &OTHER[..100]).expect("a file");
+        assert!(trial(path).is_err());
+    }
+
+    #[test]
+    fn keys_of_other_kinds_are_left_to_step_ca() {
+        let directory = place();
+        let key = rcgen::KeyPair::generate().expect("a key").serialize_pem();
+        fs::write(directory.path().join(KEY), key).expect("a file");
+        assert_eq!(trial(directory.path()), Ok(()));
+    }
+}

@@ -1,0 +1,277 @@
+//! What a certificate says, and whether its key belongs to it.
+
+use std::{io, net::IpAddr, os::unix::fs::MetadataExt};
+
+use rcgen::{KeyPair, PublicKeyData};
+use x509_parser::{
+    certificate::X509Certificate, extensions::GeneralName, pem::Pem, prelude::FromDer,
+    x509::X509Name,
+};
+
+use crate::{
+    files::{bounded, digest, root::Root},
+    proto::{CertificateFact, CertificateQuery},
+    secret::Secret,
+    system::account,
+};
+
+/// The same with a check of its issuer.
+pub(crate) fn queried(root: &Root, query: &CertificateQuery) -> CertificateFact {
+    let mut fact = fact(root, &query.path, &query.key_path);
+    if fact.present && fact.error.is_empty() && !query.root_path.is_empty() {
+        let wanted = bounded::read(&root.at(&query.root_path))
+            .ok()
+            .and_then(|pem| first_in_pem(std::str::from_utf8(&pem.bytes).ok()?))
+            .filter(|der| digest::bytes(der) == query.root_fingerprint);
+        // With another root in its place nothing can be told.
+        if let Some(wanted) = wanted {
+            fact.chain_error = bounded::read(&root.at(&query.path))
+                .map_err(|error| error.to_string())
+                .and_then(|chain| leads_to(&chain.bytes, &wanted))
+                .err()
+                .unwrap_or_default();
+        }
+    }
+    fact
+}
+
+/// Why a chain in PEM does not lead to a root in DER.
+pub(crate) fn leads_to(chain: &[u8], root: &[u8]) -> Result<(), String> {
+    let blocks: Vec<Pem> = Pem::iter_from_buffer(chain)
+        .collect::<Result<_, _>>()
+        .map_err(|_| "it is not PEM")?;
+    let der: Vec<&[u8]> = blocks
+        .iter()
+        .map(|block| block.contents.as_slice())
+        .chain([root])
+        .collect();
+    for pair in der.windows(2) {
+        if pair[0] == pair[1] {
+            continue;
+        }
+        let [below, above] = [pair[0], pair[1]].map(X509Certificate::from_der);
+        let ((_, below), (_, above)) = below
+            .and_then(|below| Ok((below, above?)))
+            .map_err(|_| "it holds something else than certificates")?;
+        if below.verify_signature(Some(above.public_key())).is_err() {
+            return Err(format!(
+                "{} is not signed by {}",
+                below.subject(),
+                above.subject()
+            ));
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn fact(root: &Root, path: &str, key_path: &str) -> CertificateFact {
+    let mut fact = CertificateFact {
+        path: path.to_owned(),
+        ..CertificateFact::default()
+    };
+    let key = if key_path.is_empty() {
+        None
+    } else {
+        bounded::read(&root.at(key_path)).ok()
+    };
+    let key = key.map(|key| {
+        fact.key_present = true;
+        fact.key_mode = key.found.mode() & 0o7777;
+        fact.key_user = account::user_name(root, key.found.uid());
+        Secret::new(key.bytes)
+    });
+    match bounded::read(&root.at(path)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        Err(error) => {
+            fact.present = true;
+            fact.error = error.to_string();
+        }
+        Ok(chain) => {
+            fact.present = true;
+            fact.mode = chain.found.mode() & 0o7777;
+            fact.user = account::user_name(root, chain.found.uid());
+            let key = key.as_ref();
+            let key = key.and_then(|key| std::str::from_utf8(key.expose()).ok());
+            describe(&mut fact, &chain.bytes, key);
+        }
+    }
+    fact
+}
+
+/// Enters what a chain in PEM says, and whether `key` is that of its first certificate.
+pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&str>) {
+    let blocks: Result<Vec<Pem>, _> = Pem::iter_from_buffer(chain).collect();
+    let Some(blocks) = blocks.ok().filter(|blocks| !blocks.is_empty()) else {
+        "it is not PEM".clone_into(&mut fact.error);
+        return;
+    };
+    let Ok((_, leaf)) = X509Certificate::from_der(&blocks[0].contents) else {
+        "it is not a certificate".clone_into(&mut fact.error);
+        return;
+    };
+    fact.fingerprint = digest::bytes(&blocks[0].contents);
+    fact.chain_fingerprint = blocks
+        .last()
+        .map(|last| digest::bytes(&last.contents))
+        .unwrap_or_default();
+    fact.not_before_ms = leaf.validity().not_before.timestamp() * 1000;
+    fact.not_after_ms = leaf.validity().not_after.timestamp() * 1000;
+    let above = blocks[1..].iter().filter_map(|block| {
+        let (_, certificate) = X509Certificate::from_der(&block.contents).ok()?;
+        Some(certificate.validity().not_after.timestamp() * 1000)
+    });
+    fact.chain_not_after_ms = above.min().unwrap_or_default();
+    fact.common_name = common_name(leaf.subject());
+    if let Ok(Some(names)) = leaf.subject_alternative_name() {
+        (fact.dns_names, fact.ip_addresses, _) = names_of(&names.value.general_names);
+    }
+    fact.key_matches = key
+        .and_then(|pem| KeyPair::from_pem(pem).ok())
+        .is_some_and(|key| key.subject_public_key_info() == leaf.public_key().raw);
+}
+
+/// When a certificate stops being valid: it ends with the first one that it was signed through.
+pub(crate) fn ends_ms(fact: &CertificateFact) -> i64 {
+    match fact.chain_not_after_ms {
+        0 => fact.not_after_ms,
+        chain_ms => chain_ms.min(fact.not_after_ms),
+    }
+}
+
+fn common_name(name: &X509Name<'_>) -> String {
+    name.iter_common_name()
+        .next()
+        .and_then(|name| name.as_str().ok())
+        .unwrap_or_default()
+        .to_owned()
+}
+
+/// DNS names and addresses of a list of names, and whether it holds anything else.
+pub(crate) fn names_of(names: &[GeneralName<'_>]) -> (Vec<String>, Vec<String>, bool) {
+    let (mut dns, mut addresses, mut has_others) = (Vec::new(), Vec::new(), false);
+    for name in names {
+        match name {
+            GeneralName::DNSName(name) => dns.push((*name).to_owned()),
+            GeneralName::IPAddress(bytes) => {
+                let address = <[u8; 4]>::try_from(*bytes)
+                    .map(IpAddr::from)
+                    .or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from));
+                match address {
+                    Ok(address) => addresses.push(address.to_string()),
+                    Err(_) => has_others = true,
+                }
+            }
+            _ => has_others = true,
+        }
+    }
+    (dns, addresses, has_others)
+}
+
+/// The first certificate of a PEM text, in DER.
+pub(crate) fn first_in_pem(pem: &str) -> Option<Vec<u8>> {
+    Pem::iter_from_buffer(pem.as_bytes())
+        .next()?
+        .ok()
+        .map(|block| block.contents)
+}
+
+/// Fingerprint of a PEM certificate, and its end in milliseconds since 1970.
+pub(crate) fn summary(pem: &str) -> (String, i64) {
+    let Some(der) = first_in_pem(pem) else {
+        return Default::default();
+    };
+    let end = X509Certificate::from_der(&der).map_or(0, |(_, certificate)| {
+        certificate.validity().not_after.timestamp() * 1000
+    });
+    (digest::bytes(&der), end)
+}
+
+/// SHA-256 of a PEM certificate in DER, hex.
+pub(crate) fn fingerprint(pem: &str) -> String {
+    summary(pem).0
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, os::unix::fs::PermissionsExt};
+
+    use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer};
+
+    use super::*;
+    use crate::test_host::TestHost;
+
+    const PATH: &str = "/etc/etcd/ssl/peer.crt";
+    const ROOT: &str = "/etc/etcd/ssl/main-root_ca.crt";
+
+    /// A certificate authority: its certificate, and what it signs with.
+    fn authority(above: Option<&Issuer<'_, KeyPair>>) -> (String, Issuer<'static, KeyPair>) {
+        let key = KeyPair::generate().expect("a key");
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let certificate = match above {
+            None => params.self_signed(&key),
+            Some(above) => params.signed_by(&key, above),
+        };
+        let pem = certificate.expect("a certificate").pem();
+        (pem, Issuer::new(params, key))
+    }
+
+    fn leaf(issuer: &Issuer<'_, KeyPair>) -> String {
+        let key = KeyPair::generate().expect("a key");
+        let leaf = CertificateParams::default().signed_by(&key, issuer);
+        leaf.expect("a leaf").pem()
+    }
+
+    fn chain_error(host: &TestHost, fingerprint: &str) -> String {
+        let query = CertificateQuery {
+            path: PATH.to_owned(),
+            root_path: ROOT.to_owned(),
+            root_fingerprint: fingerprint.to_owned(),
+            ..CertificateQuery::default()
+        };
+        queried(host.root(), &query).chain_error
+    }
+
+    #[test]
+    fn tells_a_chain_that_does_not_lead_to_the_root() {
+        let host = TestHost::new();
+        let (root, root_issuer) = authority(None);
+        let (intermediate, issuer) = authority(Some(&root_issuer));
+        let (other, other_issuer) = authority(None);
+        let fingerprint = digest::bytes(&first_in_pem(&root).expect("a root"));
+        host.write(ROOT, &root);
+        let signed = leaf(&issuer);
+        for good in [
+            format!("{signed}{intermediate}"),
+            format!("{signed}{intermediate}{root}"),
+            leaf(&root_issuer),
+        ] {
+            host.write(PATH, &good);
+            assert_eq!(chain_error(&host, &fingerprint), "", "{good}");
+        }
+        for foreign in [
+            other.clone(),
+            leaf(&other_issuer),
+            format!("{}{other}", leaf(&other_issuer)),
+            format!("{}{intermediate}", leaf(&other_issuer)),
+            // Checking it needs the intermediate.
+            signed.clone(),
+        ] {
+            host.write(PATH, &foreign);
+            assert_ne!(chain_error(&host, &fingerprint), "", "{foreign}");
+        }
+        // With another root in its place nothing can be told.
+        host.write(ROOT, &other);
+        assert_eq!(chain_error(&host, &fingerprint), "");
+    }
+
+    #[test]
+    fn tells_mode_and_owner_of_a_certificate() {
+        let host = TestHost::new();
+        host.write(PATH, &authority(None).0);
+        let mode = fs::Permissions::from_mode(0o640);
+        fs::set_permissions(host.root().at(PATH), mode).expect("a mode");
+        let fact = fact(host.root(), PATH, "");
+        assert_eq!((fact.mode, fact.user.as_str()), (0o640, host.user()));
+    }
+}

@@ -1,0 +1,7 @@
+//! The helper's own state on the host: the ledger, the journal, the audit log and locks.
+
+pub(crate) mod audit_log;
+pub(crate) mod journal;
+pub(crate) mod ledger;
+pub(crate) mod lock;
+pub(crate) mod uninstall;

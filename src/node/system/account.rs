@@ -1,0 +1,315 @@
+//! Users and groups of the host: those of its own tables, then those that its name service knows.
+
+use formats::system_user;
+
+use super::{command, name_service};
+use crate::{
+    failure::Failed,
+    files::{ownership::Ids, root::Root},
+    proto::{Outcome, User, failure::Kind},
+    state::ledger::{Ledger, SharedKind},
+};
+
+/// A user of the host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Account {
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+    pub(crate) home: String,
+}
+
+/// The user of a name.
+pub(crate) fn user(root: &Root, name: &str) -> Option<Account> {
+    row(root, "passwd", 0, name).and_then(|fields| {
+        Some(Account {
+            uid: fields.get(2)?.parse().ok()?,
+            gid: fields.get(3)?.parse().ok()?,
+            home: fields.get(5)?.clone(),
+        })
+    })
+}
+
+fn group(root: &Root, name: &str) -> Option<u32> {
+    row(root, "group", 0, name)?.get(2)?.parse().ok()
+}
+
+/// Name of a uid, or the number where there is none.
+pub(crate) fn user_name(root: &Root, uid: u32) -> String {
+    row(root, "passwd", 2, &uid.to_string())
+        .map_or_else(|| uid.to_string(), |fields| fields[0].clone())
+}
+
+/// Name of a gid, or the number where there is none.
+pub(crate) fn group_name(root: &Root, gid: u32) -> String {
+    row(root, "group", 2, &gid.to_string())
+        .map_or_else(|| gid.to_string(), |fields| fields[0].clone())
+}
+
+fn row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<String>> {
+    own_row(root, table, column, value).or_else(|| name_service::entry(root, table, value))
+}
+
+/// A row of a table in /etc: what is not there, no program of the host can remove.
+fn own_row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<String>> {
+    let text = root.read_text(&format!("/etc/{table}")).ok()?;
+    text.lines().find_map(|line| {
+        let fields: Vec<&str> = line.split(':').collect();
+        (fields.get(column) == Some(&value))
+            .then(|| fields.iter().map(|field| (*field).to_owned()).collect())
+    })
+}
+
+/// Numbers of a user and a group by name.
+pub(crate) fn ids(root: &Root, user_name: &str, group_name: &str) -> Result<Ids, Failed> {
+    let missing = |what: &str, name: &str| {
+        Failed::new(
+            Kind::NotFound,
+            name,
+            format!("there is no {what} {name} on this host"),
+        )
+    };
+    let uid = user(root, user_name)
+        .ok_or_else(|| missing("user", user_name))?
+        .uid;
+    let gid = group(root, group_name).ok_or_else(|| missing("group", group_name))?;
+    Ok(Ids { uid, gid })
+}
+
+/// The group of a user that a request names.
+fn group_of(desired: &User) -> &str {
+    if desired.group.is_empty() {
+        &desired.name
+    } else {
+        &desired.group
+    }
+}
+
+/// Enters `owner` among those that need a user and its group. An owner of the user named like the group needs
+/// the group too: older builds made both as one.
+pub(crate) fn enter(
+    root: &Root,
+    ledger: &mut Ledger,
+    owner: &str,
+    desired: &User,
+) -> Result<(), Failed> {
+    let found = user(root, &desired.name);
+    let lacks_user = found.is_none();
+    let key = format!("user:{}", desired.name);
+    if let Some(found) = found.filter(|_| !ledger.shared.contains_key(&key)) {
+        refuse_foreign(root, desired, &found)?;
+    }
+    ledger.share_key(owner, &key, SharedKind::User, lacks_user, None);
+    let name = group_of(desired);
+    let key = format!("group:{name}");
+    let namesake = ledger.shared.get(&format!("user:{name}")).cloned();
+    let was_made = namesake.as_ref().is_some_and(|user| user.made);
+    let is_made = was_made || group(root, name).is_none();
+    let others = namesake.into_iter().flat_map(|user| user.owners);
+    for owner in others.chain([owner.to_owned()]) {
+        ledger.share_key(&owner, &key, SharedKind::User, is_made, None);
+    }
+    Ok(())
+}
+
+/// A user that was there before us is meant for this if its name or its first group says so. Any other runs something
+/// else, such as a database, which could read keys and data.
+fn refuse_foreign(root: &Root, desired: &User, found: &Account) -> Result<(), Failed> {
+    let (name, wanted) = (&desired.name, group_of(desired));
+    if name.starts_with(wanted) || group(root, wanted) == Some(found.gid) {
+        return Ok(());
+    }
+    let group = group_name(root, found.gid);
+    let message = format!("the user {name} of this host is in the group {group}, not in {wanted}");
+    Err(Failed::new(Kind::Foreign, name, message).hint(format!(
+        "What else runs as {name} could read keys and data. Name a user that nothing else has; if {name} is one, run \
+         `usermod --gid {wanted} {name}`."
+    )))
+}
+
+/// Whether a key of the ledger is that of a group. No group goes before the users that are in it.
+pub(crate) fn is_group(key: &str) -> bool {
+    key.starts_with("group:")
+}
+
+/// Makes a system user and its group where there is none.
+pub(crate) fn create(root: &Root, desired: &User) -> Result<Outcome, Failed> {
+    for name in [&desired.name, group_of(desired)] {
+        if !system_user::is_name(name) {
+            let why = format!("{name:?} is not the name of a user or group");
+            return Err(Failed::invalid(name, why));
+        }
+    }
+    let group_name = group_of(desired);
+    let lacks_group = group(root, group_name).is_none();
+    if lacks_group {
+        change(root, "groupadd", &["--system", "--", group_name])?;
+    }
+    if user(root, &desired.name).is_some() {
+        return Ok(if lacks_group {
+            Outcome::Added
+        } else {
+            Outcome::NotNeeded
+        });
+    }
+    let arguments = [
+        "--system",
+        "--home-dir",
+        desired.home.as_str(),
+        "--no-create-home",
+        "--shell",
+        "/usr/sbin/nologin",
+        "--gid",
+        group_name,
+        "--",
+        desired.name.as_str(),
+    ];
+    change(root, "useradd", &arguments)?;
+    Ok(Outcome::Added)
+}
+
+/// Removes a user or a group that we made: `user:NAME` or `group:NAME`. A group of the user's name that is not in
+/// the ledger was made with it, and goes with it.
+pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Failed> {
+    let (kind, name) = key.split_once(':').unwrap_or(("user", key));
+    if kind == "user" {
+        if own_row(root, "passwd", 0, name).is_none() {
+            return Ok(());
+        }
+        let gid = group(root, name);
+        change(root, "userdel", &["--", name])?;
+        if ledger.shared.contains_key(&format!("group:{name}")) {
+            return keep_group(root, name, gid);
+        }
+    }
+    // `groupdel` refuses the first group of a user, and that user is not ours.
+    let is_first = group(root, name)
+        .and_then(|gid| own_row(root, "passwd", 3, &gid.to_string()))
+        .is_some();
+    if own_row(root, "group", 0, name).is_some() && !is_first {
+        change(root, "groupdel", &["--", name])?;
+    }
+    Ok(())
+}
+
+/// `userdel` takes a group of the user's name along where `USERGROUPS_ENAB` says so, unless it is another user's first
+/// one. Services of others may run in it all the same.
+fn keep_group(root: &Root, name: &str, gid: Option<u32>) -> Result<(), Failed> {
+    if let (Some(gid), None) = (gid, group(root, name)) {
+        change(
+            root,
+            "groupadd",
+            &["--system", "--gid", &gid.to_string(), "--", name],
+        )?;
+    }
+    Ok(())
+}
+
+/// Changes the users of the host. Nothing but the host itself has any: a test would change the machine that it runs on.
+fn change(root: &Root, program: &str, arguments: &[&str]) -> Result<(), Failed> {
+    if *root != Root::host() {
+        let why = format!("{program} is for the host itself");
+        return Err(Failed::invalid(program, why));
+    }
+    command::run(program, arguments).map(|_| ())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::test_host::TestHost;
+
+    #[test]
+    fn reads_the_tables_and_falls_back_to_numbers() {
+        let directory = tempfile::tempdir().expect("a directory");
+        fs::create_dir(directory.path().join("etc")).expect("etc");
+        fs::write(
+            directory.path().join("etc/passwd"),
+            "root:x:0:0:root:/root:/bin/sh\nbroken\netcd:x:998:997::/var/lib/etcd:/bin/false\n",
+        )
+        .expect("a table");
+        fs::write(
+            directory.path().join("etc/group"),
+            "root:x:0:\netcd:x:997:\n",
+        )
+        .expect("a table");
+        let root = Root::below(directory.path());
+        let etcd = user(&root, "etcd").expect("a user");
+        assert_eq!(
+            (etcd.uid, etcd.gid, etcd.home.as_str()),
+            (998, 997, "/var/lib/etcd")
+        );
+        assert_eq!(user(&root, "broken"), None);
+        assert_eq!(
+            ids(&root, "root", "etcd").expect("both"),
+            Ids { uid: 0, gid: 997 }
+        );
+        assert_eq!(
+            ids(&root, "nobody", "etcd").expect_err("absent").0.kind(),
+            Kind::NotFound
+        );
+        assert_eq!(
+            (user_name(&root, 998), group_name(&root, 5)),
+            ("etcd".into(), "5".into())
+        );
+    }
+
+    #[test]
+    fn refuses_names_that_are_options_or_worse() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let root = Root::below(directory.path());
+        for name in ["", "-o", "a b", "Etcd", "a:b", "../x"] {
+            let desired = |name: &str, group: &str| User {
+                name: name.to_owned(),
+                home: "/".to_owned(),
+                group: group.to_owned(),
+            };
+            for desired in [desired(name, ""), desired("etcd-k8s", name)] {
+                if desired.group != name || !name.is_empty() {
+                    let failed = create(&root, &desired).expect_err(name);
+                    assert_eq!(failed.0.kind(), Kind::InvalidRequest);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_group_stays_while_anybody_is_in_it() {
+        let host = TestHost::new();
+        let mut ledger = Ledger::load(host.root()).expect("new");
+        // An older build made user and group as one.
+        ledger.share_key("etcd_cluster/a", "user:etcd", SharedKind::User, true, None);
+        host.write("/etc/group", "etcd:x:997:\n");
+        let desired = |name: &str| User {
+            name: name.to_owned(),
+            home: "/".to_owned(),
+            group: "etcd".to_owned(),
+        };
+        let mut enter = |name| enter(host.root(), &mut ledger, "etcd_cluster/b", &desired(name));
+        enter("etcd-b").expect("a new one");
+        host.write(
+            "/etc/passwd",
+            "postgres:x:5:5::/:/bin/sh\nkeeper:x:6:997::/:/bin/sh\n",
+        );
+        let refused = enter("postgres").expect_err("somebody else's");
+        assert_eq!(refused.0.kind(), Kind::Foreign);
+        enter("keeper").expect("made for etcd by hand");
+        let needed = |key: &str| {
+            let shared = &ledger.shared[key];
+            let owners = shared.owners.iter().map(|owner| owner.rsplit('/').next());
+            (shared.made, owners.flatten().collect::<String>())
+        };
+        assert_eq!(needed("group:etcd"), (true, "ab".to_owned()));
+        assert_eq!(needed("user:etcd"), (true, "a".to_owned()));
+        assert_eq!(needed("user:etcd-b"), (true, "b".to_owned()));
+    }
+
+    #[test]
+    fn a_latin1_name_does_not_hide_the_other_users() {
+        let host = TestHost::new();
+        let table = b"m:x:1000:1000:M\xfcller:/home/m:/bin/sh\netcd:x:998:997::/:/bin/false\n";
+        fs::write(host.root().at("/etc/passwd"), table).expect("a table");
+        assert!(own_row(host.root(), "passwd", 0, "etcd").is_some());
+    }
+}

@@ -1,0 +1,7 @@
+//! The host's operating system: accounts, commands, ports and systemd.
+
+pub(crate) mod account;
+pub(crate) mod command;
+pub(crate) mod name_service;
+pub(crate) mod port;
+pub(crate) mod unit;

@@ -1,0 +1,124 @@
+//! Users and groups that no table in /etc has: a directory service, systemd or the system's image
+//! knows them.
+//!
+//! A static program cannot load the modules of the system's name service, so a program that can is
+//! asked: `getent`, or `id` where there is none.
+
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
+
+use super::command;
+use crate::files::root::Root;
+
+/// A directory service may be at the other end of a network.
+const LIMIT: Duration = Duration::from_secs(10);
+
+/// Entries that were found, by the program that told them, table and key: each file of a member asks
+/// for its user. What was not found is asked for again, since a person may have added it.
+static KNOWN: Mutex<BTreeMap<(PathBuf, String, String), Vec<String>>> = Mutex::new(BTreeMap::new());
+
+/// Fields of the entry of a name or number in `table`, `passwd` or `group`, as in the file of that
+/// name. Must be called from a thread for blocking work.
+pub(crate) fn entry(root: &Root, table: &str, key: &str) -> Option<Vec<String>> {
+    // No name or number, but an option.
+    if key.is_empty() || key.starts_with('-') {
+        return None;
+    }
+    let installed = |name: &str| {
+        let mut places = command::PATH.split(':');
+        places.find_map(|directory| {
+            let path = root.at(&format!("{directory}/{name}"));
+            path.exists().then_some(path)
+        })
+    };
+    let getent = installed("getent");
+    let has_getent = getent.is_some();
+    let program = getent.or_else(|| installed("id"))?;
+    let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let place = (program, table.to_owned(), key.to_owned());
+    if let Some(fields) = known().get(&place) {
+        return Some(fields.clone());
+    }
+    let path = place.0.to_str()?;
+    let fields = if has_getent {
+        let line = ask(path, &[table, key])?;
+        line.split(':').map(str::to_owned).collect()
+    } else {
+        by_id(path, table, key)?
+    };
+    known().insert(place, fields.clone());
+    Some(fields)
+}
+
+/// `id` tells the groups of users alone: one is found if a user of its name has it.
+fn by_id(id: &str, table: &str, key: &str) -> Option<Vec<String>> {
+    let told = |option| ask(id, &[option, key]);
+    let (name, number) = match table {
+        "passwd" => (told("-un")?, told("-u")?),
+        _ => (told("-gn").filter(|name| name == key)?, told("-g")?),
+    };
+    let mut fields = vec![name, String::new(), number];
+    if table == "passwd" {
+        fields.extend([told("-g")?, String::new(), String::new()]);
+    }
+    Some(fields)
+}
+
+fn ask(path: &str, arguments: &[&str]) -> Option<String> {
+    let text = command::run_with(path, arguments, &[], LIMIT).ok()?;
+    let line = text.lines().next()?.trim();
+    (!line.is_empty()).then(|| line.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{
+        system::{account, command::on_a_thread},
+        test_host::TestHost,
+    };
+
+    /// A host where `name` is a script.
+    fn host_with(name: &str, script: &str) -> TestHost {
+        let host = TestHost::new();
+        host.program(&format!("/usr/bin/{name}"), script);
+        host
+    }
+
+    fn ids(host: &TestHost) -> Option<(u32, u32, String)> {
+        let root = host.root().clone();
+        on_a_thread(move || {
+            let ids = account::ids(&root, "etcd", "etcd").ok()?;
+            Some((ids.uid, ids.gid, account::user_name(&root, ids.uid)))
+        })
+    }
+
+    #[test]
+    fn finds_users_of_a_directory_service() {
+        let getent = "case \"$*\" in\n\
+            \"passwd etcd\" | \"passwd 7001\") echo etcd:*:7001:7002:etcd:/home/etcd:/bin/false;;\n\
+            \"group etcd\") echo etcd:*:7002:;;\n\
+            *) exit 2;;\nesac";
+        let id = "case \"$*\" in\n\
+            \"-u etcd\") echo 7001;; \"-g etcd\") echo 7002;;\n\
+            \"-gn etcd\" | \"-un etcd\" | \"-un 7001\") echo etcd;;\n\
+            \"-u 7001\") echo 7001;; \"-g 7001\") echo 7002;;\n\
+            *) exit 1;;\nesac";
+        let found = Some((7001, 7002, "etcd".to_owned()));
+        assert_eq!(ids(&host_with("getent", getent)), found);
+        assert_eq!(ids(&host_with("id", id)), found, "a host without getent");
+        assert_eq!(ids(&host_with("getent", "exit 2")), None);
+        assert_eq!(ids(&TestHost::new()), None);
+    }
+
+    #[test]
+    fn the_tables_of_the_host_come_first() {
+        let host = host_with("getent", "echo \"$2:*:1:1::/:/bin/false\"");
+        host.write("/etc/passwd", "etcd:x:998:997::/var/lib/etcd:/bin/false\n");
+        host.write("/etc/group", "etcd:x:997:\n");
+        assert_eq!(ids(&host), Some((998, 997, "etcd".to_owned())));
+    }
+}

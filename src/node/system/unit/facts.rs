@@ -1,0 +1,272 @@
+//! What systemd says of units.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::{self, File},
+    os::{fd::AsRawFd, unix::fs::MetadataExt},
+    path::Path,
+    sync::Arc,
+};
+
+use super::{Batch, check_name};
+use crate::{
+    clock,
+    failure::Failed,
+    files::{digest, record, root::Root},
+    proto::UnitFact,
+    system::{account, command},
+};
+
+/// All of them are known to systemd 239. Times come as text: the words for raw numbers came later.
+const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,UnitFileState,Result,MainPID,\
+ActiveEnterTimestamp,NeedDaemonReload,FragmentPath,DropInPaths,NRestarts,\
+NextElapseUSecRealtime,NextElapseUSecMonotonic,ExecStart,User,Job";
+
+/// Facts of units, in the order asked for.
+pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
+    static SHOW: Batch<Arc<BTreeMap<String, String>>> = Batch::new();
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    for name in names {
+        check_name(name)?;
+    }
+    let blocks = SHOW.run(names, |all| show(all).map(Arc::new))?;
+    let fact = |name: &String| {
+        let mut fact = parse(name, &blocks[name], clock::now_ms(), clock::monotonic_us());
+        (fact.executable, fact.executable_sha256) = executable(fact.main_pid);
+        if !fact.executable.is_empty() {
+            fact.runs_as = runs_as(fact.main_pid);
+        }
+        fact
+    };
+    Ok(names.iter().map(fact).collect())
+}
+
+/// The lines `Name=value` of some properties of one unit, for questions that are too rare for [`facts`].
+pub(crate) fn properties(unit: &str, names: &str) -> Result<String, Failed> {
+    check_name(unit)?;
+    let names = format!("--property={names}");
+    command::run("systemctl", &["show", "--no-pager", &names, "--", unit])
+}
+
+/// The block of `systemctl show` for each unit.
+fn show(names: &[String]) -> Result<BTreeMap<String, String>, Failed> {
+    let names: BTreeSet<String> = names.iter().cloned().collect();
+    let mut arguments = vec!["show", "--no-pager", PROPERTIES, "--"];
+    arguments.extend(names.iter().map(String::as_str));
+    let text = command::run("systemctl", &arguments)?;
+    let blocks: Vec<&str> = text.split("\n\n").collect();
+    if blocks.len() != names.len() {
+        return Err(Failed::internal(
+            "systemctl",
+            format!(
+                "systemctl show answered for {} of {} units",
+                blocks.len(),
+                names.len()
+            ),
+        ));
+    }
+    Ok(names
+        .into_iter()
+        .zip(blocks.into_iter().map(str::to_owned))
+        .collect())
+}
+
+/// One block of `systemctl show`.
+fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
+    let values: BTreeMap<&str, &str> = block
+        .lines()
+        .filter_map(|line| line.split_once('='))
+        .collect();
+    let get = |key: &str| values.get(key).copied().unwrap_or_default();
+    let text = |key: &str| get(key).to_owned();
+    let is_active = matches!(get("ActiveState"), "active" | "reloading");
+    let next_real_ms = clock::from_systemd(get("NextElapseUSecRealtime"));
+    let next_elapse_ms = match clock::span_us(get("NextElapseUSecMonotonic")) {
+        _ if next_real_ms != 0 => next_real_ms,
+        // In whole seconds: two reads of the same timer must say the same.
+        Some(next_us) if is_active => {
+            (now_ms + (next_us - monotonic_us) / 1000 + 500) / 1000 * 1000
+        }
+        _ => 0,
+    };
+    UnitFact {
+        name: name.to_owned(),
+        load_state: text("LoadState"),
+        active_state: match (get("ActiveState"), get("Job")) {
+            // Nothing but a start can wait for a unit that is down: it is on its way.
+            ("inactive" | "failed", job) if !matches!(job, "" | "0") => "activating".to_owned(),
+            (state, _) => state.to_owned(),
+        },
+        sub_state: text("SubState"),
+        unit_file_state: text("UnitFileState"),
+        result: text("Result"),
+        main_pid: get("MainPID").parse().unwrap_or(0),
+        active_since_ms: if is_active {
+            clock::from_systemd(get("ActiveEnterTimestamp"))
+        } else {
+            0
+        },
+        needs_reload: get("NeedDaemonReload") == "yes",
+        fragment_path: text("FragmentPath"),
+        executable: String::new(),
+        executable_sha256: String::new(),
+        drop_ins: get("DropInPaths")
+            .split_whitespace()
+            .map(str::to_owned)
+            .collect(),
+        restarts: get("NRestarts").parse().unwrap_or(0),
+        next_elapse_ms,
+        exec_start: block.lines().filter_map(command).collect(),
+        user: text("User"),
+        runs_as: String::new(),
+        reason: String::new(),
+        setup_error: String::new(),
+    }
+}
+
+/// The user of a process; empty if it is gone.
+fn runs_as(pid: u32) -> String {
+    fs::metadata(format!("/proc/{pid}"))
+        .map(|process| account::user_name(&Root::host(), process.uid()))
+        .unwrap_or_default()
+}
+
+/// The words of one command: `ExecStart={ path=/bin/a ; argv[]=/bin/a -b ; ignore_errors=no ; … }`.
+fn command(line: &str) -> Option<String> {
+    let (_, rest) = line.strip_prefix("ExecStart=")?.split_once("argv[]=")?;
+    let (words, _) = rest.split_once(" ; ")?;
+    Some(words.to_owned())
+}
+
+/// Path and hash of what a process runs; empty if it is gone.
+fn executable(pid: u32) -> (String, String) {
+    if pid == 0 {
+        return Default::default();
+    }
+    let link = format!("/proc/{pid}/exe");
+    let path = fs::read_link(&link)
+        .map(|path| path.display().to_string())
+        .unwrap_or_default();
+    if is_manager(&path) {
+        return Default::default();
+    }
+    // Read through /proc: the file behind the path may be another one by now.
+    (path, hash_of_roots(Path::new(&link)).unwrap_or_default())
+}
+
+/// Hash of a program that is root's. A service that was broken into can run one that takes days to hash.
+fn hash_of_roots(path: &Path) -> Option<String> {
+    let program = File::open(path).ok()?;
+    let is_roots = program.metadata().ok()?.uid() == record::root_ids().uid;
+    let held = format!("/proc/self/fd/{}", program.as_raw_fd());
+    is_roots.then(|| digest::program(Path::new(&held)).ok())?
+}
+
+/// Whether a process that was just begun is still systemd's own: it becomes the service's program a
+/// moment later.
+fn is_manager(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let name = name.strip_suffix(" (deleted)").unwrap_or(name);
+    matches!(name, "systemd" | "systemd-executor" | "init")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::chown;
+
+    use super::*;
+
+    #[test]
+    fn reads_a_service_as_systemd_247_prints_it() {
+        let block = "Id=etcd-k8s-1.service\nLoadState=loaded\nActiveState=active\nSubState=running\n\
+            UnitFileState=enabled\nResult=success\nMainPID=4711\nNRestarts=2\n\
+            ActiveEnterTimestamp=Sat 2026-11-21 03:59:59 UTC\nNeedDaemonReload=yes\n\
+            FragmentPath=/etc/systemd/system/etcd-k8s-1.service\n\
+            DropInPaths=/etc/systemd/system/etcd-k8s-1.service.d/a.conf /run/b.conf";
+        let fact = parse("etcd-k8s-1.service", block, 0, 0);
+        assert_eq!(fact.main_pid, 4711);
+        assert_eq!(fact.restarts, 2);
+        assert_eq!(fact.active_since_ms, 1_795_233_599_000);
+        assert!(fact.needs_reload);
+        assert_eq!(fact.drop_ins.len(), 2);
+        assert_eq!(fact.next_elapse_ms, 0);
+    }
+
+    #[test]
+    fn a_process_that_is_about_to_become_a_program_is_no_program_yet() {
+        for path in [
+            "/usr/lib/systemd/systemd",
+            "/lib/systemd/systemd (deleted)",
+            "/usr/lib/systemd/systemd-executor",
+            "/sbin/init",
+        ] {
+            assert!(is_manager(path), "{path}");
+        }
+        for path in [
+            "/opt/etcd/3.5.35/etcd",
+            "/opt/etcd/3.5.35/etcd (deleted)",
+            "",
+        ] {
+            assert!(!is_manager(path), "{path}");
+        }
+    }
+
+    #[test]
+    fn only_programs_of_root_are_hashed() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("program");
+        fs::write(&path, "program").expect("written");
+        assert_eq!(hash_of_roots(&path), Some(digest::bytes(b"program")));
+        // Only root may give files away: the test has what systemd and its lab need.
+        chown(&path, Some(12345), None).expect("given");
+        assert_eq!(hash_of_roots(&path), None);
+    }
+
+    #[test]
+    fn a_start_that_is_queued_is_under_way() {
+        let state = |block| parse("a.service", block, 0, 0).active_state;
+        assert_eq!(state("ActiveState=inactive\nJob=1207"), "activating");
+        assert_eq!(state("ActiveState=failed\nJob=1207"), "activating");
+        assert_eq!(state("ActiveState=inactive\nJob=0"), "inactive");
+        assert_eq!(state("ActiveState=failed"), "failed");
+        assert_eq!(state("ActiveState=active\nJob=1207"), "active");
+    }
+
+    #[test]
+    fn tells_every_command_with_its_words_and_the_user() {
+        let block = "User=etcd\n\
+            ExecStart={ path=/opt/bin/etcd ; argv[]=/opt/bin/etcd --config-file=/etc/etcd/a.yaml ; \
+            ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }\n\
+            ExecStart={ path=/bin/sleep ; argv[]=/bin/sleep 1000 ; ignore_errors=no }";
+        let fact = parse("a.service", block, 0, 0);
+        assert_eq!(
+            fact.exec_start,
+            [
+                "/opt/bin/etcd --config-file=/etc/etcd/a.yaml",
+                "/bin/sleep 1000"
+            ]
+        );
+        assert_eq!(fact.user, "etcd");
+        let timer = parse("a.timer", "ActiveState=active", 0, 0);
+        assert_eq!((timer.exec_start.len(), timer.user.as_str()), (0, ""));
+    }
+
+    #[test]
+    fn says_when_a_timer_is_next() {
+        let calendar = "ActiveState=active\nNextElapseUSecRealtime=Sat 2026-11-21 03:59:59 UTC\n\
+            NextElapseUSecMonotonic=infinity";
+        assert_eq!(
+            parse("a.timer", calendar, 0, 0).next_elapse_ms,
+            1_795_233_599_000
+        );
+        let monotonic =
+            "ActiveState=active\nNextElapseUSecRealtime=\nNextElapseUSecMonotonic=1min 40s";
+        // 60 s of 100 s since boot are over.
+        let fact = parse("a.timer", monotonic, 1_000_000_123, 60_000_000);
+        assert_eq!(fact.next_elapse_ms, 1_000_040_000);
+        let off = "ActiveState=inactive\nNextElapseUSecRealtime=\nNextElapseUSecMonotonic=infinity";
+        assert_eq!(parse("a.timer", off, 0, 0).next_elapse_ms, 0);
+    }
+}

@@ -1,0 +1,380 @@
+//! systemd, through systemctl: `show` is made for machines, verbs are fixed words.
+//!
+//! D-Bus would need a client larger than this helper's own code, for the same answers.
+
+mod batch;
+mod dependents;
+mod facts;
+mod log_excerpt;
+mod start_failure;
+pub(crate) mod unit_file;
+
+use std::time::Duration;
+
+use super::command;
+use crate::{
+    failure::Failed,
+    files::root::Root,
+    proto::{
+        ControlUnitRequest, ControlUnitResponse, Outcome, UnitFact, control_unit_request::Verb,
+        failure::Kind,
+    },
+    state::ledger::{ItemKind, Ledger, SharedKind, has_extension},
+};
+
+use batch::Batch;
+pub(crate) use dependents::dependents;
+pub(crate) use facts::{facts, properties};
+
+/// Limit for a job that comes without one. Members have 90 s to stop.
+const USUAL: Duration = Duration::from_mins(2);
+
+/// Does what was asked of a unit that belongs to the owner.
+pub(crate) fn control(
+    root: &Root,
+    request: &ControlUnitRequest,
+) -> Result<ControlUnitResponse, Failed> {
+    check_name(&request.unit)?;
+    check_owner(&Ledger::load(root)?, &request.owner, &request.unit)?;
+    let limit = match request.timeout_ms {
+        0 => USUAL,
+        milliseconds => Duration::from_millis(milliseconds.into()),
+    };
+    let outcome = order(&request.unit, request.verb(), request.no_block, limit)?;
+    Ok(ControlUnitResponse {
+        outcome: outcome.into(),
+    })
+}
+
+/// A unit of another or an unknown owner is left alone.
+pub(crate) fn check_owner(ledger: &Ledger, owner: &str, unit: &str) -> Result<(), Failed> {
+    if ledger.units(owner).any(|own| own == unit) {
+        return Ok(());
+    }
+    let names = |path: &str| path.rsplit('/').next() == Some(unit);
+    let holds = |kind: ItemKind, path: &str| kind == ItemKind::Unit && names(path);
+    let other = ledger.owners.iter().find(|(_, entry)| {
+        entry
+            .items
+            .iter()
+            .any(|(path, item)| holds(item.kind, path))
+    });
+    match other {
+        Some((other, _)) => Err(Failed::conflict(unit, other)),
+        None if ledger
+            .shared
+            .iter()
+            .any(|(path, shared)| shared.kind == SharedKind::Unit && names(path)) =>
+        {
+            Err(Failed::conflict(unit, "several others"))
+        }
+        None => Err(Failed::new(
+            Kind::Foreign,
+            unit,
+            format!("{unit} is not a unit that was made for {owner}"),
+        )),
+    }
+}
+
+/// Names that systemctl takes for one unit and nothing else.
+fn check_name(unit: &str) -> Result<(), Failed> {
+    let plain =
+        |character: char| character.is_ascii_alphanumeric() || ":-_.\\@".contains(character);
+    let suffixes = [
+        ".service", ".timer", ".socket", ".path", ".target", ".mount", ".slice",
+    ];
+    let whole = suffixes
+        .iter()
+        .any(|suffix| unit.len() > suffix.len() && unit.ends_with(suffix));
+    if whole && !unit.starts_with('-') && unit.len() < 256 && unit.chars().all(plain) {
+        Ok(())
+    } else {
+        Err(Failed::invalid(
+            unit,
+            format!("{unit:?} is not the name of a unit"),
+        ))
+    }
+}
+
+fn one(unit: &str) -> Result<UnitFact, Failed> {
+    facts(&[unit.to_owned()])?
+        .pop()
+        .ok_or_else(|| Failed::internal(unit, "systemctl show answered nothing"))
+}
+
+/// Whether a unit runs, begins or ends to.
+pub(crate) fn is_up(fact: &UnitFact) -> bool {
+    matches!(
+        fact.active_state.as_str(),
+        "active" | "activating" | "reloading" | "deactivating"
+    ) || fact.main_pid != 0
+}
+
+/// Whether a unit is a timer that will not fire, even if it is active. While its service runs, a timer has no next run either,
+/// but its state is "running".
+fn is_broken_timer(fact: &UnitFact) -> bool {
+    has_extension(&fact.name, "timer")
+        && (fact.sub_state == "elapsed" || fact.load_state != "loaded")
+}
+
+/// Whether a verb would change anything.
+fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
+    let is_active = before.active_state == "active";
+    let starts = matches!(
+        before.active_state.as_str(),
+        "active" | "activating" | "reloading"
+    );
+    // Other words, such as "static", are of units that cannot be enabled.
+    let is_enabled = before.unit_file_state == "enabled";
+    match verb {
+        Verb::Start if is_broken_timer(before) => true,
+        Verb::Start => !(is_active || (no_block && starts)),
+        Verb::Stop => is_up(before),
+        Verb::Enable => !is_enabled,
+        Verb::Disable => is_enabled || before.unit_file_state == "enabled-runtime",
+        Verb::Restart | Verb::Reload => true,
+    }
+}
+
+/// Whether earlier starts must not count. Only a unit that systemd has in memory has any.
+fn forgets_failures(verb: Verb, before: &UnitFact) -> bool {
+    let starts = matches!(verb, Verb::Start | Verb::Restart);
+    starts && (before.active_state != "inactive" || before.restarts > 0)
+}
+
+/// Does one verb; `no_block` returns when the job is queued.
+pub(crate) fn order(
+    unit: &str,
+    verb: Verb,
+    no_block: bool,
+    limit: Duration,
+) -> Result<Outcome, Failed> {
+    check_name(unit)?;
+    let before = one(unit)?;
+    if !is_needed(verb, no_block, &before) {
+        return Ok(Outcome::NotNeeded);
+    }
+    let starts = matches!(verb, Verb::Start | Verb::Restart);
+    // An operator may have fixed a drop-in. systemd tracks that only for units that it could load.
+    if starts && (before.needs_reload || before.load_state != "loaded") {
+        reload()?;
+    }
+    if forgets_failures(verb, &before) {
+        // A unit that was started too often is not started again before this. Between two of its crashes
+        // it is "activating", and nothing says how near it is to its limit.
+        command::run("systemctl", &["reset-failed", "--", unit])?;
+    }
+    let words: &[&str] = match verb {
+        Verb::Start if is_broken_timer(&before) => &["restart"],
+        Verb::Start => &["start"],
+        Verb::Stop => &["stop"],
+        Verb::Restart => &["restart"],
+        Verb::Enable => &["enable", "--quiet"],
+        Verb::Disable => &["disable", "--quiet"],
+        Verb::Reload => &["reload"],
+    };
+    let mut arguments = vec!["--no-ask-password"];
+    arguments.extend(words);
+    if no_block && !matches!(verb, Verb::Enable | Verb::Disable) {
+        arguments.push("--no-block");
+    }
+    arguments.extend(["--", unit]);
+    command::run_with("systemctl", &arguments, &[], limit).map_err(|failed| {
+        if let Some(message) = starts.then(|| start_failure::setup_error(unit)).flatten() {
+            return Failed::new(Kind::UnitSetupFailed, unit, message).output(&log_excerpt::setup_failure(&journal(unit))).hint(format!(
+                "Correct the setting that `systemctl cat {unit}` shows on the host, and apply again. The program \
+                 never ran, so its data is not the cause."
+            ));
+        }
+        let kind = match failed.0.kind() {
+            Kind::Deadline => Kind::Deadline,
+            _ => Kind::UnitFailed,
+        };
+        let message = match kind {
+            Kind::Deadline => format!("{unit} did not {} within {} s", words[0], limit.as_secs()),
+            _ => format!("systemctl {} {unit} failed", words[0]),
+        };
+        // What systemctl says of a service that ended is only where to look for more.
+        let is_reason = |line: &&String| !line.starts_with("Job for ") && !line.starts_with("See ");
+        let mut output: Vec<String> = failed.0.output.iter().filter(is_reason).cloned().collect();
+        output.push(tail(unit));
+        Failed::new(kind, unit, message)
+            .hint(format!("Look with `journalctl -u {unit}` on the host."))
+            .output(&output.join("\n"))
+    })?;
+    if starts && !no_block && has_extension(unit, "timer") {
+        check_scheduled(&one(unit)?)?;
+    }
+    Ok(Outcome::Updated)
+}
+
+/// Starting a timer succeeds even if it has no date in the future.
+fn check_scheduled(timer: &UnitFact) -> Result<(), Failed> {
+    if !is_broken_timer(timer) {
+        return Ok(());
+    }
+    let name = &timer.name;
+    let message = format!(
+        "timer {name} has no next run{}",
+        start_failure::drop_ins(timer)
+    );
+    Err(Failed::new(Kind::UnitFailed, name, message).hint(format!(
+        "Correct the schedule that `systemctl cat {name}` shows on the host, and apply again."
+    )))
+}
+
+/// Why units that should run do not, as far as their logs tell.
+pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
+    for fact in facts {
+        let is_down = matches!(fact.active_state.as_str(), "activating" | "failed");
+        if is_down && names.contains(&fact.name) {
+            let setup_error = start_failure::setup_error(&fact.name);
+            fact.reason = setup_error.clone().unwrap_or_else(|| tail(&fact.name));
+            fact.setup_error = setup_error.unwrap_or_default();
+        }
+    }
+}
+
+/// What the log of a unit says last; nothing where there is no journal.
+fn tail(unit: &str) -> String {
+    log_excerpt::telling(&journal(unit))
+}
+
+fn journal(unit: &str) -> String {
+    let arguments = ["--unit", unit, "--no-pager", "--lines=200", "--output=cat"];
+    command::run("journalctl", &arguments).unwrap_or_default()
+}
+
+/// Makes systemd read unit files again.
+pub(crate) fn reload() -> Result<(), Failed> {
+    static RELOAD: Batch<String> = Batch::new();
+    RELOAD
+        .run(&[], |_| command::run("systemctl", &["daemon-reload"]))
+        .map(drop)
+}
+
+/// Keeps units from starting at boot. A [`reload`] must follow.
+pub(crate) fn disable(units: &[String]) -> Result<(), Failed> {
+    static DISABLE: Batch<()> = Batch::new();
+    DISABLE.run(units, |all| {
+        for_all(&["disable", "--quiet", "--no-reload"], all, USUAL)
+    })
+}
+
+/// Runs one command for several units, or nothing for none.
+pub(crate) fn for_all(words: &[&str], units: &[String], limit: Duration) -> Result<(), Failed> {
+    if units.is_empty() {
+        return Ok(());
+    }
+    let units: Vec<&str> = units.iter().map(String::as_str).collect();
+    command::run_with("systemctl", &[words, &["--"], &units].concat(), &[], limit).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fact(active_state: &str, unit_file_state: &str) -> UnitFact {
+        UnitFact {
+            active_state: active_state.to_owned(),
+            unit_file_state: unit_file_state.to_owned(),
+            ..UnitFact::default()
+        }
+    }
+
+    #[test]
+    fn does_only_what_is_needed() {
+        for (verb, no_block, active_state, unit_file_state, needed) in [
+            (Verb::Start, false, "inactive", "enabled", true),
+            (Verb::Start, false, "active", "enabled", false),
+            (Verb::Start, false, "activating", "enabled", true),
+            (Verb::Start, true, "activating", "enabled", false),
+            (Verb::Stop, false, "failed", "enabled", false),
+            (Verb::Stop, false, "activating", "enabled", true),
+            (Verb::Stop, false, "deactivating", "enabled", true),
+            (Verb::Enable, false, "active", "disabled", true),
+            (Verb::Disable, false, "inactive", "", false),
+            (Verb::Disable, false, "inactive", "enabled-runtime", true),
+            (Verb::Restart, false, "active", "enabled", true),
+        ] {
+            let fact = fact(active_state, unit_file_state);
+            assert_eq!(
+                is_needed(verb, no_block, &fact),
+                needed,
+                "{verb:?} {fact:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_unit_that_crashes_again_and_again_may_be_started_all_the_same() {
+        for (verb, active_state, forgets) in [
+            (Verb::Start, "failed", true),
+            (Verb::Start, "activating", true),
+            (Verb::Restart, "activating", true),
+            (Verb::Restart, "active", true),
+            (Verb::Start, "inactive", false),
+            (Verb::Stop, "activating", false),
+            (Verb::Enable, "failed", false),
+        ] {
+            let fact = fact(active_state, "enabled");
+            assert_eq!(
+                forgets_failures(verb, &fact),
+                forgets,
+                "{verb:?} {active_state}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_timer_is_restarted_only_if_it_cannot_fire() {
+        for (load_state, sub_state, is_broken) in [
+            ("loaded", "waiting", false),
+            ("loaded", "running", false),
+            ("loaded", "elapsed", true),
+            ("bad-setting", "waiting", true),
+        ] {
+            let timer = UnitFact {
+                name: "a.timer".to_owned(),
+                load_state: load_state.to_owned(),
+                sub_state: sub_state.to_owned(),
+                ..fact("active", "enabled")
+            };
+            assert_eq!(is_needed(Verb::Start, false, &timer), is_broken);
+            assert_eq!(check_scheduled(&timer).is_err(), is_broken);
+        }
+    }
+
+    #[test]
+    fn a_unit_without_a_file_that_still_runs_is_up() {
+        let fact = UnitFact {
+            load_state: "not-found".to_owned(),
+            main_pid: 7,
+            ..fact("inactive", "")
+        };
+        assert!(is_needed(Verb::Stop, false, &fact));
+    }
+
+    #[test]
+    fn takes_only_names_of_units() {
+        for unit in [
+            "etcd-k8s-1.service",
+            "step-renew-k8s-peer.timer",
+            "a@b.service",
+        ] {
+            check_name(unit).expect(unit);
+        }
+        for unit in [
+            "",
+            ".service",
+            "-x.service",
+            "a b.service",
+            "a.service;id",
+            "ssh",
+            "a/b.service",
+            "*.service",
+        ] {
+            assert!(check_name(unit).is_err(), "{unit:?}");
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! What other tools run for etcd or its certificates, and how each is switched off. Nothing is deleted.
+
+use std::{os::unix::fs::MetadataExt, time::Duration};
+
+use crate::{
+    failure::Failed,
+    files::{atomic, bounded, digest, ownership::Ids, root::Root},
+    proto::{Outcome, control_unit_request::Verb},
+    state::ledger::{Ledger, Standing},
+    system::unit::{self, unit_file},
+};
+
+/// Where cron has tables.
+const TABLES: [&str; 3] = ["/etc/cron.d", "/var/spool/cron/crontabs", "/var/spool/cron"];
+
+/// Where it runs every executable file.
+const SCRIPTS: [&str; 4] = [
+    "/etc/cron.hourly",
+    "/etc/cron.daily",
+    "/etc/cron.weekly",
+    "/etc/cron.monthly",
+];
+
+/// Words of a job that does something for etcd or its certificates.
+const ABOUT: [&str; 3] = ["etcd", "step ca", "step-renew"];
+
+/// Jobs are kept in the state, and any user of the host can write a table.
+const MOST: usize = 100;
+
+const EXECUTABLE: u32 = 0o111;
+
+enum Job {
+    Unit,
+    Script,
+    /// A table, and the index of a line in it.
+    Line(String, usize),
+}
+
+/// The name of each job. It never has a whole command, which may hold a password.
+pub(crate) fn names(root: &Root, ledger: &Ledger) -> Vec<String> {
+    all(root, ledger)
+        .into_iter()
+        .map(|(name, _)| name)
+        .collect()
+}
+
+fn all(root: &Root, ledger: &Ledger) -> Vec<(String, Job)> {
+    let is_foreign = |unit: &String| {
+        ledger.standing(&format!("/etc/systemd/system/{unit}"), "") == Standing::Unknown
+    };
+    let units = unit_file::enabled(root)
+        .into_iter()
+        .filter(|unit| is_foreign(unit) && is_job(root, unit));
+    let mut found: Vec<_> = units.map(|unit| (unit, Job::Unit)).collect();
+    let paths = |directory: &'static str| {
+        let names = unit_file::names_in(root, directory).into_iter();
+        names.map(move |name| format!("{directory}/{name}"))
+    };
+    for path in SCRIPTS.into_iter().flat_map(paths) {
+        let runs = bounded::read(&root.at(&path)).is_ok_and(|script| {
+            script.found.mode() & EXECUTABLE != 0
+                && String::from_utf8_lossy(&script.bytes)
+                    .lines()
+                    .any(is_about_etcd)
+        });
+        found.extend(runs.then_some((path, Job::Script)));
+    }
+    for path in ["/etc/crontab".to_owned()]
+        .into_iter()
+        .chain(TABLES.into_iter().flat_map(paths))
+    {
+        let text = bounded::text(&root.at(&path)).unwrap_or_default();
+        let jobs = text.lines().enumerate().filter_map(|(index, line)| {
+            // Another job may get this line number later. So few digits give no password away.
+            let name = format!(
+                "{path}:{} ({}, {})",
+                index + 1,
+                subject(line)?,
+                &digest::bytes(line.as_bytes())[..4]
+            );
+            Some((name, Job::Line(path.clone(), index)))
+        });
+        found.extend(jobs);
+    }
+    found.truncate(MOST);
+    found
+}
+
+fn is_about_etcd(line: &str) -> bool {
+    !line.trim_start().starts_with('#') && ABOUT.iter().any(|word| line.contains(word))
+}
+
+/// A timer for etcd, or a service that renews certificates. Never a member.
+fn is_job(root: &Root, unit: &str) -> bool {
+    let commands = |service: &str| unit_file::values(root, service, "ExecStart").concat();
+    match unit.strip_suffix(".timer") {
+        Some(stem) => is_about_etcd(stem) || is_about_etcd(&commands(&format!("{stem}.service"))),
+        None => commands(unit).contains("step ca renew"),
+    }
+}
+
+/// What a line of a table runs, in a word; `None` if it is no job for etcd.
+fn subject(line: &str) -> Option<&str> {
+    let is_timed = line
+        .trim_start()
+        .starts_with(|first: char| first.is_ascii_digit() || "*@".contains(first));
+    let about = ABOUT
+        .into_iter()
+        .find(|word| is_timed && line.contains(word))?;
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
+    let is_path =
+        |word: &&str| word.starts_with('/') && word.len() < 100 && word.chars().all(is_plain);
+    let mut paths = line.split_whitespace().filter(is_path);
+    Some(paths.find(|path| path.contains(about)).unwrap_or(about))
+}
+
+/// Switches a job off. A name that is no job's changes nothing.
+pub(crate) fn retire(root: &Root, name: &str) -> Result<Outcome, Failed> {
+    let mut jobs = all(root, &Ledger::load(root)?).into_iter();
+    let Some((_, job)) = jobs.find(|(other, _)| other == name) else {
+        return Ok(Outcome::NotNeeded);
+    };
+    let read = |path: &str| {
+        let path = root.at(path);
+        bounded::read(&path).map_err(|error| Failed::io("reading", &path, &error))
+    };
+    match job {
+        // It is found as long as it is enabled, so that comes last.
+        Job::Unit => {
+            for verb in [Verb::Stop, Verb::Disable] {
+                unit::order(name, verb, false, Duration::from_mins(2))?;
+            }
+        }
+        Job::Script => {
+            let found = read(name)?.found;
+            atomic::protect_file(&root.at(name), Ids::of(&found), found.mode() & 0o666)?;
+        }
+        Job::Line(path, index) => {
+            let table = read(&path)?;
+            let mut lines: Vec<&[u8]> =
+                table.bytes.split_inclusive(|byte| *byte == b'\n').collect();
+            // On the same line: the jobs below keep their numbers, and so their names.
+            lines.insert(
+                index.min(lines.len()),
+                b"# retired by terraform-provider-etcd: ",
+            );
+            atomic::write(
+                &root.at(&path),
+                &lines.concat(),
+                Ids::of(&table.found),
+                table.found.mode() & 0o777,
+            )?;
+        }
+    }
+    Ok(Outcome::Updated)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, os::unix::fs::PermissionsExt};
+
+    use super::*;
+    use crate::test_host::TestHost;
+
+    fn listed(host: &TestHost) -> Vec<String> {
+        names(host.root(), &Ledger::load(host.root()).expect("a ledger"))
+    }
+
+    #[test]
+    fn jobs_of_cron_are_retired_one_by_one() {
+        let host = TestHost::new();
+        let table = "# for etcd\nHOME=/var/lib/etcd\n0 3 * * * root /opt/backup-etcd.sh\n1 * * * * root date\n\
+                     @daily root etcdctl --user etcd:secret defrag\n";
+        host.write("/etc/cron.d/a", table);
+        host.write("/etc/cron.daily/b", "etcdctl defrag\n");
+        fs::set_permissions(
+            host.root().at("/etc/cron.daily/b"),
+            fs::Permissions::from_mode(0o755),
+        )
+        .expect("set");
+        let jobs = [
+            "/etc/cron.daily/b",
+            "/etc/cron.d/a:3 (/opt/backup-etcd.sh, 858c)",
+            "/etc/cron.d/a:5 (etcd, 917b)",
+        ];
+        assert_eq!(listed(&host), jobs);
+        for job in &jobs[..2] {
+            assert_eq!(retire(host.root(), job).ok(), Some(Outcome::Updated));
+        }
+        for other in [jobs[1], "/etc/cron.d/a:4 (etcd)", "ssh.service"] {
+            assert_eq!(retire(host.root(), other).ok(), Some(Outcome::NotNeeded));
+        }
+        assert_eq!(listed(&host), jobs[2..]);
+        assert_eq!(
+            host.read("/etc/cron.d/a"),
+            table.replace("0 3", "# retired by terraform-provider-etcd: 0 3")
+        );
+    }
+
+    #[test]
+    fn timers_and_renewers_are_jobs_and_a_member_is_none() {
+        let host = TestHost::new();
+        for (stem, enabled, command) in [
+            ("etcd", "service", "/usr/bin/etcd"),
+            ("renew", "service", "/usr/bin/step ca renew --daemon a b"),
+            ("save", "timer", "/usr/bin/etcdctl snapshot save x"),
+            ("trim", "timer", "/sbin/fstrim"),
+        ] {
+            host.write(
+                &format!("/etc/systemd/system/{stem}.service"),
+                &format!("ExecStart={command}\n"),
+            );
+            host.write(
+                &format!("/etc/systemd/system/multi-user.target.wants/{stem}.{enabled}"),
+                "",
+            );
+        }
+        assert_eq!(listed(&host), ["renew.service", "save.timer"]);
+    }
+
+    #[test]
+    fn a_latin1_comment_does_not_hide_a_crontab() {
+        let host = TestHost::new();
+        let table = b"# M\xfcller\n0 3 * * * root /opt/backup-etcd.sh\n";
+        fs::write(host.root().at("/etc/crontab"), table).expect("a file");
+        assert_eq!(
+            listed(&host),
+            ["/etc/crontab:2 (/opt/backup-etcd.sh, 858c)"]
+        );
+    }
+}

@@ -1,0 +1,412 @@
+//! Members that another tool runs: their certificates are copied, and their data becomes that of an owner here.
+//!
+//! The user of such a member may exchange any name in its directories at any moment. So nothing there is worked on by
+//! its path: directories are opened one from the other, through no link.
+
+pub(crate) mod jobs;
+
+use std::{fs, io, os::unix::fs::MetadataExt, path::Path, time::Duration};
+
+use formats::member;
+
+use crate::{
+    ensure::{self, DesiredFile, Tenure},
+    failure::Failed,
+    files::{
+        root::{Root, parents},
+        tree::Tree,
+    },
+    proto::{
+        CopiedFile, Outcome, TakeOverRequest, TakeOverResponse, control_unit_request::Verb,
+        failure::Kind,
+    },
+    state::{
+        ledger::{ItemKind, Ledger, Standing, has_extension, is_secret},
+        lock,
+    },
+    system::{account, command, unit},
+};
+
+/// What a data directory holds of a member.
+const MEMBER: &str = "member";
+
+/// Where administrators, and tools like this one, have their units.
+const UNITS: &str = "/etc/systemd/system/";
+
+/// Members have 90 s to stop.
+const STOP: Duration = Duration::from_mins(2);
+
+pub(crate) fn take_over(
+    root: &Root,
+    request: &TakeOverRequest,
+    operator: &str,
+) -> Result<TakeOverResponse, Failed> {
+    let mut outcome = Outcome::NotNeeded;
+    let mut copies = request.copies.iter();
+    // The tool may renew them until it is stopped; afterwards there may be none.
+    if !request.stops {
+        copies.try_for_each(|file| {
+            let written = copy(root, request, file, operator)?;
+            if written != Outcome::NotNeeded {
+                outcome = written;
+            }
+            Ok::<_, Failed>(())
+        })?;
+    }
+    check_data(root, request)?;
+    if request.stops {
+        check_stop(root, request)?;
+        retire(root, request)?;
+        move_data(root, request, operator)?;
+        outcome = Outcome::Updated;
+    }
+    Ok(TakeOverResponse {
+        outcome: outcome.into(),
+    })
+}
+
+/// Switches off a job that another tool runs for etcd.
+pub(crate) fn retire_job(
+    root: &Root,
+    job: &str,
+    operator: &str,
+) -> Result<TakeOverResponse, Failed> {
+    // Jobs of two clusters may stand in one table.
+    let _lock = lock::host(root, operator)?;
+    let outcome = jobs::retire(root, job)?.into();
+    Ok(TakeOverResponse { outcome })
+}
+
+fn copy(
+    root: &Root,
+    request: &TakeOverRequest,
+    file: &CopiedFile,
+    operator: &str,
+) -> Result<Outcome, Failed> {
+    root.wanted(&file.from)?;
+    let (directory, name) = file.from.rsplit_once('/').unwrap_or_default();
+    let content = Tree::reach(root, directory)?.read(name.as_ref())?;
+    refuse_others(root, request, &file.from)?;
+    let public;
+    let (kind, content) = if is_secret(&file.to) {
+        (ItemKind::Key, content.expose())
+    } else {
+        public = certificates(&file.from, content.expose())?;
+        (ItemKind::File, public.as_bytes())
+    };
+    let desired = DesiredFile {
+        path: &file.to,
+        user: &file.user,
+        group: &file.group,
+        mode: file.mode,
+        content,
+        tenure: Tenure::Own(kind),
+        is_hashed: false,
+    };
+    ensure::one_file(root, &request.owner, &request.id, &desired, operator)
+}
+
+/// The certificates in a file, and nothing else: the member's user may have named any file, and all can read the copy.
+fn certificates(path: &str, content: &[u8]) -> Result<String, Failed> {
+    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+    const END: &str = "-----END CERTIFICATE-----";
+    let text = String::from_utf8_lossy(content);
+    let bodies = text
+        .split(BEGIN)
+        .skip(1)
+        .filter_map(|rest| rest.split_once(END));
+    let blocks: String = bodies
+        .flat_map(|(body, _)| [BEGIN, body, END, "\n"])
+        .collect();
+    if blocks.is_empty() {
+        return Err(
+            Failed::new(Kind::Conflict, path, format!("{path} holds no certificate"))
+                .hint("Check cert-file in the configuration of this member."),
+        );
+    }
+    Ok(blocks)
+}
+
+/// Refuses what belongs to another resource on this host.
+fn refuse_others(root: &Root, request: &TakeOverRequest, path: &str) -> Result<(), Failed> {
+    let ledger = Ledger::load(root)?;
+    for part in std::iter::once(path).chain(parents(path)) {
+        if let Standing::Other(other) = ledger.standing(part, &request.owner) {
+            return Err(Failed::conflict(path, other));
+        }
+    }
+    Ok(())
+}
+
+/// What would fail only after the member was stopped, or would move the data of another etcd.
+fn check_stop(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
+    let TakeOverRequest { unit, from, .. } = request;
+    if from != member::HOME
+        && let Ok(home) = fs::symlink_metadata(root.at(member::HOME))
+    {
+        ensure::refuse_data_of_others(root, member::HOME, &home)?;
+    }
+    let Ok(data) = fs::symlink_metadata(root.at(from).join(MEMBER)) else {
+        return Ok(());
+    };
+    let (owner, user) = (
+        account::user_name(root, data.uid()),
+        unit::facts(std::slice::from_ref(unit))?.remove(0).runs_as,
+    );
+    if ["", "root", &owner].contains(&user.as_str()) {
+        return Ok(());
+    }
+    let message = format!("{unit} runs as {user}, and the data in {from} belongs to {owner}");
+    Err(Failed::new(Kind::Conflict, from, message)
+        .hint("See that this is its data directory, and give it to that user."))
+}
+
+/// Whether the data can be moved. No member stops for data that would stay where it is.
+fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
+    let TakeOverRequest { from, to, .. } = request;
+    refuse_others(root, request, from)?;
+    let there = Tree::find(&root.at(to))?.is_some_and(|tree| tree.has(MEMBER.as_ref()));
+    let refuse =
+        |message: String, hint: &str| Err(Failed::new(Kind::Conflict, from, message).hint(hint));
+    let data = match Tree::reach(root, from) {
+        Ok(data) if data.has(MEMBER.as_ref()) => data,
+        // It was moved before.
+        _ if there => return Ok(()),
+        Err(failed) => return Err(failed),
+        Ok(_) => {
+            return refuse(
+                format!("{from} holds no data of a member"),
+                "See that its disk is mounted.",
+            );
+        }
+    };
+    if from == to {
+        return data.refuse_mounts();
+    }
+    if there {
+        return refuse(
+            format!("{from} and {to} both hold data of a member"),
+            "Move that away which no member uses.",
+        );
+    }
+    data.refuse_mounts()?;
+    let mut above = parents(to).map(|parent| Tree::find(&root.at(parent)));
+    let Some(above) = above.find_map(Result::transpose) else {
+        return Ok(());
+    };
+    match data.try_hand(&above?) {
+        Ok(()) => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::CrossesDevices => refuse(
+            format!("{from} is on another file system than {to}, and data is not copied"),
+            "Set data_dir to a directory on that file system that only root can write, and apply again.",
+        ),
+        Err(error) => Err(Failed::io(
+            "moving a directory out of",
+            &root.at(from),
+            &error,
+        )),
+    }
+}
+
+/// Stops the unit of the other tool, and sees to it that nothing starts it again.
+fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
+    let TakeOverRequest { owner, unit, .. } = request;
+    unit::order(unit, Verb::Stop, false, STOP)?;
+    let ledger = Ledger::load(root)?;
+    let path = format!("{UNITS}{unit}");
+    let is_own = |path: &str| ledger.standing(path, owner) != Standing::Unknown;
+    let mut foreign: Vec<&String> = request
+        .replaced
+        .iter()
+        .chain([&path])
+        .filter(|path| !is_own(path))
+        .collect();
+    // The other tool may have renewal units under our names. Timers go first, or they start their services again.
+    foreign.sort_by_key(|path| !has_extension(path, "timer"));
+    for path in foreign {
+        if let Some(unit) = path.strip_prefix(UNITS) {
+            unit::order(unit, Verb::Disable, false, STOP)?;
+            unit::order(unit, Verb::Stop, false, STOP)?;
+        }
+        keep_beside(root, path)?;
+    }
+    unit::reload()?;
+    let fact = unit::facts(std::slice::from_ref(unit))?.remove(0);
+    // One that a package brought, which would bring it again.
+    if !is_own(&path) && !matches!(fact.load_state.as_str(), "not-found" | "masked") {
+        command::run("systemctl", &["mask", "--quiet", "--", unit])?;
+    }
+    Ok(())
+}
+
+/// Gives a file a name that no program reads.
+fn keep_beside(root: &Root, path: &str) -> Result<(), Failed> {
+    let place = root.wanted(path)?;
+    let failed = |error: &io::Error| Failed::io("moving", &place, error);
+    match fs::symlink_metadata(&place) {
+        Ok(found)
+            if found.is_symlink()
+                && fs::read_link(&place).is_ok_and(|to| to == Path::new("/dev/null")) =>
+        {
+            Ok(())
+        }
+        Ok(_) => {
+            fs::rename(&place, root.at(&format!("{path}.before"))).map_err(|error| failed(&error))
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(failed(&error)),
+    }
+}
+
+fn move_data(root: &Root, request: &TakeOverRequest, operator: &str) -> Result<(), Failed> {
+    let TakeOverRequest {
+        owner,
+        id,
+        from,
+        to,
+        ..
+    } = request;
+    let _lock = lock::host(root, operator)?;
+    let mut ledger = Ledger::load(root)?;
+    ledger.owner_mut(owner, id)?;
+    match ledger.standing(to, owner) {
+        Standing::Other(other) => return Err(Failed::conflict(to, other)),
+        Standing::Shared => return Err(Failed::conflict(to, "several owners")),
+        Standing::Own | Standing::Unknown => {}
+    }
+    ledger.enter(root, owner, to, ItemKind::Data, None);
+    let items = ledger.owner_mut(owner, id)?.items.get_mut(to);
+    if let Some(item) = items {
+        // From now on it goes with its owner.
+        item.made = true;
+    }
+    ledger.save(root)?;
+    if from == to {
+        return Ok(());
+    }
+    let (parent, name) = to.rsplit_once('/').unwrap_or_default();
+    ensure::make_parents(&root.at(to))?;
+    let target = Tree::open(&root.at(parent))?.private(name)?;
+    let Ok(data) = Tree::reach(root, from) else {
+        return Ok(());
+    };
+    if data.has(MEMBER.as_ref()) {
+        let name = MEMBER.as_ref();
+        let moved = data.hand(name, &target, name);
+        moved.map_err(|error| Failed::io("moving the data in", &root.at(from), &error))?;
+        target.sync()?;
+        data.sync()?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+    use crate::test_host::TestHost;
+
+    const HOME: &str = "/var/lib/etcd";
+    const DATA: &str = "/var/lib/etcd/etcd-k8s-1";
+
+    fn request(from: &str) -> TakeOverRequest {
+        TakeOverRequest {
+            owner: "etcd_cluster/k8s".to_owned(),
+            id: "1".to_owned(),
+            unit: "etcd.service".to_owned(),
+            from: from.to_owned(),
+            to: DATA.to_owned(),
+            ..TakeOverRequest::default()
+        }
+    }
+
+    fn moved(host: &TestHost, from: &str) -> Result<(), Failed> {
+        check_data(host.root(), &request(from))?;
+        move_data(host.root(), &request(from), "a test")
+    }
+
+    #[test]
+    fn data_moves_once_also_into_the_directory_that_it_was_in() {
+        for from in [HOME, DATA, "/srv/etcd"] {
+            let host = TestHost::new();
+            host.write(&format!("{from}/member/wal/0.wal"), "log");
+            for _ in 0..2 {
+                moved(&host, from).expect("moved");
+                assert_eq!(host.read(&format!("{DATA}/member/wal/0.wal")), "log");
+            }
+            let ledger = Ledger::load(host.root()).expect("a ledger");
+            assert!(ledger.is_data(DATA) && ledger.made(DATA));
+        }
+    }
+
+    #[test]
+    fn no_member_is_stopped_for_data_that_cannot_move() {
+        let host = TestHost::new();
+        let why = |host: &TestHost| {
+            let failed = check_data(host.root(), &request("/srv/etcd"));
+            failed.expect_err("it stays").0.message
+        };
+        host.write("/srv/etcd/other", "x");
+        assert!(why(&host).contains("holds no data"), "{}", why(&host));
+        host.write("/srv/etcd/member/wal/0.wal", "log");
+        host.write(&format!("{DATA}/member/wal/0.wal"), "another");
+        assert!(why(&host).contains("both hold data"), "{}", why(&host));
+        let host = TestHost::new();
+        host.write("/data/member/wal/0.wal", "log");
+        fs::create_dir(host.root().at("/srv")).expect("made");
+        symlink("/data", host.root().at("/srv/etcd")).expect("linked");
+        assert!(why(&host).contains("is a link"), "{}", why(&host));
+    }
+
+    #[test]
+    fn a_key_is_copied_and_no_file_that_a_link_leads_to() {
+        let host = TestHost::new();
+        host.write("/etc/pki/own.key", "key");
+        host.write("/root/secret", "secret");
+        symlink("/root/secret", host.root().at("/etc/pki/link.key")).expect("linked");
+        symlink("/root", host.root().at("/etc/pki/directory")).expect("linked");
+        let twice = host.root().at("/etc/pki/twice.key");
+        fs::hard_link(host.root().at("/root/secret"), twice).expect("linked");
+        let copied = |from: &str| {
+            let file = CopiedFile {
+                from: from.to_owned(),
+                to: "/etc/etcd/ssl/kept.key".to_owned(),
+                user: host.user().to_owned(),
+                group: host.user().to_owned(),
+                mode: 0o400,
+            };
+            copy(host.root(), &request(HOME), &file, "a test")
+        };
+        assert_eq!(copied("/etc/pki/own.key").ok(), Some(Outcome::Added));
+        assert_eq!(host.read("/etc/etcd/ssl/kept.key"), "key");
+        for from in ["link.key", "directory/secret", "twice.key"] {
+            let failed = copied(&format!("/etc/pki/{from}"));
+            let failed = failed.expect_err("a file of somebody else");
+            assert_eq!(failed.0.kind(), Kind::Conflict, "{failed}");
+        }
+    }
+
+    #[test]
+    fn nothing_but_certificates_becomes_readable() {
+        let block = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n";
+        assert_eq!(
+            certificates("a", format!("key{block}key{block}key").as_bytes()).ok(),
+            Some(block.repeat(2))
+        );
+        assert!(certificates("/etc/shadow", b"root:hash").is_err());
+    }
+
+    #[test]
+    fn the_data_of_another_cluster_is_not_taken() {
+        let host = TestHost::new();
+        host.write("/srv/etcd/member/wal/0.wal", "log");
+        moved(&host, "/srv/etcd").expect("moved");
+        let thief = TakeOverRequest {
+            owner: "etcd_cluster/thief".to_owned(),
+            to: format!("{HOME}/etcd-thief-1"),
+            ..request(DATA)
+        };
+        assert!(check_data(host.root(), &thief).is_err());
+    }
+}
