@@ -1,10 +1,14 @@
 //! The gRPC server that the provider calls over standard input and output.
 
+mod call;
+mod dispatch;
 mod in_flight;
+mod locks;
 mod serve;
 mod service;
 mod stdio;
 mod summary;
+mod upload;
 
 pub use serve::serve;
 #[cfg(test)]

@@ -1,0 +1,502 @@
+//! Routes each call of `node.proto` to the module that implements it.
+
+use tonic::{Request, Response, Streaming};
+
+use super::{
+    call::{Call, panicked},
+    locks,
+    service::{Answer, Service},
+    upload::pump,
+};
+use crate::{
+    backup, ensure,
+    etcd::{maintenance, membership, restore, v2_store},
+    failure::Failed,
+    imager, install, observe,
+    pki::{ca, certificate, renew},
+    proto::{self as wire, node_server::Node},
+    remove,
+    state::journal,
+    system::unit,
+    takeover,
+};
+
+#[tonic::async_trait]
+impl Node for Service {
+    type BuildImageStream = imager::Stream;
+
+    async fn observe(
+        &self,
+        request: Request<wire::ObserveRequest>,
+    ) -> Answer<wire::ObserveResponse> {
+        let (root, request) = (self.root.clone(), request.into_inner());
+        let task = tokio::spawn(async move { observe::observe(&root, request).await });
+        Ok(Response::new(
+            task.await.map_err(|error| panicked("Observe", error))??,
+        ))
+    }
+
+    async fn lock(&self, request: Request<wire::LockRequest>) -> Answer<wire::LockResponse> {
+        locks::lock(self, request.into_inner()).await?;
+        Ok(Response::new(wire::LockResponse {}))
+    }
+
+    async fn unlock(&self, request: Request<wire::UnlockRequest>) -> Answer<wire::UnlockResponse> {
+        locks::unlock(self, request.into_inner()).await?;
+        Ok(Response::new(wire::UnlockResponse {}))
+    }
+
+    async fn ensure(&self, request: Request<wire::EnsureRequest>) -> Answer<wire::EnsureResponse> {
+        let call = Call::new("Ensure", &request);
+        let request = request.into_inner();
+        let labels: Vec<&str> = request.items.iter().map(ensure::label).collect();
+        let call = call.of(&request.owner, &labels.join(" "));
+        self.change(call, move |root, by| ensure::ensure(root, &request, by))
+            .await
+    }
+
+    async fn install(
+        &self,
+        request: Request<Streaming<wire::InstallRequest>>,
+    ) -> Answer<wire::InstallResponse> {
+        use wire::install_request::Part;
+        let call = Call::new("Install", &request);
+        let mut stream = request.into_inner();
+        let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part)
+        else {
+            return Err(Failed::invalid("Install", "the header does not come first").into());
+        };
+        let call = call.of(&header.owner, &header.directory);
+        let (sender, pieces) = install::channel();
+        let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+            Some(Part::Chunk(chunk)) => Some(chunk),
+            _ => None,
+        }));
+        let answer = self
+            .change(call, move |root, by| {
+                install::install(root, &header, pieces, by)
+            })
+            .await;
+        pump.abort();
+        answer
+    }
+
+    async fn control_unit(
+        &self,
+        request: Request<wire::ControlUnitRequest>,
+    ) -> Answer<wire::ControlUnitResponse> {
+        let call = Call::new("ControlUnit", &request);
+        let request = request.into_inner();
+        let subject = format!(
+            "{} {}",
+            request.verb().as_str_name().to_lowercase(),
+            request.unit
+        );
+        let call = call.of(&request.owner, &subject);
+        self.change(call, move |root, _| unit::control(root, &request))
+            .await
+    }
+
+    async fn remove(&self, request: Request<wire::RemoveRequest>) -> Answer<wire::RemoveResponse> {
+        let call = Call::new("Remove", &request);
+        let request = request.into_inner();
+        let subject = if request.delete_data {
+            "with its data"
+        } else {
+            "but for its data"
+        };
+        let call = call.of(&request.owner, subject);
+        self.change(call, move |root, by| remove::remove(root, &request, by))
+            .await
+    }
+
+    async fn create_certificate_request(
+        &self,
+        request: Request<wire::CreateCertificateRequestRequest>,
+    ) -> Answer<wire::CreateCertificateRequestResponse> {
+        let call = Call::new("CreateCertificateRequest", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.key_path);
+        self.change(call, move |root, by| {
+            certificate::request(root, &request, by)
+        })
+        .await
+    }
+
+    async fn install_certificate(
+        &self,
+        request: Request<wire::InstallCertificateRequest>,
+    ) -> Answer<wire::InstallCertificateResponse> {
+        let call = Call::new("InstallCertificate", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.path);
+        self.change(call, move |root, by| {
+            certificate::install(root, &request, by)
+        })
+        .await
+    }
+
+    async fn renew_certificate(
+        &self,
+        request: Request<wire::RenewCertificateRequest>,
+    ) -> Answer<wire::RenewCertificateResponse> {
+        let call = Call::new("RenewCertificate", &request);
+        let request = request.into_inner();
+        let call = call.of("", &request.path);
+        self.change_async(call, |root, by| async move {
+            renew::renew(&root, request, &by).await
+        })
+        .await
+    }
+
+    async fn initialise_ca(
+        &self,
+        request: Request<wire::InitialiseCaRequest>,
+    ) -> Answer<wire::InitialiseCaResponse> {
+        let call = Call::new("InitialiseCa", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.directory);
+        self.change(call, move |root, by| ca::initialise(root, &request, by))
+            .await
+    }
+
+    async fn sign(&self, request: Request<wire::SignRequest>) -> Answer<wire::SignResponse> {
+        let call = Call::new("Sign", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.ca_directory, &request.common_name);
+        self.change_async(
+            call,
+            |root, _| async move { ca::sign(&root, request).await },
+        )
+        .await
+    }
+
+    async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
+        let recipient = ca::offer();
+        Ok(Response::new(wire::OfferKeyResponse { recipient }))
+    }
+
+    async fn seal_ca(&self, request: Request<wire::SealCaRequest>) -> Answer<wire::SealCaResponse> {
+        let call = Call::new("SealCa", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.ca_directory, &request.recipient);
+        self.change(call, move |root, _| ca::seal(root, &request))
+            .await
+    }
+
+    async fn place_ca(
+        &self,
+        request: Request<wire::PlaceCaRequest>,
+    ) -> Answer<wire::PlaceCaResponse> {
+        let call = Call::new("PlaceCa", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.ca_directory);
+        self.change(call, move |root, by| ca::place(root, &request, by))
+            .await
+    }
+
+    async fn enter_consumer(
+        &self,
+        request: Request<wire::EnterConsumerRequest>,
+    ) -> Answer<wire::EnterConsumerResponse> {
+        let call = Call::new("EnterConsumer", &request);
+        let request = request.into_inner();
+        let name = request.consumer.clone().unwrap_or_default().name;
+        let call = call.of(&request.ca_directory, &name);
+        self.change(call, move |root, _| {
+            let outcome = ca::enter_again(root, &request)?.into();
+            Ok(wire::EnterConsumerResponse { outcome })
+        })
+        .await
+    }
+
+    async fn forget_consumer(
+        &self,
+        request: Request<wire::ForgetConsumerRequest>,
+    ) -> Answer<wire::ForgetConsumerResponse> {
+        let call = Call::new("ForgetConsumer", &request);
+        let request = request.into_inner();
+        let name = request.consumer.clone().unwrap_or_default().name;
+        let call = call.of(&request.ca_directory, &name);
+        self.change(call, move |root, _| {
+            let outcome = ca::forget(root, &request)?.into();
+            Ok(wire::ForgetConsumerResponse { outcome })
+        })
+        .await
+    }
+
+    async fn write_journal(
+        &self,
+        request: Request<wire::WriteJournalRequest>,
+    ) -> Answer<wire::WriteJournalResponse> {
+        let call = Call::new("WriteJournal", &request);
+        let entry = request.into_inner().entry.unwrap_or_default();
+        let call = call.of(&entry.owner, &entry.phase);
+        self.change(call, move |root, _| {
+            journal::write(root, entry)?;
+            Ok(wire::WriteJournalResponse {})
+        })
+        .await
+    }
+
+    async fn clear_journal(
+        &self,
+        request: Request<wire::ClearJournalRequest>,
+    ) -> Answer<wire::ClearJournalResponse> {
+        let call = Call::new("ClearJournal", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, "");
+        self.change(call, move |root, _| {
+            let outcome = journal::clear(root, &request.owner, &request.id)?.into();
+            Ok(wire::ClearJournalResponse { outcome })
+        })
+        .await
+    }
+
+    async fn add_learner(
+        &self,
+        request: Request<wire::AddLearnerRequest>,
+    ) -> Answer<wire::AddLearnerResponse> {
+        let call = Call::new("AddLearner", &request);
+        let request = request.into_inner();
+        let call = call.of("", &request.peer_urls.join(","));
+        self.change_async(call, |root, _| async move {
+            membership::add_learner(&root, &request).await
+        })
+        .await
+    }
+
+    async fn promote_learner(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        let call = Call::new("PromoteLearner", &request);
+        let request = request.into_inner();
+        let call = call.of("", &format!("{:x}", request.member_id));
+        self.change_async(call, |root, _| async move {
+            let outcome = membership::promote(&root, &request).await?.into();
+            Ok(wire::MemberResponse { outcome })
+        })
+        .await
+    }
+
+    async fn remove_member(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        let call = Call::new("RemoveMember", &request);
+        let request = request.into_inner();
+        let call = call.of("", &format!("{:x}", request.member_id));
+        self.change_async(call, |root, _| async move {
+            let outcome = membership::remove_member(&root, &request).await?.into();
+            Ok(wire::MemberResponse { outcome })
+        })
+        .await
+    }
+
+    async fn move_leader(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        let call = Call::new("MoveLeader", &request);
+        let request = request.into_inner();
+        let call = call.of("", &format!("{:x}", request.member_id));
+        self.change_async(call, |root, _| async move {
+            let outcome = membership::move_leader(&root, &request).await?.into();
+            Ok(wire::MemberResponse { outcome })
+        })
+        .await
+    }
+
+    async fn update_member(
+        &self,
+        request: Request<wire::MemberRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        let call = Call::new("UpdateMember", &request);
+        let request = request.into_inner();
+        let call = call.of("", &format!("{:x}", request.member_id));
+        self.change_async(call, |root, _| async move {
+            let outcome = membership::update_member(&root, &request).await?.into();
+            Ok(wire::MemberResponse { outcome })
+        })
+        .await
+    }
+
+    async fn maintain(
+        &self,
+        request: Request<wire::MaintainRequest>,
+    ) -> Answer<wire::MemberResponse> {
+        let call = Call::new("Maintain", &request);
+        let request = request.into_inner();
+        let call = call.of("", request.work().as_str_name());
+        self.change_async(call, |root, _| async move {
+            let outcome = maintenance::maintain(&root, &request).await?.into();
+            Ok(wire::MemberResponse { outcome })
+        })
+        .await
+    }
+
+    async fn find_v2_content(
+        &self,
+        request: Request<wire::FindV2ContentRequest>,
+    ) -> Answer<wire::FindV2ContentResponse> {
+        let (root, request) = (self.root.clone(), request.into_inner());
+        let found = tokio::task::spawn_blocking(move || v2_store::find(&root, &request)).await;
+        Ok(Response::new(found.map_err(|error| {
+            Failed::internal("FindV2Content", error)
+        })??))
+    }
+
+    async fn set_data_aside(
+        &self,
+        request: Request<wire::SetDataAsideRequest>,
+    ) -> Answer<wire::SetDataAsideResponse> {
+        let call = Call::new("SetDataAside", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.path);
+        self.change(call, move |root, _| {
+            let moved_to = membership::set_data_aside(root, &request)?;
+            Ok(wire::SetDataAsideResponse { moved_to })
+        })
+        .await
+    }
+
+    async fn take_over(
+        &self,
+        request: Request<wire::TakeOverRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        let call = Call::new("TakeOver", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.unit);
+        self.change(call, move |root, by| {
+            takeover::take_over(root, &request, by)
+        })
+        .await
+    }
+
+    async fn retire_job(
+        &self,
+        request: Request<wire::RetireJobRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        let call = Call::new("RetireJob", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.job);
+        self.change(call, move |root, by| {
+            takeover::retire_job(root, &request.job, by)
+        })
+        .await
+    }
+
+    type ReadSnapshotStream = backup::Stream;
+
+    async fn read_snapshot(
+        &self,
+        request: Request<wire::ReadSnapshotRequest>,
+    ) -> Answer<Self::ReadSnapshotStream> {
+        let call = Call::new("ReadSnapshot", &request);
+        let request = request.into_inner();
+        let call = call.of("", &request.cluster);
+        let result = backup::send(self.root.clone(), &request).await;
+        // It holds all that the cluster knows, so the host logs the operator.
+        call.log(&self.root, &result);
+        Ok(Response::new(result?))
+    }
+
+    async fn back_up(&self, request: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
+        let call = Call::new("BackUp", &request);
+        let request = request.into_inner();
+        self.change_async(call, |root, _| async move {
+            Box::pin(backup::once(&root, &request)).await
+        })
+        .await
+    }
+
+    async fn keep_snapshot(
+        &self,
+        request: Request<wire::KeepSnapshotRequest>,
+    ) -> Answer<wire::StageSnapshotResponse> {
+        let call = Call::new("KeepSnapshot", &request);
+        let request = request.into_inner();
+        let header = request.header.clone().unwrap_or_default();
+        let call = call.of(&header.owner, &header.path);
+        self.change_async(call, |root, by| async move {
+            restore::keep(&root, request, by).await
+        })
+        .await
+    }
+
+    async fn stage_snapshot(
+        &self,
+        request: Request<Streaming<wire::StageSnapshotRequest>>,
+    ) -> Answer<wire::StageSnapshotResponse> {
+        use wire::stage_snapshot_request::Part;
+        let call = Call::new("StageSnapshot", &request);
+        let mut stream = request.into_inner();
+        let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part)
+        else {
+            return Err(Failed::invalid("StageSnapshot", "the header does not come first").into());
+        };
+        let call = call.of(&header.owner, &header.path);
+        let (sender, pieces) = install::channel();
+        let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
+            Some(Part::Chunk(chunk)) => Some(chunk),
+            _ => None,
+        }));
+        let answer = self
+            .change(call, move |root, by| {
+                restore::stage(root, &header, pieces, by)
+            })
+            .await;
+        pump.abort();
+        answer
+    }
+
+    async fn restore_data(
+        &self,
+        request: Request<wire::RestoreDataRequest>,
+    ) -> Answer<wire::RestoreDataResponse> {
+        let call = Call::new("RestoreData", &request);
+        let request = request.into_inner();
+        let call = call.of(&request.owner, &request.path);
+        self.change(call, move |root, _| restore::restore(root, &request))
+            .await
+    }
+
+    async fn probe_engine(
+        &self,
+        request: Request<wire::ProbeEngineRequest>,
+    ) -> Answer<wire::ProbeEngineResponse> {
+        let (root, request) = (self.root.clone(), request.into_inner());
+        let task = tokio::task::spawn_blocking(move || imager::probe(&root, &request.engine));
+        Ok(Response::new(
+            task.await
+                .map_err(|error| panicked("ProbeEngine", error))??,
+        ))
+    }
+
+    async fn build_image(
+        &self,
+        request: Request<wire::BuildImageRequest>,
+    ) -> Answer<Self::BuildImageStream> {
+        let call = Call::new("BuildImage", &request);
+        let request = request.into_inner();
+        let call = call.of("", &request.output);
+        let (events, stream) = imager::Events::channel();
+        let (root, progress) = (self.root.clone(), events.clone());
+        let guard = self.busy().begin(&call.owner);
+        let task = tokio::task::spawn_blocking(move || {
+            let _guard = guard;
+            let result = imager::build(&root, request, &call.operator, &progress);
+            call.log(&root, &result);
+            result
+        });
+        // The answer is the stream: it is there before the build is.
+        tokio::spawn(async move {
+            let result = task.await;
+            if let Err(failed) = result.unwrap_or_else(|error| Err(panicked("BuildImage", error))) {
+                events.fail(failed).await;
+            }
+        });
+        Ok(Response::new(stream))
+    }
+}
