@@ -696,6 +696,31 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "Maintain"));
             self.inner.unary(req, path, codec).await
         }
+        /// Compacts the key history up to the local member's current revision, and waits until that member has removed it from
+        /// its database. Only a defragmentation then shrinks the file.
+        pub async fn compact(
+            &mut self,
+            request: impl tonic::IntoRequest<::messages::CompactRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::CompactResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::AnswerCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/etcd_node.v1.Node/Compact",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "Compact"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Looks for content of the v2 API in the data of a member, which may run. Changes nothing.
         pub async fn find_v2_content(
             &mut self,

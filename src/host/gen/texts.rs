@@ -329,6 +329,10 @@ impl Sent for proto::MemberResponse {
     fn make_printable(&mut self) {
     }
 }
+impl Sent for proto::CompactResponse {
+    fn make_printable(&mut self) {
+    }
+}
 impl Sent for proto::FindV2ContentResponse {
     fn make_printable(&mut self) {
         self.found.make_printable();

@@ -1625,6 +1625,23 @@ pub mod maintain_request {
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CompactRequest {
+    /// Its `timeout_ms` must allow for the whole compaction, which takes minutes on a large database.
+    #[prost(message, optional, tag = "1")]
+    pub etcd: ::core::option::Option<EtcdQuery>,
+}
+#[allow(clippy::all)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CompactResponse {
+    /// NOT_NEEDED if the history was already compacted up to `revision`.
+    #[prost(enumeration = "Outcome", tag = "1")]
+    pub outcome: i32,
+    /// The oldest revision that clients can still read or watch from, unless another client has compacted further.
+    #[prost(int64, tag = "2")]
+    pub revision: i64,
+}
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FindV2ContentRequest {
     /// etcdutl of 3.5.32 or a later 3.5, and whom it runs as.
     #[prost(string, tag = "1")]

@@ -1,12 +1,15 @@
 //! Maintenance of a cluster, asked of the local member.
 
-use etcd_client::{AlarmAction, AlarmOptions, AlarmType, DowngradeOptions};
+use etcd_client::{AlarmAction, AlarmOptions, AlarmType, CompactionOptions, DowngradeOptions};
 
 use super::membership::connect;
 use crate::{
     failure::Failed,
     files::root::Root,
-    proto::{MaintainRequest, Outcome, maintain_request::Work},
+    proto::{
+        CompactRequest, CompactResponse, MaintainRequest, Outcome, failure::Kind,
+        maintain_request::Work,
+    },
 };
 
 /// Does one piece of it; what was done before is done.
@@ -48,6 +51,48 @@ pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<O
         Err(failed) if failed.0.message.contains(is_done) => Ok(Outcome::NotNeeded),
         Err(failed) => Err(failed),
     }
+}
+
+/// Compacts the key history up to the member's current revision.
+pub(crate) async fn compact(
+    root: &Root,
+    request: &CompactRequest,
+) -> Result<CompactResponse, Failed> {
+    let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
+    let status = client.status().await.map_err(&failed)?;
+    let revision = status
+        .header()
+        .map(etcd_client::ResponseHeader::revision)
+        .ok_or_else(|| {
+            Failed::new(
+                Kind::Etcd,
+                "compaction",
+                "etcd returned a status without a revision",
+            )
+        })?;
+    // A defragmentation frees only what has been physically removed before it starts.
+    let options = CompactionOptions::new().with_physical();
+    let outcome = match client
+        .compact(revision, Some(options))
+        .await
+        .map_err(&failed)
+    {
+        Ok(_) => Outcome::Updated,
+        // `ErrGRPCCompacted` in `api/v3rpc/rpctypes/error.go`.
+        Err(failed)
+            if failed
+                .0
+                .message
+                .contains("required revision has been compacted") =>
+        {
+            Outcome::NotNeeded
+        }
+        Err(failed) => return Err(failed),
+    };
+    Ok(CompactResponse {
+        outcome: outcome.into(),
+        revision,
+    })
 }
 
 /// Takes back all alarms of one kind.

@@ -210,6 +210,15 @@ pub mod node_server {
             tonic::Response<::messages::MemberResponse>,
             tonic::Status,
         >;
+        /// Compacts the key history up to the local member's current revision, and waits until that member has removed it from
+        /// its database. Only a defragmentation then shrinks the file.
+        async fn compact(
+            &self,
+            request: tonic::Request<::messages::CompactRequest>,
+        ) -> std::result::Result<
+            tonic::Response<::messages::CompactResponse>,
+            tonic::Status,
+        >;
         /// Looks for content of the v2 API in the data of a member, which may run. Changes nothing.
         async fn find_v2_content(
             &self,
@@ -1484,6 +1493,49 @@ pub mod node_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = MaintainSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/etcd_node.v1.Node/Compact" => {
+                    #[allow(non_camel_case_types)]
+                    struct CompactSvc<T: Node>(pub Arc<T>);
+                    impl<T: Node> tonic::server::UnaryService<::messages::CompactRequest>
+                    for CompactSvc<T> {
+                        type Response = ::messages::CompactResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<::messages::CompactRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Node>::compact(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CompactSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

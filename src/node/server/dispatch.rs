@@ -336,6 +336,18 @@ impl Node for Service {
         .await
     }
 
+    async fn compact(
+        &self,
+        request: Request<wire::CompactRequest>,
+    ) -> Answer<wire::CompactResponse> {
+        let call = Call::new("Compact", &request);
+        let request = request.into_inner();
+        self.change_async(call, |root, _| async move {
+            maintenance::compact(&root, &request).await
+        })
+        .await
+    }
+
     async fn find_v2_content(
         &self,
         request: Request<wire::FindV2ContentRequest>,

@@ -4,12 +4,13 @@ use crate::{
     backup,
     imager::Built,
     proto::{
-        AddLearnerResponse, BackUpResponse, ClearJournalResponse, ControlUnitResponse,
-        CreateCertificateRequestResponse, EnsureResponse, EnterConsumerResponse,
-        ForgetConsumerResponse, InitialiseCaResponse, InstallCertificateResponse, InstallResponse,
-        MemberResponse, Outcome, PlaceCaResponse, RemoveResponse, RenewCertificateResponse,
-        RestoreDataResponse, SealCaResponse, SetDataAsideResponse, SignResponse,
-        StageSnapshotResponse, TakeOverResponse, WriteJournalResponse,
+        AddLearnerResponse, BackUpResponse, ClearJournalResponse, CompactResponse,
+        ControlUnitResponse, CreateCertificateRequestResponse, EnsureResponse,
+        EnterConsumerResponse, ForgetConsumerResponse, InitialiseCaResponse,
+        InstallCertificateResponse, InstallResponse, MemberResponse, Outcome, PlaceCaResponse,
+        RemoveResponse, RenewCertificateResponse, RestoreDataResponse, SealCaResponse,
+        SetDataAsideResponse, SignResponse, StageSnapshotResponse, TakeOverResponse,
+        WriteJournalResponse,
     },
 };
 
@@ -61,6 +62,12 @@ impl Recorded for SealCaResponse {
 impl Recorded for backup::Stream {
     fn recorded(&self) -> Option<String> {
         Some("sent a snapshot".to_owned())
+    }
+}
+
+impl Recorded for CompactResponse {
+    fn recorded(&self) -> Option<String> {
+        word(self.outcome()).map(|_| format!("compacted to revision {}", self.revision))
     }
 }
 

@@ -565,6 +565,10 @@ impl Node for Helper {
         .await
     }
 
+    async fn compact(&self, _: Request<wire::CompactRequest>) -> Answer<wire::CompactResponse> {
+        Err(Status::unimplemented("the model has no key history"))
+    }
+
     async fn find_v2_content(
         &self,
         _: Request<wire::FindV2ContentRequest>,

@@ -5,7 +5,8 @@ use lab::Release;
 use crate::{
     member::{FIRST, OWNER, SECOND, programs},
     proto::{
-        AddLearnerRequest, EtcdAlarm, EtcdFact, Outcome, control_unit_request::Verb, failure::Kind,
+        AddLearnerRequest, CompactRequest, EtcdAlarm, EtcdFact, Outcome,
+        control_unit_request::Verb, failure::Kind,
     },
     release::versions,
     station::{Station, failure, refused, until},
@@ -59,6 +60,7 @@ async fn life(name: &str, release: Release, version: &str) {
     let second = grow(&mut station).await;
     shrink(&mut station, alone.member_id, second).await;
     fill(&mut station, alone.member_id).await;
+    compact(&mut station).await;
     station.down();
 }
 
@@ -163,4 +165,30 @@ async fn fill(station: &mut Station, first: u64) {
     };
     assert_eq!(full.alarms, [alarm]);
     assert!(full.linearizable, "it answers reads: {full:?}");
+}
+
+/// Compaction works while the NOSPACE alarm is raised, and is idempotent.
+async fn compact(station: &mut Station) {
+    let read_at = |revision: i64| {
+        format!(
+            "ETCDCTL_API=3 /opt/bin/etcdctl --endpoints {} get key1 --keys-only --rev {revision} 2>&1",
+            FIRST.client_url()
+        )
+    };
+    let current = FIRST.fact(station).await.revision;
+    assert!(current > 2, "there is a history: {current}");
+    station.root(&["sh", "-c", &read_at(current - 1)]);
+
+    for expected in [Outcome::Updated, Outcome::NotNeeded] {
+        let request = CompactRequest {
+            etcd: Some(FIRST.query()),
+        };
+        let response = station.node.compact(request).await;
+        let response = response.expect("compaction succeeds").into_inner();
+        assert_eq!((response.outcome(), response.revision), (expected, current));
+    }
+
+    station.root(&["sh", "-c", &read_at(current)]);
+    let is_compacted = format!("{} | grep 'has been compacted'", read_at(current - 1));
+    station.root(&["sh", "-c", &is_compacted]);
 }
