@@ -9,9 +9,21 @@ use std::{
 use crate::root;
 
 /// Source of a crate, and the module in it whose children are in layers.
-const LAYERED: [(&str, &str); 5] = [
+const LAYERED: &[(&str, &str)] = &[
     ("src/formats", ""),
     ("src/node", ""),
+    ("src/node", "backup"),
+    ("src/node", "ensure"),
+    ("src/node", "etcd"),
+    ("src/node", "files"),
+    ("src/node", "imager"),
+    ("src/node", "observe"),
+    ("src/node", "pki"),
+    ("src/node", "pki::ca"),
+    ("src/node", "server"),
+    ("src/node", "state"),
+    ("src/node", "system"),
+    ("src/node", "system::unit"),
     ("src/planner", ""),
     ("src/planner", "etcd_cluster"),
     ("src/planner", "etcd_step_ca"),
@@ -85,15 +97,16 @@ fn read(source: &Path, directory: &Path, parent: &str, found: &mut Imports) {
         if path.is_dir() {
             read(source, &path, parent, found);
         }
-        let depth = usize::from(!parent.is_empty());
-        let is_inside = parent.is_empty() || module.first() == Some(&parent);
+        let prefix: Vec<&str> = parent.split_terminator("::").collect();
+        let depth = prefix.len();
+        let is_inside = module.starts_with(&prefix);
         let is_source = path.extension().is_some_and(|extension| extension == "rs");
         let Some(child) = module.get(depth).filter(|_| is_inside && is_source) else {
             continue;
         };
         let code = fs::read_to_string(&path).expect("a source");
         let others = imports(&code, &module).into_iter().filter(|path| {
-            (parent.is_empty() || path[0] == parent)
+            path.iter().take(depth).eq(&prefix)
                 && path.get(depth).is_some_and(|other| other != child)
         });
         let others = others.map(|path| path[depth].clone());
@@ -127,7 +140,7 @@ fn no_module_imports_what_is_made_of_it() {
         let source = root().join(source);
         let mut imports = Imports::new();
         read(&source, &source, parent, &mut imports);
-        assert!(imports.len() > 5, "{imports:?}");
+        assert!(imports.len() > 4, "{imports:?}");
         let left = circles(imports);
         assert!(
             left.is_empty(),
