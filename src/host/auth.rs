@@ -1,25 +1,32 @@
-//! Logging in: certificates, then keys, then agents, then passwords.
+//! SSH authentication: certificates, then keys, agents, passwords, and last the method `none`.
 //!
-//! Decides the order and what the error tells of each. Stops when the server hangs up, because
-//! sshd counts each refused key (`MaxAuthTries`).
+//! Stops when the server disconnects, because sshd counts each rejected key (`MaxAuthTries`).
 
-use std::{fmt::Display, path::Path, sync::Arc};
+use std::{
+    fmt::Display,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use formats::text::{decode, normalize_pem};
+use formats::text::decode;
 use russh::{
     AgentAuthError, MethodKind, MethodSet,
     client::{AuthResult, Handle, KeyboardInteractiveAuthResponse},
     keys::{
         Algorithm, Certificate, HashAlg, PrivateKey, PrivateKeyWithHashAlg, PublicKey,
         agent::{AgentIdentity, client::AgentClient},
-        decode_secret_key,
         signature::Signer as _,
         ssh_encoding::Encode as _,
         ssh_key::private::KeypairData,
     },
 };
 
-use crate::{Error, Identity, Secret, host_key::type_and_key, session::Peer};
+use crate::{
+    Error, Identity, Secret,
+    host_key::type_and_key,
+    private_key::{self, KeyError},
+    session::Peer,
+};
 
 /// Questions of a keyboard-interactive login that are answered; each round may hold several.
 const MAX_ROUNDS: usize = 4;
@@ -37,12 +44,23 @@ pub(crate) async fn login(
         tried: Vec::new(),
         accepted: MethodSet::client_supported(),
         offered: Vec::new(),
+        selected: Vec::new(),
+        was_rejected: false,
         rsa_hashes: None,
     };
     if login.all(identities).await {
         return Ok(());
     }
     let is_cut = login.handle.is_closed();
+    // Tailscale SSH needs no credentials. OpenSSH tries this first, which would add a round trip to every login.
+    if !is_cut
+        && matches!(
+            login.handle.authenticate_none(user).await,
+            Ok(AuthResult::Success)
+        )
+    {
+        return Ok(());
+    }
     let accepted = login
         .accepted
         .iter()
@@ -57,6 +75,7 @@ pub(crate) async fn login(
         },
         tried: login.tried,
         is_cut,
+        was_rejected: login.was_rejected,
     })
 }
 
@@ -67,6 +86,9 @@ struct Login<'a> {
     accepted: MethodSet,
     /// Keys that were refused bare: an agent often holds those of the files too.
     offered: Vec<PublicKey>,
+    /// Public keys that key files select from the agent.
+    selected: Vec<PublicKey>,
+    was_rejected: bool,
     rsa_hashes: Option<Vec<HashAlg>>,
 }
 
@@ -84,7 +106,10 @@ impl Login<'_> {
             match load(identity) {
                 None => {}
                 Some(Ok(key)) => loaded.push(key),
-                Some(Err(why)) => self.tried.push(why),
+                Some(Err(unusable)) => {
+                    self.tried.push(unusable.reason);
+                    self.selected.extend(unusable.public_key.map(|key| *key));
+                }
             }
         }
         for key in &loaded {
@@ -100,9 +125,14 @@ impl Login<'_> {
             }
         }
         for identity in identities {
-            if let Identity::Agent { socket } = identity
-                && self.agent(socket).await
-            {
+            let is_accepted = match identity {
+                Identity::Agent { socket } => self.agent(socket, false).await,
+                Identity::AgentSelection { socket } if !self.selected.is_empty() => {
+                    self.agent(socket, true).await
+                }
+                _ => false,
+            };
+            if is_accepted {
                 return true;
             }
         }
@@ -128,6 +158,7 @@ impl Login<'_> {
                 remaining_methods,
                 partial_success,
             }) => {
+                self.was_rejected = true;
                 // An empty list is what a lost connection looks like.
                 if !remaining_methods.is_empty() {
                     self.accepted = remaining_methods;
@@ -208,7 +239,7 @@ impl Login<'_> {
         false
     }
 
-    async fn agent(&mut self, socket: &Path) -> bool {
+    async fn agent(&mut self, socket: &Path, only_selected: bool) -> bool {
         let name = format!("agent {}", socket.display());
         let mut agent = match AgentClient::connect_uds(socket).await {
             Ok(agent) => agent,
@@ -227,7 +258,27 @@ impl Login<'_> {
         if identities.is_empty() {
             self.tried.push(format!("{name}: it holds no key"));
         }
-        identities.sort_by_key(|identity| matches!(identity, AgentIdentity::PublicKey { .. }));
+        let is_selected = |identity: &AgentIdentity| {
+            let key = match identity {
+                AgentIdentity::PublicKey { key, .. } => key.key_data(),
+                AgentIdentity::Certificate { certificate, .. } => certificate.public_key(),
+            };
+            self.selected
+                .iter()
+                .any(|selected| selected.key_data() == key)
+        };
+        identities.sort_by_key(|identity| {
+            let is_bare = matches!(identity, AgentIdentity::PublicKey { .. });
+            (!is_selected(identity), is_bare)
+        });
+        if only_selected && !identities.is_empty() {
+            identities.retain(is_selected);
+            if identities.is_empty() {
+                self.tried.push(format!(
+                    "{name}: it does not hold this key; add it with ssh-add"
+                ));
+            }
+        }
         for identity in identities {
             let algorithm = match &identity {
                 AgentIdentity::PublicKey { key, .. } => key.algorithm(),
@@ -333,82 +384,115 @@ impl Login<'_> {
     }
 }
 
-/// The key of an identity that holds one; the error is for people.
-fn load(identity: &Identity) -> Option<Result<Loaded, String>> {
-    let (name, pem, passphrase, certificate) = match identity {
-        Identity::Agent { .. } | Identity::Password(_) => return None,
+/// A configured key that cannot sign here.
+struct Unusable {
+    reason: String,
+    /// Its public half, by which an agent's key is selected.
+    public_key: Option<Box<PublicKey>>,
+}
+
+/// Loads the key of an identity; `None` for agents and passwords.
+fn load(identity: &Identity) -> Option<Result<Loaded, Unusable>> {
+    match identity {
+        Identity::Agent { .. } | Identity::AgentSelection { .. } | Identity::Password(_) => None,
+        Identity::Key {
+            pem,
+            passphrase,
+            certificate,
+        } => Some(parse(
+            "private_key",
+            pem,
+            passphrase.as_ref(),
+            certificate.as_deref(),
+        )),
         Identity::KeyFile {
             path,
             passphrase,
             certificate_file,
         } => {
-            let name = format!("key file {}", path.display());
-            let pem = match read_text(path) {
-                Ok(pem) => Secret::new(pem),
-                Err(error) => return Some(Err(format!("{name}: {error}"))),
-            };
-            let certificate = if let Some(file) = certificate_file {
-                match read_text(file) {
-                    Ok(text) => Some(text),
-                    Err(error) => {
-                        return Some(Err(format!("certificate {}: {error}", file.display())));
-                    }
-                }
-            } else {
-                // As ssh does; most keys have none.
-                let mut file = path.clone().into_os_string();
-                file.push("-cert.pub");
-                read_text(Path::new(&file)).ok()
-            };
-            (name, pem, passphrase, certificate)
+            let loaded = load_file(path, passphrase.as_ref(), certificate_file.as_deref());
+            Some(loaded.map_err(|unusable| Unusable {
+                public_key: unusable.public_key.or_else(|| {
+                    let line = read_text(&with_suffix(path, ".pub")).ok()?;
+                    PublicKey::from_openssh(&type_and_key(&line))
+                        .ok()
+                        .map(Box::new)
+                }),
+                ..unusable
+            }))
         }
-        Identity::Key {
-            pem,
-            passphrase,
-            certificate,
-        } => (
-            "key by value".to_owned(),
-            pem.clone(),
-            passphrase,
-            certificate.clone(),
+    }
+}
+
+fn load_file(
+    path: &Path,
+    passphrase: Option<&Secret>,
+    certificate_file: Option<&Path>,
+) -> Result<Loaded, Unusable> {
+    let name = format!("key file {}", path.display());
+    let unreadable = |name: &str, error: std::io::Error| Unusable {
+        reason: format!("{name}: {error}"),
+        public_key: None,
+    };
+    let pem = Secret::new(read_text(path).map_err(|error| unreadable(&name, error))?);
+    let certificate = match certificate_file {
+        Some(file) => Some(
+            read_text(file)
+                .map_err(|error| unreadable(&format!("certificate {}", file.display()), error))?,
         ),
+        // OpenSSH's convention; most keys have none.
+        None => read_text(&with_suffix(path, "-cert.pub")).ok(),
     };
-    let passphrase = passphrase.as_ref().map(Secret::expose);
-    let pem = Secret::new(normalize_pem(pem.expose()));
-    let key = match decode_secret_key(pem.expose(), passphrase) {
-        Ok(key) => Arc::new(key),
-        Err(error) => {
-            return Some(Err(format!(
-                "{name}: {}",
-                key_error(&error, pem.expose(), passphrase.is_some())
-            )));
+    parse(&name, &pem, passphrase, certificate.as_deref())
+}
+
+fn parse(
+    name: &str,
+    pem: &Secret,
+    passphrase: Option<&Secret>,
+    certificate: Option<&str>,
+) -> Result<Loaded, Unusable> {
+    let unusable = |reason: &str, public_key| Unusable {
+        reason: format!("{name}: {reason}"),
+        public_key,
+    };
+    let key = private_key::decode(pem.expose(), passphrase.map(Secret::expose));
+    let key = key.map_err(|error| {
+        let reason = error.to_string();
+        match error {
+            KeyError::Public(key) => unusable(&reason, Some(key)),
+            KeyError::Encrypted(key) => unusable(&reason, key),
+            _ => unusable(&reason, None),
         }
-    };
-    let certificate = certificate.map(|text| Certificate::from_openssh(&type_and_key(&text)));
-    let Ok(certificate) = certificate.transpose() else {
-        return Some(Err(format!("{name}: its certificate cannot be read")));
-    };
-    Some(Ok(Loaded {
-        name,
-        key,
-        certificate,
-    }))
+    })?;
+    if matches!(
+        key.algorithm(),
+        Algorithm::SkEd25519 | Algorithm::SkEcdsaSha2NistP256
+    ) {
+        let public_key = Some(Box::new(key.public_key().clone()));
+        return Err(unusable(
+            "a hardware key works only through an agent",
+            public_key,
+        ));
+    }
+    let certificate = certificate.map(|text| Certificate::from_openssh(&type_and_key(text)));
+    Ok(Loaded {
+        name: name.to_owned(),
+        key: Arc::new(key),
+        certificate: certificate
+            .transpose()
+            .map_err(|_| unusable("its certificate cannot be read", None))?,
+    })
+}
+
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
 }
 
 fn read_text(path: &Path) -> std::io::Result<String> {
     std::fs::read(path).map(decode)
-}
-
-fn key_error(error: &russh::keys::Error, pem: &str, has_passphrase: bool) -> &'static str {
-    match error {
-        // russh knows only this cipher of OpenSSL's traditional format.
-        _ if pem.contains("DEK-Info:") && !pem.contains("DEK-Info: AES-128-CBC") => {
-            "its legacy PEM encryption is not supported; convert it with `ssh-keygen -p -f FILE`, or use an agent"
-        }
-        russh::keys::Error::KeyIsEncrypted => "it needs a passphrase and none is configured",
-        _ if has_passphrase => "it cannot be read; the passphrase may be wrong",
-        _ => "it cannot be read as a private key",
-    }
 }
 
 /// Signs with a key of ours where the server wants a certificate.

@@ -91,6 +91,20 @@ pub enum Error {
         accepted: Vec<&'static str>,
         /// The connection broke meanwhile, so some were perhaps not tried.
         is_cut: bool,
+        /// The server rejected a usable credential, so the cause may be on the host.
+        was_rejected: bool,
+    },
+    /// The proxy command did not lead to an SSH server.
+    #[error("the proxy command for {host} failed: {reason}{}", quoted(.output))]
+    Proxy {
+        /// The host.
+        host: String,
+        /// How it failed.
+        reason: String,
+        /// The end of its standard error, printable and redacted.
+        output: String,
+        /// The command cannot run at all, whatever the state of the host.
+        is_misconfigured: bool,
     },
     /// The way through a bastion.
     #[error("the bastion {bastion} on the way to {host} could not be used")]
@@ -208,6 +222,20 @@ pub enum HostKeyError {
         /// The public key that it shows.
         key: String,
     },
+    /// It is not the key that was pinned on first use.
+    #[error(
+        "the host key of {host} has changed since it was pinned: it presents {kind} {fingerprint}, but the state has {pinned}"
+    )]
+    ChangedSinceFirstUse {
+        /// As in known hosts.
+        host: String,
+        /// Type of the key.
+        kind: String,
+        /// Of the key that it presents.
+        fingerprint: String,
+        /// Fingerprint of the pinned key.
+        pinned: String,
+    },
     /// The key is marked as revoked.
     #[error("the host key of {host} is revoked: {kind} {fingerprint} ({place})")]
     Revoked {
@@ -236,6 +264,8 @@ impl HostKeyError {
     pub fn is_change(&self) -> bool {
         match self {
             Self::Unknown { others, .. } => !others.is_empty(),
+            // A refresh cannot see whether `machine` changes, so the plan reports this one.
+            Self::ChangedSinceFirstUse { .. } => false,
             Self::Changed { .. }
             | Self::NotPinned { .. }
             | Self::Revoked { .. }
@@ -267,7 +297,7 @@ impl HostKeyError {
                     format!(" Keys of other types are known ({}).", others.join("; "))
                 };
                 format!(
-                    "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (what `ssh-keyscan` shows comes over the same network and proves nothing by itself); if they are equal, add this line to {place}: {line}{others}",
+                    "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (what `ssh-keyscan` shows comes over the same network and proves nothing by itself); if they are equal, add this line to {place}: {line}{others}\nFor machines that this configuration creates, set host_key on the node, or trust_on_first_use = true in the ssh block",
                     key_file(line),
                 )
             }
@@ -278,6 +308,9 @@ impl HostKeyError {
             Self::NotPinned { key, .. } => format!(
                 "compare the fingerprint on the host's console; if it is right, set host_key = \"{key}\""
             ),
+            Self::ChangedSinceFirstUse { .. } => {
+                "if the machine was replaced, set `machine` on its node to a new value, which pins the new key. If only its key was rotated, verify the fingerprint on the console and set `host_key`. Otherwise another machine answers at this address: do not apply until you know why".to_owned()
+            }
             Self::Revoked { place, .. } => format!(
                 "give the host a new key; {place} says that this one must not be used again"
             ),
@@ -318,6 +351,9 @@ impl Error {
                     | russh::Error::ConnectionTimeout
                     | russh::Error::KeepaliveTimeout
             ),
+            Self::Proxy {
+                is_misconfigured, ..
+            } => !is_misconfigured,
             Self::Bastion { source, .. } => source.is_transient(),
             Self::Start { refusal, .. } => refusal.is_transient(),
             Self::Stopped { .. }
@@ -340,8 +376,29 @@ impl Error {
             | Self::Handshake { .. }
             | Self::Forward { .. }
             | Self::Cut { .. } => true,
+            Self::Proxy {
+                is_misconfigured, ..
+            } => !is_misconfigured,
             Self::Bastion { source, .. } => source.is_unreachable(),
             _ => false,
+        }
+    }
+
+    /// Whether a machine that is still booting fails like this: it is unreachable, or its users, their keys and their
+    /// sudo rules are not in place yet.
+    pub fn may_be_booting(&self) -> bool {
+        match self {
+            Self::Login {
+                was_rejected,
+                is_cut,
+                ..
+            } => *was_rejected || *is_cut,
+            Self::Start { refusal, .. } => matches!(
+                refusal,
+                Refusal::Booting | Refusal::SudoNotAllowed | Refusal::Killed | Refusal::Silent
+            ),
+            Self::Bastion { source, .. } => source.may_be_booting(),
+            _ => self.is_unreachable(),
         }
     }
 
@@ -408,8 +465,11 @@ impl Error {
                     ""
                 };
                 format!(
-                    "put the public key into ~{user}/.ssh/authorized_keys on {host}, or configure the identity that is there.{accepted}{cut}"
+                    "put the public key into ~{user}/.ssh/authorized_keys on {host}, or configure the identity that is there.{accepted}{cut} If this configuration creates the machine, set `machine` on its node, so that the apply waits for the login."
                 )
+            }
+            Self::Proxy { .. } => {
+                "run the proxy command by hand; it must connect its standard input and output to the SSH server without prompting. If it is slow to start, raise connect_timeout.".to_owned()
             }
             Self::Bastion { source, .. } => source.hint(),
             Self::Forward { bastion, host, port, .. } => format!(

@@ -70,6 +70,13 @@ impl HostKey {
         }
     }
 
+    pub(crate) fn fingerprint(&self) -> String {
+        match self {
+            Self::Key(key) => fingerprint(key),
+            Self::Fingerprint(text) => text.clone(),
+        }
+    }
+
     pub(crate) fn algorithm(&self) -> Option<Algorithm> {
         match self {
             Self::Key(key) => Some(key.algorithm()),

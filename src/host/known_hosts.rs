@@ -213,10 +213,7 @@ impl KnownKeys {
         if let Some(place) = self.revoked(&authority).or_else(|| self.revoked(&bare)) {
             return Verdict::Revoked { place };
         }
-        let is_trusted = self.entries.iter().any(|entry| {
-            entry.marker == Marker::CertAuthority && entry.key.key_data() == authority.key_data()
-        });
-        if !is_trusted {
+        if !self.trusts_signer(certificate) {
             return self.check(&bare);
         }
         let bad = |why: &str| Verdict::BadCertificate {
@@ -245,6 +242,13 @@ impl KnownKeys {
                 why: text::shown(&format!("it is for {}", principals.join(", "))),
             }
         }
+    }
+
+    pub(crate) fn trusts_signer(&self, certificate: &Certificate) -> bool {
+        self.entries.iter().any(|entry| {
+            entry.marker == Marker::CertAuthority
+                && entry.key.key_data() == certificate.signature_key()
+        })
     }
 
     fn revoked(&self, key: &PublicKey) -> Option<Place> {

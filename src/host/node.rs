@@ -399,14 +399,52 @@ pub fn failure(status: &Status) -> Option<Failure> {
 
 /// Why a call to the helper on a host failed.
 #[derive(Debug, thiserror::Error)]
-#[error("{call} on {host}: {kind}")]
+#[error("{} on {host} failed: {kind}", activity(.call))]
 pub struct NodeError {
     /// The host.
     pub host: String,
-    /// Name of the call.
+    /// Name of the RPC, for logs. Messages describe the activity instead.
     pub call: &'static str,
     /// Why.
     pub kind: NodeErrorKind,
+}
+
+/// What an RPC does, in terms that a user knows.
+fn activity(call: &str) -> &'static str {
+    match call {
+        "Observe" => "reading the current state",
+        "Lock" => "acquiring the lock",
+        "Unlock" => "releasing the lock",
+        "Ensure" => "writing files and units",
+        "Install" => "installing binaries",
+        "ControlUnit" => "controlling a systemd unit",
+        "Remove" => "removing the resource",
+        "CreateCertificateRequest" => "creating a certificate request",
+        "InstallCertificate" => "installing a certificate",
+        "RenewCertificate" => "renewing a certificate",
+        "InitialiseCa" => "initializing the CA",
+        "Sign" => "signing a certificate",
+        "OfferKey" | "SealCa" | "PlaceCa" => "copying the CA to a standby",
+        "EnterConsumer" | "ForgetConsumer" => "updating the CA's list of clusters",
+        "WriteJournal" | "ClearJournal" => "updating the creation journal",
+        "AddLearner" => "adding a learner",
+        "PromoteLearner" => "promoting a learner",
+        "RemoveMember" => "removing a member",
+        "MoveLeader" => "transferring leadership",
+        "UpdateMember" => "updating a peer URL",
+        "Maintain" => "running etcd maintenance",
+        "FindV2Content" => "checking for etcd v2 data",
+        "SetDataAside" => "moving the data directory aside",
+        "TakeOver" => "adopting the member",
+        "RetireJob" => "disabling the previous tool's job",
+        "ReadSnapshot" | "KeepSnapshot" => "taking a snapshot",
+        "BackUp" => "taking a backup",
+        "StageSnapshot" => "staging the snapshot",
+        "RestoreData" => "restoring the data",
+        "ProbeEngine" => "checking the container engine",
+        "BuildImage" => "building the image",
+        _ => "an operation",
+    }
 }
 
 /// Kinds of failures of a call.

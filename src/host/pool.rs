@@ -45,6 +45,7 @@ pub struct Pool(Arc<dyn Connect>);
 /// What a pool does. Behind a trait object for the same reason as [`Carrier`](crate::carrier::Carrier).
 trait Connect: Send + Sync {
     fn node<'a>(&'a self, target: &'a Target) -> BoxFuture<'a, Result<Node, Error>>;
+    fn forget_failure(&self, target: &Target) -> BoxFuture<'_, ()>;
     fn stop(&self);
     fn close(&self) -> BoxFuture<'_, ()>;
 }
@@ -116,6 +117,12 @@ impl Pool {
         self.0.node(target).await
     }
 
+    /// Like [`Pool::node`], but a host that timed out recently gets the full connect timeout again.
+    pub async fn retry(&self, target: &Target) -> Result<Node, Error> {
+        self.0.forget_failure(target).await;
+        self.0.node(target).await
+    }
+
     /// Ends what is connecting and refuses new connections. Calls under way are not disturbed.
     pub fn stop(&self) {
         self.0.stop();
@@ -158,6 +165,11 @@ impl Connect for Connections {
                 }
             }
         })
+    }
+
+    fn forget_failure(&self, target: &Target) -> BoxFuture<'_, ()> {
+        let slot = self.slot(target);
+        Box::pin(async move { slot.lock().await.failed = None })
     }
 
     fn stop(&self) {

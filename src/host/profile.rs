@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use crate::{HostKey, Secret};
+use crate::{FirstUse, HostKey, Secret};
 
 /// A host and how to reach it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -25,11 +25,14 @@ impl Target {
         self.user.as_deref().unwrap_or(&self.profile.user)
     }
 
-    /// The same host, given up when it has not answered within `limit`.
+    /// The same host with a connect timeout of at most `limit`. A proxy command keeps its timeout, because the
+    /// tunnels of cloud providers take seconds to open.
     #[must_use]
     pub fn answering_within(&self, limit: Duration) -> Self {
         let mut profile = (*self.profile).clone();
-        profile.timing.connect = profile.timing.connect.min(limit);
+        if profile.proxy_command.is_none() {
+            profile.timing.connect = profile.timing.connect.min(limit);
+        }
         Self {
             profile: Arc::new(profile),
             ..self.clone()
@@ -46,8 +49,14 @@ pub struct Profile {
     pub identities: Vec<Identity>,
     /// Where host keys are looked up; all are read, a revocation in any of them counts.
     pub known_hosts: Vec<KnownHosts>,
-    /// The host through which all others are reached.
+    /// Replaces host and port in lookups in `known_hosts`.
+    pub host_key_alias: Option<String>,
+    /// If set, a host that `known_hosts` does not list is trusted, and its key is pinned here.
+    pub first_use: Option<FirstUse>,
+    /// The last jump host before the target.
     pub bastion: Option<Bastion>,
+    /// Shell command that connects to the first hop, with the tokens `%h`, `%p` and `%r`.
+    pub proxy_command: Option<String>,
     /// Password for sudo; without it sudo must not ask for one.
     pub sudo_password: Option<Secret>,
     /// Deadlines.
@@ -61,7 +70,10 @@ impl Profile {
             user: user.into(),
             identities: Vec::new(),
             known_hosts: Vec::new(),
+            host_key_alias: None,
+            first_use: None,
             bastion: None,
+            proxy_command: None,
             sudo_password: None,
             timing: Timing::default(),
         }
@@ -91,6 +103,12 @@ pub enum Identity {
     },
     /// All keys and certificates of an agent.
     Agent {
+        /// Socket of the agent, as in `SSH_AUTH_SOCK`.
+        socket: PathBuf,
+    },
+    /// Only those keys of an agent that a key file selects: a public key, a private key whose passphrase is not
+    /// configured, or a hardware key.
+    AgentSelection {
         /// Socket of the agent, as in `SSH_AUTH_SOCK`.
         socket: PathBuf,
     },
@@ -125,6 +143,8 @@ pub struct Bastion {
     pub identities: Vec<Identity>,
     /// As in [`Profile::known_hosts`].
     pub known_hosts: Vec<KnownHosts>,
+    /// As in [`Profile::host_key_alias`].
+    pub host_key_alias: Option<String>,
     /// As in [`Target::host_key`].
     pub host_key: Option<HostKey>,
     /// The bastion before this one.

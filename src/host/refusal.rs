@@ -37,6 +37,8 @@ pub enum Refusal {
     NoShell,
     /// The image disables this login and names another user, as cloud-init does for root.
     LoginDisabled,
+    /// `pam_nologin` blocks logins while the host boots or shuts down.
+    Booting,
     /// The login shell does not understand the command line.
     StrangeShell,
     /// The server refuses to run commands.
@@ -89,6 +91,9 @@ impl Refusal {
         let text = text.to_ascii_lowercase();
         let has = |needles: &[&str]| needles.iter().any(|needle| text.contains(needle));
         let is_root = user == "root";
+        if has(&["system is booting up", "system is going down"]) {
+            return Self::Booting;
+        }
         if has(&["etcd-node-fail-tool"]) {
             return Self::ToolMissing;
         }
@@ -215,7 +220,7 @@ impl Refusal {
 
     /// Whether trying again soon can help by itself.
     pub(crate) fn is_transient(self) -> bool {
-        matches!(self, Self::Killed | Self::Corrupt)
+        matches!(self, Self::Killed | Self::Corrupt | Self::Booting)
     }
 
     /// Whether a helper that was damaged in the cache could look so.
@@ -260,6 +265,7 @@ impl Refusal {
                     "set user to an account on {host} that may use sudo, instead of {user}."
                 ),
             },
+            Self::Booting => format!("try again when {host} has finished booting."),
             Self::SudoPasswordNeeded => format!(
                 "set sudo_password, or let {user} use sudo without one: put \"{user} ALL=(root) NOPASSWD: ALL\" into /etc/sudoers.d/ on {host}."
             ),
@@ -337,6 +343,7 @@ impl fmt::Display for Refusal {
             Self::WrongArchitecture => "it is for another architecture",
             Self::NoShell => "the login has no shell that runs commands",
             Self::LoginDisabled => "the host does not allow logins as this user",
+            Self::Booting => "the host is booting or shutting down",
             Self::StrangeShell => "the login shell does not understand the command",
             Self::ExecRefused => "the SSH server refuses to run commands",
             Self::Killed => "it was killed",

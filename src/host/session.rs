@@ -1,4 +1,4 @@
-//! One SSH connection: TCP or through a bastion, key exchange, host key, login.
+//! One SSH connection: over TCP, a proxy command or a jump host; key exchange, host key, login.
 //!
 //! The host key is always checked. What runs over the connection is the launcher's.
 
@@ -14,17 +14,18 @@ use russh::{
     Channel, Preferred, cipher,
     client::{self, ChannelOpenHandle, Handle, Msg},
     kex,
-    keys::{Algorithm, EcdsaCurve, HashAlg, PublicKeyOrCertificate},
+    keys::{Algorithm, EcdsaCurve, HashAlg, PublicKey, PublicKeyOrCertificate},
 };
 use tokio::{net::TcpStream, time::timeout};
 use tracing::debug;
 
 use crate::{
-    Error, HostKey, Identity, Target, Timing, auth,
+    Error, FirstUse, HostKey, Identity, Target, Timing, auth,
     error::HostKeyError,
     host_key,
     known_hosts::{self, KnownKeys, Verdict},
     profile::{self, Bastion},
+    proxy_command::ProxyProcess,
     resolve::Resolver,
     text,
 };
@@ -77,6 +78,7 @@ pub(crate) struct Session {
     pub(crate) handle: Handle<Peer>,
     /// Kept open for as long as this one: this one runs through it.
     _through: Option<Box<Self>>,
+    _proxy: Option<ProxyProcess>,
 }
 
 /// One host on the way, the last included.
@@ -87,8 +89,15 @@ struct Hop<'a> {
     identities: &'a [Identity],
     known_hosts: &'a [profile::KnownHosts],
     host_key: Option<&'a HostKey>,
+    host_key_alias: Option<&'a str>,
+    first_use: Option<&'a FirstUse>,
+    /// Used only by the first hop.
+    proxy_command: Option<&'a str>,
     timing: &'a Timing,
 }
+
+/// The verdict on the host key of a handshake. An accepted key is returned unless a certificate vouched for it.
+type KeyCheck = Result<Option<PublicKey>, HostKeyError>;
 
 impl Session {
     /// Connects to the target, through its bastions.
@@ -101,6 +110,9 @@ impl Session {
             identities: &profile.identities,
             known_hosts: &profile.known_hosts,
             host_key: target.host_key.as_ref(),
+            host_key_alias: profile.host_key_alias.as_deref(),
+            first_use: profile.first_use.as_ref(),
+            proxy_command: profile.proxy_command.as_deref(),
             timing: &profile.timing,
         };
         open(hop, profile.bastion.as_ref(), resolver).await
@@ -129,6 +141,9 @@ fn open<'a>(
                     identities: &bastion.identities,
                     known_hosts: &bastion.known_hosts,
                     host_key: bastion.host_key.as_ref(),
+                    host_key_alias: bastion.host_key_alias.as_deref(),
+                    first_use: None,
+                    proxy_command: hop.proxy_command,
                     timing: hop.timing,
                 };
                 let session = open(outer, bastion.bastion.as_deref(), resolver)
@@ -157,23 +172,37 @@ impl Hop<'_> {
         through: Option<(Box<Session>, &str)>,
         resolver: &Resolver,
     ) -> Result<Session, Error> {
-        let known = KnownKeys::read(self.known_hosts, self.host, self.port)?;
+        let (name, port) = self.known_as();
+        let known = KnownKeys::read(self.known_hosts, name, port)?;
         let mut algorithms = self.algorithms(&known);
         let mut first_mismatch = None;
         loop {
-            let attempt = self.exchange(through.as_ref(), resolver, &known, &algorithms);
-            let shaken = timeout(self.timing.connect, attempt)
+            let mut proxy = None;
+            let attempt =
+                self.exchange(through.as_ref(), &mut proxy, resolver, &known, &algorithms);
+            let mut shaken = timeout(self.timing.connect, attempt)
                 .await
                 .unwrap_or_else(|_| Err(self.timeout(self.timing.connect, "connecting")));
+            if let Err(error) = &mut shaken
+                && let Some(proxy) = proxy.take()
+            {
+                *error = proxy.explain(error.clone()).await;
+            }
             match shaken {
-                Ok(mut handle) => {
+                Ok((mut handle, key)) => {
                     let login = auth::login(&mut handle, self.host, self.user, self.identities);
                     timeout(self.timing.login, login)
                         .await
                         .unwrap_or_else(|_| Err(self.timeout(self.timing.login, "logging in")))?;
+                    // Not before the login: cloud-init replaces the image's host keys before it authorizes ours.
+                    if let Some((first_use, key)) = self.first_use.zip(key) {
+                        let name = known_hosts::name(name, port);
+                        first_use.learn(&name, &key).map_err(Arc::new)?;
+                    }
                     return Ok(Session {
                         handle,
                         _through: through.map(|(session, _)| session),
+                        _proxy: proxy,
                     });
                 }
                 // A pinned fingerprint does not say of which type its key is: ask for all.
@@ -195,24 +224,40 @@ impl Hop<'_> {
         }
     }
 
+    /// Host and port under which `known_hosts` lists this hop. OpenSSH appends no port to an alias.
+    fn known_as(&self) -> (&str, u16) {
+        self.host_key_alias
+            .map_or((self.host, self.port), |alias| (alias, 22))
+    }
+
+    /// Connects and exchanges keys. A proxy command is left in `proxy`, so that it outlives a timeout.
     async fn exchange(
         &self,
         through: Option<&(Box<Session>, &str)>,
+        proxy: &mut Option<ProxyProcess>,
         resolver: &Resolver,
         known: &KnownKeys,
         algorithms: &[Algorithm],
-    ) -> Result<Handle<Peer>, Error> {
+    ) -> Result<(Handle<Peer>, Option<PublicKey>), Error> {
+        let (name, port) = self.known_as();
         let verdict = Arc::new(Mutex::new(None));
         let peer = Peer {
-            host: self.host.to_owned(),
-            name: known_hosts::name(self.host, self.port),
+            host: name.to_owned(),
+            name: known_hosts::name(name, port),
+            first_use: self.first_use.cloned(),
             pinned: self.host_key.cloned(),
             known: known.clone(),
             verdict: Arc::clone(&verdict),
         };
         let config = Arc::new(self.config(known, algorithms));
-        let shaken = match through {
-            None => {
+        let shaken = match (through, self.proxy_command) {
+            (None, Some(command)) => {
+                let (process, stream) =
+                    ProxyProcess::spawn(command, self.host, self.port, self.user)?;
+                *proxy = Some(process);
+                client::connect_stream(config, stream, peer).await
+            }
+            (None, None) => {
                 let addresses =
                     resolver
                         .addresses(self.host, self.port)
@@ -230,7 +275,7 @@ impl Hop<'_> {
                     .map_err(|error| self.connect_error(error))?;
                 client::connect_stream(config, stream, peer).await
             }
-            Some((session, bastion)) => {
+            (Some((session, bastion)), _) => {
                 let channel = session
                     .handle
                     .channel_open_direct_tcpip(self.host, self.port.into(), "127.0.0.1", 0)
@@ -244,20 +289,19 @@ impl Hop<'_> {
                 client::connect_stream(config, channel.into_stream(), peer).await
             }
         };
-        shaken.map_err(|error| {
-            let verdict = verdict
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .take();
-            match verdict {
-                Some(verdict) => Error::HostKey(Arc::new(verdict)),
-                None => Error::Handshake {
-                    host: self.host.to_owned(),
-                    port: self.port,
-                    source: Arc::new(error),
-                },
-            }
-        })
+        let verdict = verdict
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take();
+        match (shaken, verdict) {
+            (_, Some(Err(rejection))) => Err(Error::HostKey(Arc::new(rejection))),
+            (Ok(handle), verdict) => Ok((handle, verdict.and_then(Result::ok).flatten())),
+            (Err(error), _) => Err(Error::Handshake {
+                host: self.host.to_owned(),
+                port: self.port,
+                source: Arc::new(error),
+            }),
+        }
     }
 
     fn config(&self, known: &KnownKeys, algorithms: &[Algorithm]) -> client::Config {
@@ -287,7 +331,8 @@ impl Hop<'_> {
 
     /// Those of known keys first, then the others.
     fn algorithms(&self, known: &KnownKeys) -> Vec<Algorithm> {
-        let preferred = match self.host_key {
+        let first_used = self.first_use.and_then(FirstUse::key);
+        let preferred = match self.host_key.or(first_used.as_ref()) {
             Some(pinned) => pinned.algorithm().into_iter().collect(),
             None => known.algorithms(),
         };
@@ -384,10 +429,18 @@ pub(crate) struct Peer {
     name: String,
     pinned: Option<HostKey>,
     known: KnownKeys,
-    verdict: Arc<Mutex<Option<HostKeyError>>>,
+    first_use: Option<FirstUse>,
+    verdict: Arc<Mutex<Option<KeyCheck>>>,
 }
 
 impl Peer {
+    /// Whether the host presents a certificate of an authority that `known_hosts` trusts.
+    fn is_certified(&self, shown: &PublicKeyOrCertificate) -> bool {
+        shown
+            .certificate()
+            .is_some_and(|certificate| self.known.trusts_signer(certificate))
+    }
+
     /// Why the key cannot be trusted; none if it can.
     fn judge(&self, shown: &PublicKeyOrCertificate) -> Option<HostKeyError> {
         let key = shown.public_key();
@@ -417,6 +470,17 @@ impl Peer {
                 self.known.check_certificate(certificate, &self.host, now)
             }
         };
+        if let Some(first_use) = &self.first_use {
+            let is_pinned = first_use.key().is_some();
+            match &verdict {
+                // An authority may rotate the keys that it certifies.
+                Verdict::Known if self.is_certified(shown) => {}
+                Verdict::Revoked { .. } | Verdict::BadCertificate { .. } => {}
+                _ if is_pinned => return first_use.verify(&host, &key).err(),
+                Verdict::Unknown { others } if others.is_empty() => return None,
+                _ => {}
+            }
+        }
         let line = format!("{host} {}", host_key::line(&key));
         match verdict {
             Verdict::Known => None,
@@ -459,7 +523,9 @@ impl client::Handler for Peer {
     ) -> Result<bool, russh::Error> {
         let judged = self.judge(shown);
         let is_good = judged.is_none();
-        *self.verdict.lock().unwrap_or_else(PoisonError::into_inner) = judged;
+        let key = (!self.is_certified(shown)).then(|| shown.public_key());
+        *self.verdict.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(judged.map_or(Ok(key), Err));
         Ok(is_good)
     }
 

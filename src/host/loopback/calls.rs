@@ -54,7 +54,7 @@ async fn a_failure_is_typed_and_says_what_to_do() {
     assert_eq!(failure.kind(), proto::failure::Kind::Locked);
     assert_eq!(
         error.to_string(),
-        "Unlock on 127.0.0.1: the lock is held (etcd_cluster/k8s)"
+        "releasing the lock on 127.0.0.1 failed: the lock is held (etcd_cluster/k8s)"
     );
     assert_eq!(error.hint(), "wait for somebody to finish.");
     assert!(error.is_transient() && !error.is_lost());

@@ -203,6 +203,7 @@ fn bastion(sshd: &Sshd) -> Bastion {
         user: profile.user,
         identities: profile.identities,
         known_hosts: profile.known_hosts,
+        host_key_alias: None,
         host_key: None,
         bastion: None,
     }

@@ -5,9 +5,12 @@
 //! matter of `tests/lab_hosts.rs`.
 
 mod calls;
+mod first_use;
 mod host_keys;
 mod logins;
+mod private_keys;
 mod proxy;
+mod proxy_commands;
 mod sshd;
 mod starts;
 

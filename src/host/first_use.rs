@@ -1,0 +1,92 @@
+//! Trust on first use: the host key of a machine, once the first login has pinned it.
+
+use std::{
+    hash::{Hash, Hasher},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use crate::{HostKey, HostKeyError};
+
+/// The pinned host key of one machine. Clones share it, and are equal only to each other.
+#[derive(Clone, Debug, Default)]
+pub struct FirstUse(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// More than one if resources disagree. No host matches them all, so none is trusted.
+    keys: Vec<HostKey>,
+    mismatch: Option<HostKeyError>,
+}
+
+impl FirstUse {
+    /// Requires the host to present `key` from now on.
+    pub fn pin(&self, key: HostKey) {
+        let mut state = self.state();
+        if !state.keys.contains(&key) {
+            state.keys.push(key);
+        }
+    }
+
+    /// The pinned key; `None` before the first login.
+    pub fn key(&self) -> Option<HostKey> {
+        self.state().keys.first().cloned()
+    }
+
+    /// The error of the last handshake, if the host presented another key in it.
+    pub fn mismatch(&self) -> Option<HostKeyError> {
+        self.state().mismatch.clone()
+    }
+
+    /// Compares `presented` with the pinned keys. Succeeds if there are none.
+    pub(crate) fn verify(
+        &self,
+        host: &str,
+        presented: &russh::keys::PublicKey,
+    ) -> Result<(), HostKeyError> {
+        let mut state = self.state();
+        let other = state.keys.iter().find(|key| !key.matches(presented));
+        let mismatch = other.map(|pinned| HostKeyError::ChangedSinceFirstUse {
+            host: host.to_owned(),
+            kind: presented.algorithm().to_string(),
+            fingerprint: crate::host_key::fingerprint(presented),
+            pinned: pinned.fingerprint(),
+        });
+        state.mismatch.clone_from(&mismatch);
+        mismatch.map_or(Ok(()), Err)
+    }
+
+    /// Pins the key of a host that accepted the login, unless a concurrent login has pinned another one.
+    pub(crate) fn learn(
+        &self,
+        host: &str,
+        presented: &russh::keys::PublicKey,
+    ) -> Result<(), HostKeyError> {
+        {
+            let mut state = self.state();
+            if state.keys.is_empty() {
+                let fingerprint = crate::host_key::fingerprint(presented);
+                tracing::info!(host, fingerprint, "pinned the host key on first use");
+                state.keys.push(HostKey::Key(Box::new(presented.clone())));
+            }
+        }
+        self.verify(host, presented)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PartialEq for FirstUse {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for FirstUse {}
+
+impl Hash for FirstUse {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        Arc::as_ptr(&self.0).hash(state);
+    }
+}
