@@ -1,17 +1,17 @@
 //! What a configured provider has: ways to log in, a pool of connections, archives.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     sync::{Arc, Mutex},
 };
 
-use host::{Pool, Profile, Target};
+use host::{Pool, Target};
 use planner::{archives::Archives, node::NodeConfig};
 use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::sync::watch;
 
 use crate::{
-    common::held, download::Downloads, in_state::InState, services::Services,
+    common::held, download::Downloads, in_state::InState, services::Services, ssh::Logins,
     talos_artifact::Places,
 };
 
@@ -23,8 +23,9 @@ pub(crate) struct Context {
     /// What these must be.
     pub(crate) archives: Archives,
     pub(crate) services: Services,
-    pub(crate) default_profile: Arc<Profile>,
-    pub(crate) profiles: BTreeMap<String, Arc<Profile>>,
+    pub(crate) logins: Logins,
+    /// False for the simulation's model hosts, which do not boot.
+    pub(crate) waits_for_boot: bool,
     /// Names this run, for locks and logs on the hosts.
     pub(crate) operator: String,
     /// The user and the directory, for journals there: what comes from the same place again may be the
@@ -105,40 +106,7 @@ pub(crate) struct BadTarget {
 impl Context {
     /// How to reach a node.
     pub(crate) fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
-        let bad = |member, why: String| BadTarget { member, why };
-        let profile = match &node.ssh_profile {
-            None => Arc::clone(&self.default_profile),
-            Some(name) => self.profiles.get(name).map(Arc::clone).ok_or_else(|| {
-                let known: Vec<&str> = self.profiles.keys().map(String::as_str).collect();
-                let known = if known.is_empty() {
-                    "none".to_owned()
-                } else {
-                    known.join(", ")
-                };
-                bad(
-                    "ssh_profile",
-                    format!("The provider has no ssh_profile named \"{name}\" (it has: {known})."),
-                )
-            })?,
-        };
-        let port = node.port.unwrap_or(22);
-        let port = u16::try_from(port)
-            .ok()
-            .filter(|port| *port > 0)
-            .ok_or_else(|| bad("port", format!("{port} is not a port (1 to 65535).")))?;
-        let host_key = node
-            .host_key
-            .as_deref()
-            .map(str::parse)
-            .transpose()
-            .map_err(|error: host::ParseHostKeyError| bad("host_key", format!("It is {error}.")))?;
-        Ok(Target {
-            host: node.host.clone(),
-            port,
-            user: node.user.clone(),
-            host_key,
-            profile,
-        })
+        self.logins.target(node)
     }
 }
 

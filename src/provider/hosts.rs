@@ -1,7 +1,7 @@
 //! The hosts of one resource: targets, calls, facts side by side.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
@@ -51,6 +51,8 @@ fn limit(call: &str) -> Duration {
 pub(crate) struct Hosts {
     context: Arc<Context>,
     targets: BTreeMap<NodeKey, Target>,
+    /// Nodes with `machine`, whose hosts may have been created seconds ago.
+    managed: BTreeSet<NodeKey>,
     /// Since when each host fails in a way that may pass.
     failing: Mutex<BTreeMap<NodeKey, Instant>>,
 }
@@ -62,11 +64,14 @@ impl Hosts {
         nodes: &BTreeMap<String, NodeConfig>,
     ) -> Result<Self, Diagnostics> {
         let mut diagnostics = Diagnostics::new();
-        let mut targets = BTreeMap::new();
+        let (mut targets, mut managed) = (BTreeMap::new(), BTreeSet::new());
         for (key, config) in nodes {
             let Ok(parsed) = NodeKey::parse(key) else {
                 continue;
             };
+            if config.machine.is_some() {
+                managed.insert(parsed.clone());
+            }
             match context.target(config) {
                 Ok(target) => {
                     targets.insert(parsed, target);
@@ -86,6 +91,7 @@ impl Hosts {
         Ok(Self {
             context: Arc::clone(context),
             targets,
+            managed,
             failing: Mutex::default(),
         })
     }
@@ -96,6 +102,13 @@ impl Hosts {
         for (_, target) in spared {
             *target = target.answering_within(SPARED);
         }
+    }
+
+    /// Whether a plan must tolerate this error because the apply waits for the host. Core plans again right after it has
+    /// created a machine, and does not tell that plan from the first one.
+    pub(crate) fn may_be_booting(&self, error: &HostError) -> bool {
+        error.is_unreachable()
+            || matches!(error, HostError::Connect { key, source } if self.managed.contains(key) && source.may_be_booting())
     }
 
     pub(crate) fn context(&self) -> &Arc<Context> {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use host::{Dial, Pool, Profile};
+use host::{Dial, Pool};
 use planner::archives::Archives;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Schema, Type, Value,
@@ -30,7 +30,8 @@ use crate::{
     helper,
     in_state::InState,
     on_hosts::HostResource,
-    services, ssh,
+    services,
+    ssh::{self, Logins, Role, WithSsh},
     talos_artifact::{Places, SchematicId, TalosArtifact},
 };
 
@@ -74,22 +75,6 @@ impl EtcdProvider {
         if !config.is_wholly_known() {
             return Setup::Unknown;
         }
-        let default_profile = Arc::new(read_ssh(config, diagnostics));
-        let mut profiles = std::collections::BTreeMap::new();
-        for (index, block) in (0..).zip(config.get("ssh_profile").as_list().unwrap_or_default()) {
-            let place = Path::attribute("ssh_profile").index(index);
-            let name = block.get("name").as_str().unwrap_or_default().to_owned();
-            let profile = ssh::profile(block, &place, diagnostics);
-            if profiles.insert(name.clone(), Arc::new(profile)).is_some() {
-                diagnostics.push(
-                    Diagnostic::error(
-                        "Two profiles of one name",
-                        format!("ssh_profile \"{name}\" stands twice."),
-                    )
-                    .at(place.member("name")),
-                );
-            }
-        }
         let cache = config
             .get("download")
             .get("cache")
@@ -112,8 +97,8 @@ impl EtcdProvider {
             downloads: Downloads::new(read_source(config), cache),
             archives: read_archives(config, diagnostics),
             services: services::read(config, diagnostics),
-            default_profile,
-            profiles,
+            logins: Logins::read(config, diagnostics),
+            waits_for_boot: self.dial.is_none(),
             operator,
             origin: origin(&user),
             stop: watch::Sender::new(false),
@@ -128,10 +113,6 @@ impl Default for EtcdProvider {
     fn default() -> Self {
         Self::new()
     }
-}
-
-fn read_ssh(config: &Value, diagnostics: &mut Diagnostics) -> Profile {
-    ssh::profile(config.get("ssh"), &Path::attribute("ssh"), diagnostics)
 }
 
 /// An attribute of `download`, or else its environment variable.
@@ -252,17 +233,30 @@ impl Provider for EtcdProvider {
     }
 
     fn resources(&self) -> Vec<Arc<dyn Resource>> {
+        let shared = || Arc::clone(&self.shared);
         vec![
-            Arc::new(HostResource::<EtcdCluster>::new(Arc::clone(&self.shared))),
-            Arc::new(HostResource::<EtcdStepCa>::new(Arc::clone(&self.shared))),
-            Arc::new(HostResource::<EtcdBackupSchedule>::new(Arc::clone(
+            WithSsh::wrap(
+                HostResource::<EtcdCluster>::new(shared()),
+                Role::Cluster,
                 &self.shared,
-            ))),
-            Arc::new(HostResource::<EtcdClientCertificate>::new(Arc::clone(
+            ),
+            WithSsh::wrap(
+                HostResource::<EtcdStepCa>::new(shared()),
+                Role::Authority,
                 &self.shared,
-            ))),
+            ),
+            WithSsh::wrap(
+                HostResource::<EtcdBackupSchedule>::new(shared()),
+                Role::Dependent,
+                &self.shared,
+            ),
+            WithSsh::wrap(
+                HostResource::<EtcdClientCertificate>::new(shared()),
+                Role::Dependent,
+                &self.shared,
+            ),
             Arc::new(EtcdBackupKey),
-            Arc::new(EtcdSnapshot::new(Arc::clone(&self.shared))),
+            WithSsh::wrap(EtcdSnapshot::new(shared()), Role::Snapshot, &self.shared),
             Arc::new(TalosArtifact::new(Arc::clone(&self.shared))),
             Arc::new(TalosArtifact::copy(Arc::clone(&self.shared))),
         ]
@@ -287,7 +281,7 @@ impl Provider for EtcdProvider {
     async fn validate(&self, config: &Value) -> Diagnostics {
         let mut diagnostics = Diagnostics::new();
         if config.is_wholly_known() {
-            read_ssh(config, &mut diagnostics);
+            Logins::read(config, &mut diagnostics);
             services::read(config, &mut diagnostics);
         }
         diagnostics

@@ -39,6 +39,7 @@ mod secrets;
 mod sharing;
 mod sight;
 mod soak;
+mod ssh;
 mod standbys;
 mod surroundings;
 mod takeover;

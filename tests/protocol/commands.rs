@@ -158,22 +158,30 @@ async fn status_reads_a_state_that_powershell_redirected() -> Outcome {
 }
 
 #[tokio::test]
-async fn status_names_an_ssh_config_that_it_cannot_read() -> Outcome {
+async fn commands_name_an_ssh_config_that_they_cannot_read() -> Outcome {
     let home = tempfile::tempdir()?;
     fs::write(
         home.path().join("terraform.tfstate"),
         r#"{"version": 4, "resources": []}"#,
     )?;
     std::os::unix::fs::symlink("loop", home.path().join("loop"))?;
-    fs::write(home.path().join("config"), "Include absent ./loop\n")?;
-    let config = home.path().join("config").display().to_string();
-    for (file, named) in [("misspelt", "misspelt"), (config.as_str(), "/loop")] {
-        let (_, [_, errors]) =
-            run(&program()?, &["status", "--ssh-config", file], home.path()).await?;
-        assert!(
-            errors.contains(named) && errors.contains("os error"),
-            "{errors}"
-        );
+    let include = format!("Include /absent {}/loop\n", home.path().display());
+    fs::write(home.path().join("config"), include)?;
+    // OpenSSH evaluates the file for each host, before any connection.
+    for (arguments, named, cause) in [
+        (
+            &["status", "--ssh-config", "misspelt"][..],
+            "misspelt",
+            "os error",
+        ),
+        (
+            &["discover", "127.0.0.1", "--ssh-config", "config"],
+            "/loop",
+            "symbolic links",
+        ),
+    ] {
+        let (_, [_, errors]) = run(&program()?, arguments, home.path()).await?;
+        assert!(errors.contains(named) && errors.contains(cause), "{errors}");
     }
     Ok(())
 }

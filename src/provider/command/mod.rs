@@ -7,7 +7,6 @@ mod install;
 mod login;
 mod mirror;
 mod options;
-mod ssh_config;
 mod status;
 
 use std::{

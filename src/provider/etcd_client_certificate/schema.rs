@@ -39,7 +39,14 @@ pub(super) fn attributes() -> Vec<Attribute> {
             handle_type(),
             "The cluster that accepts it: `etcd_cluster.NAME.cluster`.",
         ),
-        Attribute::required("nodes", Type::Dynamic, nodes::DESCRIPTION),
+        Attribute::optional_computed(
+            "nodes",
+            Type::Dynamic,
+            &format!(
+                "Default: the cluster's hosts, with their SSH settings. {}",
+                nodes::DESCRIPTION
+            ),
+        ),
         text(
             "user",
             "System user that owns the key: the one of the service that uses it. Default: `root`.",

@@ -24,7 +24,7 @@ pub(crate) async fn probe(
     diagnostics: &mut Diagnostics,
 ) -> Facts {
     let (mut facts, failures) = hosts.observe_all(owner, PROBE, request).await;
-    for error in failures.iter().filter(|error| !error.is_unreachable()) {
+    for error in failures.iter().filter(|error| !hosts.may_be_booting(error)) {
         let Some(key) = error.key() else { continue };
         let host = &hosts.target(key).host;
         diagnostics.push(error.diagnostic(format!("Host {host} cannot be worked on")));
