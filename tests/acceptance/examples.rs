@@ -75,7 +75,8 @@ fn every_example_is_valid() -> Outcome {
             configurations.push((name, format!("{provider}\n{text}")));
         }
     }
-    let configured = count(&examples())? - 1;
+    // `soak::new_vms` validates the two files of that example, which need the Proxmox provider.
+    let configured = count(&examples())? - 1 - count(&examples().join("new-vms"))?;
     assert_eq!(
         configurations.len(),
         configured,

@@ -64,6 +64,16 @@ pub(crate) fn make(home: &Home, options: &Options<'_>) -> Result<(), Error> {
     network(&root, options)?;
     identity(&root, options)?;
     login(&root, options)?;
+    if root.join("etc/cloud/cloud.cfg.d").is_dir() {
+        // cloud-init must never probe a metadata service, and runs only once a test has seeded and enabled it.
+        write(
+            &root,
+            "etc/cloud/cloud.cfg.d/99-lab.cfg",
+            0o644,
+            "datasource_list: [NoCloud]\n",
+        )?;
+        write(&root, "etc/cloud/cloud-init.disabled", 0o644, "")?;
+    }
     for package in &options.spec.without_packages {
         inside(
             &root,

@@ -5,6 +5,7 @@ mod cases;
 mod changes;
 mod guides;
 mod kms;
+mod new_vms;
 mod other_ca;
 mod random;
 mod releases;

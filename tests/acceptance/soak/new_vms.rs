@@ -1,0 +1,98 @@
+//! `examples/new-vms` on hosts that Debian's cloud-init configures during the apply.
+
+use std::{fs, path::Path};
+
+use lab::{Home, HostSpec, Release};
+use serde_json::json;
+use tests::{Outcome, Run, Site, cluster::until};
+
+use crate::ssh::{RECIPIENT, shell, until_waiting};
+
+/// Replaces `vms.tf`: creating a VM writes its user data, and the test boots a host with that.
+const VMS: &str = r#"
+variable "addresses" { type = map(string) }
+resource "terraform_data" "vm" {
+  for_each = var.addresses
+  provisioner "local-exec" {
+    command     = "printenv DATA > new-${each.key} && mv new-${each.key} user-data-${each.key}"
+    environment = { DATA = local.user_data }
+  }
+}
+locals {
+  vms = { for key, vm in terraform_data.vm : key => { id = vm.id, address = var.addresses[key] } }
+}
+"#;
+
+/// The last stage takes a while, and records whether the provider has waited for it.
+const IMAGE_CONFIG: &str = "
+network: {config: disabled}
+preserve_hostname: true
+runcmd:
+  - sleep 15
+  - test -e /var/lib/etcd-node/ledger.json || touch /root/undisturbed
+";
+
+#[test]
+fn creates_vms_and_a_cluster_with_backups_in_one_apply() -> Outcome {
+    lab::upstream::ensure(&Home::open()?)?;
+    let spec = HostSpec::new(Release::Bookworm).with_packages(&["cloud-init"]);
+    let mut site = Site::new("new-vms", vec![spec; 3])?;
+    let mirror = site.archives().to_owned();
+    site.environment.push(("ETCD_DOWNLOAD_MIRROR", mirror));
+    site.example("new-vms")?;
+    let real = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/new-vms/vms.tf");
+    site.write("vms.tf", &fs::read_to_string(real)?)?;
+    site.init()?;
+    site.run(&["validate", "-no-color"])?.expect_ok();
+    site.run(&["fmt", "-check", "-diff", "-no-color"])?
+        .expect_ok();
+
+    site.write("vms.tf", VMS)?;
+    let hosts = site.hosts();
+    let address = |index: usize| hosts[index].address().to_string();
+    site.set(&json!({
+        "addresses": {"1": address(0), "2": address(1), "3": address(2)},
+        "private_key_file": hosts[0].private_key_file(),
+        "recipient": RECIPIENT,
+    }))?;
+    for host in hosts {
+        shell(
+            host,
+            "systemctl stop ssh; rm /etc/ssh/ssh_host_* /root/.ssh/authorized_keys",
+        )?;
+    }
+    let log = site.directory().join("apply.log");
+    let mut apply = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
+    let booted = (|| -> Outcome {
+        until_waiting(&log, "refused the connection")?;
+        for (key, host) in (1..).zip(hosts) {
+            let user_data = site.directory().join(format!("user-data-{key}"));
+            until("the VM is created", || user_data.exists())?;
+            let root = host.root_directory();
+            let seed = root.join("var/lib/cloud/seed/nocloud");
+            fs::create_dir_all(&seed)?;
+            fs::copy(user_data, seed.join("user-data"))?;
+            fs::write(seed.join("meta-data"), format!("instance-id: vm-{key}\n"))?;
+            fs::write(
+                root.join("etc/cloud/cloud.cfg.d/98-image.cfg"),
+                IMAGE_CONFIG,
+            )?;
+            shell(
+                host,
+                "rm /etc/cloud/cloud-init.disabled; systemctl --no-block reboot",
+            )?;
+        }
+        until_waiting(&log, "cloud-init is still running")
+    })();
+    if booted.is_err() {
+        apply.kill()?;
+    }
+    Run::from(apply.wait_with_output()?).expect_ok();
+    booted?;
+    for host in hosts {
+        shell(host, "test -e /root/undisturbed")?;
+    }
+    assert_eq!(site.state("etcd_backup_schedule.main")?["status"], "ready");
+    site.expect_no_change()?;
+    site.down()
+}
