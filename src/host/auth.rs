@@ -28,10 +28,10 @@ use crate::{
     session::Peer,
 };
 
-/// Questions of a keyboard-interactive login that are answered; each round may hold several.
+/// The most rounds of a keyboard-interactive login; each may have several prompts.
 const MAX_ROUNDS: usize = 4;
 
-/// Logs `user` in with the first identity that is good enough.
+/// Logs `user` in with the first identity that the server accepts.
 pub(crate) async fn login(
     handle: &mut Handle<Peer>,
     host: &str,
@@ -84,7 +84,7 @@ struct Login<'a> {
     user: &'a str,
     tried: Vec<String>,
     accepted: MethodSet,
-    /// Keys that were refused bare: an agent often holds those of the files too.
+    /// Keys that were already rejected. An agent often holds the keys of the files too.
     offered: Vec<PublicKey>,
     /// Public keys that key files select from the agent.
     selected: Vec<PublicKey>,
@@ -92,7 +92,7 @@ struct Login<'a> {
     rsa_hashes: Option<Vec<HashAlg>>,
 }
 
-/// A key of the configuration, read.
+/// A configured key, decoded.
 struct Loaded {
     name: String,
     key: Arc<PrivateKey>,
@@ -150,7 +150,7 @@ impl Login<'_> {
         !self.handle.is_closed() && self.accepted.contains(&kind)
     }
 
-    /// Takes an answer in; true if it let us in.
+    /// Records the server's answer, and returns whether the login succeeded.
     fn note_answer<E: Display>(&mut self, name: &str, result: Result<AuthResult, E>) -> bool {
         match result {
             Ok(AuthResult::Success) => true,
@@ -164,9 +164,9 @@ impl Login<'_> {
                     self.accepted = remaining_methods;
                 }
                 let outcome = if partial_success {
-                    "taken, but more is asked for"
+                    "accepted, but another method is required"
                 } else {
-                    "refused"
+                    "rejected"
                 };
                 self.tried.push(format!("{name}: {outcome}"));
                 false
@@ -221,7 +221,7 @@ impl Login<'_> {
         let hashes = self.hashes(&loaded.key.algorithm()).await;
         if hashes.is_empty() {
             self.tried.push(format!(
-                "{}: the server takes RSA only with SHA-1",
+                "{}: the server accepts RSA keys only with SHA-1",
                 loaded.name
             ));
         }
@@ -337,7 +337,7 @@ impl Login<'_> {
                 return true;
             }
         }
-        // Where PAM asks, the password is an answer to a question.
+        // With PAM, the password is the answer to a prompt.
         if !self.may(MethodKind::KeyboardInteractive) {
             return false;
         }
@@ -364,7 +364,7 @@ impl Login<'_> {
                 }
                 KeyboardInteractiveAuthResponse::InfoRequest { prompts, .. } => prompts,
             };
-            // What is echoed is no password: a name or a code, which we do not know.
+            // An echoed prompt asks for a name or a code, not for the password.
             let responses = prompts
                 .iter()
                 .map(|prompt| {
@@ -495,7 +495,7 @@ fn read_text(path: &Path) -> std::io::Result<String> {
     std::fs::read(path).map(decode)
 }
 
-/// Signs with a key of ours where the server wants a certificate.
+/// Signs certificate logins with a local key.
 struct LocalSigner(Arc<PrivateKey>);
 
 impl russh::Signer for LocalSigner {

@@ -1,4 +1,4 @@
-//! Why a host could not be reached, with what holds now and what to do next.
+//! Connection errors, each with the resulting state of the host and a hint.
 
 use std::{io, sync::Arc};
 
@@ -10,13 +10,13 @@ use crate::{
     refusal::Refusal,
 };
 
-/// Why there is no helper to talk to on a host. Cheap to clone: each caller for a host gets it.
+/// Why the helper on a host cannot be reached. Cheap to clone, because every waiting caller receives it.
 ///
 /// `Display` is a fragment without its source; [`Error::hint`] is the next step.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The provider was asked to stop.
-    #[error("connecting to {host} was stopped as asked")]
+    #[error("connecting to {host} was cancelled")]
     Stopped {
         /// The host.
         host: String,
@@ -26,7 +26,7 @@ pub enum Error {
     Resolve {
         /// The name.
         host: String,
-        /// Why.
+        /// The cause.
         #[source]
         source: Arc<NetError>,
     },
@@ -47,28 +47,28 @@ pub enum Error {
         port: u16,
         /// The limit.
         seconds: u64,
-        /// What was going on, "connecting".
+        /// The activity, "connecting".
         doing: &'static str,
     },
-    /// The network says no.
+    /// The TCP connection failed.
     #[error("connecting to {host} port {port} failed")]
     Connect {
         /// The host.
         host: String,
         /// Its SSH port.
         port: u16,
-        /// Why.
+        /// The cause.
         #[source]
         source: Arc<io::Error>,
     },
-    /// What answers speaks no SSH that we know, or hung up.
+    /// The server is not a compatible SSH server, or it disconnected.
     #[error("the SSH handshake with {host} port {port} failed")]
     Handshake {
         /// The host.
         host: String,
         /// Its SSH port.
         port: u16,
-        /// Why.
+        /// The cause.
         #[source]
         source: Arc<russh::Error>,
     },
@@ -78,18 +78,18 @@ pub enum Error {
     /// The key of the host cannot be trusted.
     #[error(transparent)]
     HostKey(#[from] Arc<HostKeyError>),
-    /// No identity was good enough.
-    #[error("{host} did not let {user} in; tried: {}", if .tried.is_empty() { "nothing".to_owned() } else { .tried.join("; ") })]
+    /// Authentication failed.
+    #[error("authentication as {user} on {host} failed; tried: {}", if .tried.is_empty() { "nothing".to_owned() } else { .tried.join("; ") })]
     Login {
         /// The host.
         host: String,
         /// The user.
         user: String,
-        /// Each identity and what came of it.
+        /// Each identity with its result.
         tried: Vec<String>,
-        /// Methods that the host would take, as it says.
+        /// The methods that the server offers.
         accepted: Vec<&'static str>,
-        /// The connection broke meanwhile, so some were perhaps not tried.
+        /// The server disconnected, so some identities may not have been tried.
         is_cut: bool,
         /// The server rejected a usable credential, so the cause may be on the host.
         was_rejected: bool,
@@ -106,19 +106,19 @@ pub enum Error {
         /// The command cannot run at all, whatever the state of the host.
         is_misconfigured: bool,
     },
-    /// The way through a bastion.
-    #[error("the bastion {bastion} on the way to {host} could not be used")]
+    /// A jump host failed.
+    #[error("connecting to {host} through the jump host {bastion} failed")]
     Bastion {
         /// The hop that failed.
         bastion: String,
-        /// What lies behind it.
+        /// The host behind it.
         host: String,
-        /// Why.
+        /// The cause.
         #[source]
         source: Box<Self>,
     },
     /// The bastion did not open the connection.
-    #[error("the bastion {bastion} could not connect to {host} port {port}: {why}")]
+    #[error("the jump host {bastion} could not connect to {host} port {port}: {why}")]
     Forward {
         /// The hop.
         bastion: String,
@@ -129,12 +129,12 @@ pub enum Error {
         /// The bastion's answer.
         why: String,
     },
-    /// The connection broke after the login and before the helper spoke.
-    #[error("the connection to {host} broke while {doing}")]
+    /// The connection broke after the login and before the helper was ready.
+    #[error("the connection to {host} was lost while {doing}")]
     Cut {
         /// The host.
         host: String,
-        /// What was going on.
+        /// The activity.
         doing: &'static str,
     },
     /// The host did not start the helper.
@@ -144,19 +144,19 @@ pub enum Error {
         host: String,
         /// The login user.
         user: String,
-        /// What it was.
+        /// The recognized cause.
         refusal: Refusal,
-        /// The last that the host printed; printable, redacted, may be empty.
+        /// The end of the host's output; printable, redacted, may be empty.
         output: String,
     },
-    /// The provider brings no helper that runs there.
+    /// The provider has no helper for the host's architecture.
     #[error("this build of the provider has no helper for {host}, which is {machine}")]
     NoHelper {
         /// The host.
         host: String,
-        /// As `uname -m` says.
+        /// The output of `uname -m`.
         machine: String,
-        /// Those that there are.
+        /// The architectures that have a helper.
         available: Vec<Architecture>,
     },
 }
@@ -172,8 +172,8 @@ fn quoted(output: &str) -> String {
 /// Why the key of a host cannot be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostKeyError {
-    /// Nothing has vouched for it.
-    #[error("the host key of {host} is not known: it shows {kind} {fingerprint}")]
+    /// No source lists it.
+    #[error("the host key of {host} is unknown: it presents {kind} {fingerprint}")]
     Unknown {
         /// As in known hosts, with the port if it is not 22.
         host: String,
@@ -183,21 +183,21 @@ pub enum HostKeyError {
         fingerprint: String,
         /// The line that would make it known.
         line: String,
-        /// Where it was looked for.
+        /// The sources that were searched.
         sources: Vec<String>,
         /// Lines with keys of other types.
         others: Vec<Place>,
     },
-    /// Known hosts say another key of the same type.
+    /// Known hosts list another key of the same type.
     #[error(
-        "the host key of {host} has changed: it shows {kind} {fingerprint}, but {known} is known ({place})"
+        "the host key of {host} has changed: it presents {kind} {fingerprint}, but {known} is expected ({place})"
     )]
     Changed {
         /// As in known hosts.
         host: String,
         /// Type of the key.
         kind: String,
-        /// Of the key that it shows.
+        /// Of the key that it presents.
         fingerprint: String,
         /// Of the key that is known.
         known: String,
@@ -208,18 +208,18 @@ pub enum HostKeyError {
     },
     /// It is not the key that is pinned.
     #[error(
-        "the host key of {host} is not the pinned one: it shows {kind} {fingerprint}, but {pinned} is configured"
+        "the host key of {host} does not match host_key: it presents {kind} {fingerprint}, but {pinned} is configured"
     )]
     NotPinned {
         /// As in known hosts.
         host: String,
         /// Type of the key.
         kind: String,
-        /// Of the key that it shows.
+        /// Of the key that it presents.
         fingerprint: String,
         /// As configured.
         pinned: String,
-        /// The public key that it shows.
+        /// The public key that it presents.
         key: String,
     },
     /// It is not the key that was pinned on first use.
@@ -243,24 +243,24 @@ pub enum HostKeyError {
         host: String,
         /// Type of the key.
         kind: String,
-        /// Of the key that it shows.
+        /// Of the key that it presents.
         fingerprint: String,
         /// Where.
         place: Place,
     },
-    /// A certificate of a trusted authority that is not good here.
-    #[error("the host certificate of {host} is refused: {why}")]
+    /// A certificate of a trusted authority that is invalid for this host.
+    #[error("the host certificate of {host} was rejected: {why}")]
     Certificate {
         /// As in known hosts.
         host: String,
-        /// Why.
+        /// The cause.
         why: String,
     },
 }
 
 impl HostKeyError {
-    /// Whether another key was vouched for than the host shows, as opposed to: none. A host shows a key of
-    /// a known type if it has one, so none but others is a change too.
+    /// Whether another key is expected, as opposed to none. A host presents a key of a known type if it has
+    /// one, so a key of a new type also counts as a change.
     pub fn is_change(&self) -> bool {
         match self {
             Self::Unknown { others, .. } => !others.is_empty(),
@@ -284,9 +284,9 @@ impl HostKeyError {
                 ..
             } => {
                 let place = match sources.first() {
-                    Some(source) => format!("{source} (looked in: {})", sources.join(", ")),
+                    Some(source) => format!("{source} (searched: {})", sources.join(", ")),
                     None => {
-                        "a known hosts file, and name it in the configuration (none is named now)"
+                        "a known hosts file, and set known_hosts_file to it"
                             .to_owned()
                     }
                 };
@@ -297,25 +297,25 @@ impl HostKeyError {
                     format!(" Keys of other types are known ({}).", others.join("; "))
                 };
                 format!(
-                    "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (what `ssh-keyscan` shows comes over the same network and proves nothing by itself); if they are equal, add this line to {place}: {line}{others}\nFor machines that this configuration creates, set host_key on the node, or trust_on_first_use = true in the ssh block",
+                    "compare the fingerprint with what `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` prints on the console of {host} (`ssh-keyscan` uses the same network, so it does not verify the key). If they match, add this line to {place}: {line}{others}\nFor machines that this configuration creates, set host_key on the node, or trust_on_first_use = true in the ssh block",
                     key_file(line),
                 )
             }
             Self::Changed { place, line, .. } => format!(
-                "run `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` on the console of the host. If it prints this fingerprint, the host was installed anew: replace {place} by: {line}\nIf it prints another one, something else answers at the address of the host: leave known hosts as they are, apply nothing, and find out what it is",
+                "run `ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub` on the console of the host. If it prints this fingerprint, the host was reinstalled: replace {place} with: {line}\nIf it prints another one, another machine answers at this address: do not change known hosts or apply until you know why",
                 key_file(line),
             ),
             Self::NotPinned { key, .. } => format!(
-                "compare the fingerprint on the host's console; if it is right, set host_key = \"{key}\""
+                "verify the fingerprint on the host's console. If it matches, set host_key = \"{key}\""
             ),
             Self::ChangedSinceFirstUse { .. } => {
                 "if the machine was replaced, set `machine` on its node to a new value, which pins the new key. If only its key was rotated, verify the fingerprint on the console and set `host_key`. Otherwise another machine answers at this address: do not apply until you know why".to_owned()
             }
             Self::Revoked { place, .. } => format!(
-                "give the host a new key; {place} says that this one must not be used again"
+                "generate a new host key; {place} revokes this one"
             ),
             Self::Certificate { host, .. } => format!(
-                "have a certificate signed for {host} that is valid now, or pin the key of the host with host_key"
+                "issue a valid host certificate for {host}, or pin its key with host_key"
             ),
         }
     }
@@ -334,7 +334,7 @@ fn key_file(line: &str) -> &'static str {
 }
 
 impl Error {
-    /// Whether trying again soon can help by itself.
+    /// Whether a retry may succeed without intervention.
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Refused { .. }
@@ -342,7 +342,7 @@ impl Error {
             | Self::Cut { .. }
             | Self::Forward { .. }
             | Self::Timeout { .. } => true,
-            // sshd hangs up without a word when too many log in at once (MaxStartups).
+            // sshd drops connections silently when too many are unauthenticated (MaxStartups).
             Self::Handshake { source, .. } => matches!(
                 **source,
                 russh::Error::Disconnect
@@ -365,8 +365,7 @@ impl Error {
         }
     }
 
-    /// Whether the host could not be reached at all, as opposed to: refused us. The former is a
-    /// fact about the host, the latter a fault of the configuration.
+    /// Whether the host was unreachable, which is a fact about it. A rejected login is a configuration error instead.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::Resolve { .. }
@@ -402,7 +401,7 @@ impl Error {
         }
     }
 
-    /// Whether what answers is perhaps not the host: it shows another key than the one that is known.
+    /// Whether the server may be an impostor: it presents another key than the expected one.
     pub fn is_wrong_key(&self) -> bool {
         match self {
             Self::HostKey(error) => error.is_change(),
@@ -411,14 +410,12 @@ impl Error {
         }
     }
 
-    /// What holds on the host now, as a sentence.
+    /// The state of the host after this error, as a sentence.
     pub fn holds(&self) -> String {
         match self {
             Self::Start { host, refusal, .. } => refusal.holds(host),
             Self::Cut { host, .. } => {
-                format!(
-                    "Nothing but the cache below /opt/etcd-node/cache of {host} can have changed."
-                )
+                format!("Nothing outside /opt/etcd-node/cache was changed on {host}.")
             }
             _ => "Nothing was changed on the host.".to_owned(),
         }
@@ -429,43 +426,43 @@ impl Error {
         match self {
             Self::Stopped { .. } => "run apply again; it continues where it stopped.".to_owned(),
             Self::Resolve { host, .. } => format!(
-                "write an IP address, or see that {host} is in /etc/hosts or known to the name servers of /etc/resolv.conf (other name services, such as mDNS and LDAP, are not asked)."
+                "use an IP address, or check that /etc/hosts or a name server in /etc/resolv.conf resolves {host}. Other name services, such as mDNS and LDAP, are not queried."
             ),
             Self::Refused { port, .. } => {
-                format!("see that sshd runs there and listens on port {port}.")
+                format!("check that sshd is running and listens on port {port}.")
             }
             Self::Timeout { doing, .. } if *doing == "logging in" => {
-                "see that the agent is not waiting for a confirmation, and the load of the host.".to_owned()
+                "check whether the SSH agent is waiting for a confirmation, or the host is overloaded.".to_owned()
             }
             Self::Timeout { .. } | Self::Connect { .. } => {
-                "see that the host is on, that address and port are right and that no firewall drops the packets.".to_owned()
+                "check that the host is running, that the address and port are correct, and that no firewall drops the packets.".to_owned()
             }
             Self::Handshake { source, .. } => match **source {
                 russh::Error::NoCommonAlgo { .. } => {
-                    "the SSH server offers none of the algorithms that are safe and spoken here; update it, or let it offer curve25519-sha256 and aes256-gcm@openssh.com.".to_owned()
+                    "the SSH server offers no supported algorithm; update it, or enable curve25519-sha256 and aes256-gcm@openssh.com.".to_owned()
                 }
-                _ => "see that an SSH server listens on this port, and its log.".to_owned(),
+                _ => "check that an SSH server listens on this port, and read its log.".to_owned(),
             },
             Self::KnownHosts(error) => {
-                format!("make {} readable, or name another file.", error.path.display())
+                format!("make {} readable, or set known_hosts_file to another file.", error.path.display())
             }
             Self::HostKey(error) => error.hint(),
             Self::Login { tried, .. } if tried.is_empty() => {
-                "name a key with private_key_file, or give it to an SSH agent: there is no agent here, and no id_ed25519, id_ecdsa or id_rsa in ~/.ssh.".to_owned()
+                "set private_key_file, or add a key to an SSH agent. No usable agent was found, and no id_ed25519, id_ecdsa or id_rsa in ~/.ssh.".to_owned()
             }
             Self::Login { host, user, accepted, is_cut, .. } => {
                 let accepted = if accepted.is_empty() {
                     String::new()
                 } else {
-                    format!(" The host takes: {}.", accepted.join(", "))
+                    format!(" The server offers these methods: {}.", accepted.join(", "))
                 };
                 let cut = if *is_cut {
-                    " The host ended the connection meanwhile (too many keys in the agent count as failures, MaxAuthTries): name the key itself."
+                    " The server disconnected early. If the agent holds more keys than MaxAuthTries allows, select one by setting private_key_file to its public key."
                 } else {
                     ""
                 };
                 format!(
-                    "put the public key into ~{user}/.ssh/authorized_keys on {host}, or configure the identity that is there.{accepted}{cut} If this configuration creates the machine, set `machine` on its node, so that the apply waits for the login."
+                    "add the public key to ~{user}/.ssh/authorized_keys on {host}, or configure a key that is authorized there.{accepted}{cut} If this configuration creates the machine, set `machine` on its node, so that the apply waits for the login."
                 )
             }
             Self::Proxy { .. } => {
@@ -473,16 +470,16 @@ impl Error {
             }
             Self::Bastion { source, .. } => source.hint(),
             Self::Forward { bastion, host, port, .. } => format!(
-                "see that {bastion} reaches {host} port {port} and that its sshd allows TCP forwarding (AllowTcpForwarding)."
+                "check that {bastion} can reach {host} port {port} and that its sshd allows TCP forwarding (AllowTcpForwarding)."
             ),
-            Self::Cut { .. } => "try again; if it breaks at the same place, see the log of sshd on the host.".to_owned(),
+            Self::Cut { .. } => "try again. If it fails at the same point, check the sshd log on the host.".to_owned(),
             Self::Start { host, user, refusal, output } => refusal.hint(host, user, output),
             Self::NoHelper { available, .. } if available.is_empty() => {
-                "use a release of the provider, or name a static etcd-node program in ETCD_NODE_PATH.".to_owned()
+                "use a release of the provider, or set ETCD_NODE_PATH to a static etcd-node binary.".to_owned()
             }
             Self::NoHelper { available, .. } => {
                 let available: Vec<_> = available.iter().map(ToString::to_string).collect();
-                format!("this build has helpers for {}; use one that has the other too.", available.join(", "))
+                format!("this build has helpers for {}; use a build that includes this architecture.", available.join(", "))
             }
         }
     }

@@ -42,7 +42,7 @@ impl FirstUse {
         &self,
         host: &str,
         presented: &russh::keys::PublicKey,
-    ) -> Result<(), HostKeyError> {
+    ) -> Result<(), Arc<HostKeyError>> {
         let mut state = self.state();
         let other = state.keys.iter().find(|key| !key.matches(presented));
         let mismatch = other.map(|pinned| HostKeyError::ChangedSinceFirstUse {
@@ -52,7 +52,7 @@ impl FirstUse {
             pinned: pinned.fingerprint(),
         });
         state.mismatch.clone_from(&mismatch);
-        mismatch.map_or(Ok(()), Err)
+        mismatch.map_or(Ok(()), |error| Err(Arc::new(error)))
     }
 
     /// Pins the key of a host that accepted the login, unless a concurrent login has pinned another one.
@@ -60,7 +60,7 @@ impl FirstUse {
         &self,
         host: &str,
         presented: &russh::keys::PublicKey,
-    ) -> Result<(), HostKeyError> {
+    ) -> Result<(), Arc<HostKeyError>> {
         {
             let mut state = self.state();
             if state.keys.is_empty() {

@@ -1,7 +1,7 @@
 //! Known hosts: which keys a host may show, by the rules of sshd(8), "`SSH_KNOWN_HOSTS` FILE FORMAT".
 //!
 //! Decides whether a key is known, unknown, changed or revoked; what to do then is the session's.
-//! Never writes: a host key is trusted only when a person has put it there.
+//! The files are never written.
 
 use std::{fmt, io, net::IpAddr, path::PathBuf, sync::Arc};
 
@@ -23,7 +23,7 @@ pub struct ReadError {
     pub source: Arc<io::Error>,
 }
 
-/// Where a line stands.
+/// The location of a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// File, or what the user's attribute is called.
@@ -45,7 +45,7 @@ enum Marker {
     Revoked,
 }
 
-/// A line that speaks of the host.
+/// A line that matches the host.
 #[derive(Clone, Debug)]
 struct Entry {
     marker: Marker,
@@ -55,7 +55,7 @@ struct Entry {
     place: Place,
 }
 
-/// All lines that speak of one host.
+/// All lines that match one host.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct KnownKeys {
     entries: Vec<Entry>,
@@ -125,7 +125,7 @@ impl KnownKeys {
                 source: source.to_owned(),
                 line: index + 1,
             };
-            // As in OpenSSH, a line that cannot be read speaks of no host.
+            // As in OpenSSH, a line that cannot be read matches no host.
             let Some((marker, patterns, key)) = parse(line) else {
                 continue;
             };
@@ -227,7 +227,7 @@ impl KnownKeys {
             return bad("it is not valid now, or its signature is wrong");
         }
         if !certificate.critical_options().is_empty() {
-            return bad("it holds critical options, which host certificates have none of");
+            return bad("it has critical options, which are not allowed in host certificates");
         }
         let principals = certificate.valid_principals();
         let host = canonical(host);

@@ -1,11 +1,11 @@
 //! SSH sessions and the one gRPC channel to the helper on each host.
 //!
-//! [`Pool::node`] connects, checks the host key, logs in, starts the helper (sending it first where
-//! it is missing) and hands out a [`Node`] to call it by. All resources share one connection per
+//! [`Pool::node`] connects, checks the host key, logs in, starts the helper (uploading it first if
+//! it is missing) and returns a [`Node`] for calls to it. All resources share one connection per
 //! host and login.
 //!
-//! Absent: any knowledge of etcd, shell text beyond the one constant script that starts the helper,
-//! file transfer other than by the helper, and decisions on what to do when a host cannot be had.
+//! This crate knows nothing about etcd, runs no remote shell code except the constant launch script, and
+//! leaves it to the caller what to do about an unreachable host.
 
 mod auth;
 mod carrier;

@@ -1,7 +1,7 @@
 //! The helper on a host, ready to be called.
 //!
-//! Turns statuses into typed errors. Never calls twice by itself: whether to repeat is the
-//! caller's decision, and safe after a cut connection, since all calls are idempotent.
+//! Converts gRPC statuses into typed errors. Retrying is the caller's decision; it is safe after a lost
+//! connection, because all calls are idempotent.
 
 use std::{
     error::Error as _,
@@ -43,12 +43,11 @@ use crate::{
     text,
 };
 
-/// What one call may send ahead of its reader: enough that a far host is not slowed down by waiting
-/// for permission.
+/// The flow-control window of one call, large enough for high-latency links.
 const WINDOW_BYTES: u32 = 16 << 20;
 
-/// What all calls together may: as much as HTTP/2 knows (RFC 9113, 6.9.1). A build that is not read on
-/// for a while must not take the room of other calls on the same host.
+/// The connection's window: the HTTP/2 maximum (RFC 9113, 6.9.1), so that a stalled image download does not
+/// block other calls to the same host.
 const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
 /// Largest message to a host.
@@ -61,7 +60,7 @@ const ANSWER_LIMIT: usize = 1 << 20;
 /// Archives are sent in pieces of this size.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// How long a connection that was idle may take to show that it lives before a new one is made.
+/// How long an idle connection may take to answer a ping before it is replaced.
 const PROBE: Duration = Duration::from_secs(5);
 
 /// The client of the helper's interface.
@@ -121,7 +120,7 @@ impl fmt::Debug for Node {
 }
 
 impl Node {
-    /// Speaks to a helper that was just started.
+    /// Connects to a helper that was just launched.
     pub(crate) async fn over_ssh(
         host: &str,
         session: Session,
@@ -139,7 +138,7 @@ impl Node {
         Self::open(host, pipe, carrier, version, timing, operator).await
     }
 
-    /// Speaks to a helper on a stream that is there.
+    /// Connects to a helper over an existing stream.
     pub(crate) async fn over_wire(
         host: &str,
         wire: Wire,
@@ -176,7 +175,7 @@ impl Node {
             .await
             .map_err(|_| Error::Cut {
                 host: host.to_owned(),
-                doing: "greeting the helper",
+                doing: "connecting to the helper",
             })?;
         let client = NodeClient::with_interceptor(channel, operator)
             .max_decoding_message_size(ANSWER_LIMIT)
@@ -194,7 +193,7 @@ impl Node {
         })
     }
 
-    /// Version of the helper, as it said when it started.
+    /// Version of the helper, as it reported at startup.
     pub fn version(&self) -> &str {
         &self.connection.version
     }
@@ -220,7 +219,7 @@ impl Node {
         }
     }
 
-    /// The same for a call that has its end within `limit` on every host that does as it is asked.
+    /// Like [`Node::call`], with a timeout.
     pub async fn call_within<T, C, F>(
         &self,
         limit: Duration,
@@ -236,7 +235,7 @@ impl Node {
         answer.unwrap_or_else(|_| Err(self.failed(name, NodeErrorKind::Silent { seconds })))
     }
 
-    /// Sends a release archive to be laid down; reads it from `archive` as the host takes it.
+    /// Streams a release archive to the host, which installs it.
     pub async fn install(
         &self,
         header: InstallHeader,
@@ -256,7 +255,7 @@ impl Node {
         .await
     }
 
-    /// Sends the snapshot of a database; reads it from `snapshot` as the host takes it.
+    /// Streams a database snapshot to the host.
     pub async fn stage_snapshot(
         &self,
         header: StageHeader,
@@ -330,7 +329,7 @@ impl Node {
         self.connection.used_ms.fetch_sub(slept, Ordering::Relaxed);
     }
 
-    /// Types the status by which a call failed, or by which a stream broke off that it had begun.
+    /// Converts the status of a failed call or response stream.
     pub async fn error(&self, call: &'static str, status: Status) -> NodeError {
         let kind = if let Some(failure) = failure(&status) {
             NodeErrorKind::Failed(Box::new(failure))
@@ -387,7 +386,7 @@ fn is_lost(status: &Status) -> bool {
         || (status.code() == Code::Unknown && status.message().contains("h2 protocol error"))
 }
 
-/// The helper's own account of why a call failed; none if the status is not the helper's.
+/// The helper's failure details; `None` if the status does not come from the helper.
 pub fn failure(status: &Status) -> Option<Failure> {
     if status.details().is_empty() {
         return None;
@@ -450,7 +449,7 @@ fn activity(call: &str) -> &'static str {
 /// Kinds of failures of a call.
 #[derive(Debug)]
 pub enum NodeErrorKind {
-    /// The helper says what failed; nothing else was done.
+    /// The helper reported a failure.
     Failed(Box<Failure>),
     /// The connection broke in mid-call. Whether the call was carried out is not known; it is safe
     /// to repeat over a new connection.
@@ -458,14 +457,14 @@ pub enum NodeErrorKind {
         /// How the helper ended, if that was heard.
         ending: Option<Ending>,
     },
-    /// The helper lives and does not answer. Whether it carries the call out is not known.
+    /// The helper is running but did not answer. Whether it carries the call out is not known.
     Silent {
         /// How long it was waited for.
         seconds: u64,
     },
     /// The archive to be sent could not be read.
     Archive(io::Error),
-    /// A status without the helper's account: a defect on one of the two sides.
+    /// A status without failure details, which is a bug in the provider or the helper.
     Status(Box<Status>),
 }
 
@@ -485,9 +484,11 @@ impl fmt::Display for NodeErrorKind {
             Self::Lost {
                 ending: Some(ending),
             } => {
-                write!(f, "the helper went away before it answered: {ending}")
+                write!(f, "the helper exited before it answered: {ending}")
             }
-            Self::Lost { ending: None } => f.write_str("the connection was lost before the answer"),
+            Self::Lost { ending: None } => {
+                f.write_str("the connection was lost before the host answered")
+            }
             Self::Silent { seconds } => write!(f, "there was no answer within {seconds} s"),
             Self::Archive(error) => write!(f, "the archive could not be read: {error}"),
             Self::Status(status) => {
@@ -498,7 +499,7 @@ impl fmt::Display for NodeErrorKind {
 }
 
 impl NodeError {
-    /// The helper's account, if there is one.
+    /// The helper's failure details, if any.
     pub fn failure(&self) -> Option<&Failure> {
         match &self.kind {
             NodeErrorKind::Failed(failure) => Some(failure),
@@ -528,20 +529,20 @@ impl NodeError {
         }
     }
 
-    /// What holds now, as a sentence.
+    /// The state of the host after this error, as a sentence.
     pub fn holds(&self) -> &'static str {
         match self.kind {
             NodeErrorKind::Lost { .. } | NodeErrorKind::Silent { .. } => {
-                "Whether the host carried it out is not known; doing it again is safe."
+                "The operation may or may not have completed; it is safe to retry."
             }
-            NodeErrorKind::Archive(_) => "Nothing of it was installed on the host.",
+            NodeErrorKind::Archive(_) => "Nothing was installed on the host.",
             NodeErrorKind::Failed(ref failure)
                 if matches!(failure.kind(), Kind::UnitFailed | Kind::Deadline) =>
             {
-                "Whether the unit runs now is not known; files are as they were before this call."
+                "The unit may or may not be running. This operation changed no files."
             }
             NodeErrorKind::Failed(_) | NodeErrorKind::Status(_) => {
-                "The host is as it was before this call, but for what the call had completed."
+                "Changes that completed before the error remain on the host."
             }
         }
     }
@@ -559,16 +560,20 @@ impl NodeError {
                 .hint
                 .replace("on the host", &format!("on {}", self.host))
                 .replace("on the CA host", &format!("on {}", self.host)),
-            NodeErrorKind::Lost { .. } => "run it again; it continues where it stopped.".to_owned(),
+            NodeErrorKind::Lost { .. } => {
+                "run the command again; it continues where it stopped.".to_owned()
+            }
             NodeErrorKind::Silent { .. } => {
                 format!(
-                    "see the load and the journal of {}, then run it again.",
+                    "check the load and the journal of {}, then run the command again.",
                     self.host
                 )
             }
-            NodeErrorKind::Archive(_) => "clear the download cache and run it again.".to_owned(),
+            NodeErrorKind::Archive(_) => {
+                "clear the download cache and run the command again.".to_owned()
+            }
             NodeErrorKind::Status(_) => {
-                "this is a defect of the provider; please report it.".to_owned()
+                "this is a bug in the provider; please report it.".to_owned()
             }
         }
     }

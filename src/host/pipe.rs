@@ -22,26 +22,26 @@ use crate::text::{self, Tail};
 /// that the sender: it is the only traffic there.
 const QUEUE: usize = 64;
 
-/// How a program on a host ended, as far as it was heard.
+/// How a remote process ended, as far as the server reported it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ending {
-    /// Exit status, if it said one.
+    /// The exit code, if one was reported.
     pub exit_status: Option<u32>,
     /// Name of the signal that ended it.
     pub signal: Option<String>,
-    /// The last that it printed on its error output; printable and redacted.
+    /// The end of its standard error; printable and redacted.
     pub output: String,
 }
 
 impl fmt::Display for Ending {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (&self.signal, self.exit_status) {
-            (Some(signal), _) => write!(f, "it was ended by SIG{signal}")?,
+            (Some(signal), _) => write!(f, "it was killed by SIG{signal}")?,
             // Shells and sudo report a signal as 128 and its number.
             (None, Some(status @ 129..=192)) => {
-                write!(f, "it was ended by signal {}", status - 128)?;
+                write!(f, "it was killed by signal {}", status - 128)?;
             }
-            (None, Some(status)) => write!(f, "it ended with status {status}")?,
+            (None, Some(status)) => write!(f, "it exited with code {status}")?,
             (None, None) => f.write_str("the connection was lost")?,
         }
         if self.output.is_empty() {
@@ -52,7 +52,7 @@ impl fmt::Display for Ending {
     }
 }
 
-/// Tells whether the program still runs, and how it ended.
+/// Reports whether the process is still running, and how it ended.
 #[derive(Clone)]
 pub(crate) struct Watch(watch::Receiver<Option<Ending>>);
 

@@ -1,7 +1,7 @@
 //! One connection per host and login, shared by all its callers.
 //!
-//! Connects on first use, to many hosts side by side, and once per host however many ask. Notices
-//! dead connections and makes new ones; repeats only what can succeed by itself.
+//! Connects on first use, to many hosts side by side, and once per host however many ask. Replaces
+//! dead connections, and retries only transient errors.
 
 use std::{
     collections::HashMap,
@@ -25,7 +25,7 @@ use crate::{
     session::Session,
 };
 
-/// Connections that break or are refused are tried so often in all.
+/// The total number of attempts for a connection that is dropped or refused.
 const ATTEMPTS: u32 = 3;
 
 /// Shortest pause before the second attempt; doubled before the third, and up to twice as long by
@@ -35,7 +35,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// A host that timed out gets only this long in the minute after: otherwise each observation of a cluster
 /// would wait for the one that is off. One that is back answers the second packet, which is sent a second
 /// after the first (RFC 6298, section 2).
-const BRIEF: Duration = Duration::from_secs(2);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 const REMEMBERED: Duration = Duration::from_mins(1);
 
 /// All connections of the process. Cheap to clone; clones are the same pool.
@@ -70,7 +70,7 @@ struct State {
 }
 
 impl State {
-    fn was_silent(&self) -> bool {
+    fn timed_out_recently(&self) -> bool {
         self.failed.as_ref().is_some_and(|(when, error)| {
             matches!(error, Error::Timeout { .. }) && when.elapsed() < REMEMBERED
         })
@@ -78,7 +78,7 @@ impl State {
 }
 
 impl Pool {
-    /// `operator` names this run ("tofu apply by root@ci, pid 4711"); it is told to the helpers
+    /// `operator` names this run ("tofu apply by root@ci, pid 4711"); it is sent to the helpers
     /// for their log and locks.
     pub fn new(helpers: HelperSource, operator: &str) -> Self {
         Self::make(helpers, operator, CACHE, None)
@@ -149,10 +149,12 @@ impl Connect for Connections {
                 if node.is_alive().await {
                     return Ok(node.clone());
                 }
-                info!(host = target.host, "the connection is dead; making another");
+                info!(host = target.host, "the connection is dead; reconnecting");
             }
             state.node = None;
-            let brief = state.was_silent().then(|| target.answering_within(BRIEF));
+            let brief = state
+                .timed_out_recently()
+                .then(|| target.answering_within(SHORT_TIMEOUT));
             match self.connect(brief.as_ref().unwrap_or(target)).await {
                 Ok(node) => {
                     state.failed = None;
@@ -206,23 +208,25 @@ impl Connections {
         tokio::select! {
             biased;
             _ = stop.wait_for(|is_stopped| *is_stopped) => Err(stopped()),
-            node = self.persist(target) => node,
+            node = self.connect_with_retries(target) => node,
         }
     }
 
-    async fn persist(&self, target: &Target) -> Result<Node, Error> {
+    async fn connect_with_retries(&self, target: &Target) -> Result<Node, Error> {
         let mut attempt = 1;
         loop {
-            let began = Instant::now();
+            let started = Instant::now();
             match self.attempt(target).await {
                 Ok(node) => return Ok(node),
                 // A host silent for the whole deadline won't answer in the next second.
                 Err(error @ Error::Timeout { .. }) => return Err(error),
                 // Nor will one that the network looked for in vain for seconds.
                 Err(error)
-                    if attempt < ATTEMPTS && error.is_transient() && began.elapsed() < BRIEF =>
+                    if attempt < ATTEMPTS
+                        && error.is_transient()
+                        && started.elapsed() < SHORT_TIMEOUT =>
                 {
-                    debug!(host = target.host, attempt, error = %error, "trying again");
+                    debug!(host = target.host, attempt, error = %error, "retrying");
                     sleep(pause(attempt)).await;
                     attempt += 1;
                 }
@@ -232,14 +236,14 @@ impl Connections {
     }
 
     async fn attempt(&self, target: &Target) -> Result<Node, Error> {
-        let began = Instant::now();
+        let started = Instant::now();
         let timing = &target.profile.timing;
         if let Some(dial) = &self.dial {
             let operator = self.operator.clone();
             return Node::over_wire(&target.host, dial.dial(target)?, timing, operator).await;
         }
         let session = Session::open(target, &self.resolver).await?;
-        let logged_in = began.elapsed();
+        let logged_in = started.elapsed();
         let mut launch = Launch {
             host: &target.host,
             user: target.user(),
@@ -256,7 +260,7 @@ impl Connections {
         };
         let launched = match launch.start(&session).await {
             Err(Error::Start { refusal, .. }) if refusal.may_be_damage() => {
-                debug!(host = target.host, %refusal, "looking at the helper in the cache");
+                debug!(host = target.host, %refusal, "verifying the cached helper");
                 launch.trust = Trust::Hash;
                 launch.start(&session).await?
             }
@@ -267,7 +271,7 @@ impl Connections {
         debug!(
             host = target.host,
             login_ms = logged_in.as_millis(),
-            elapsed_ms = began.elapsed().as_millis(),
+            elapsed_ms = started.elapsed().as_millis(),
             "connected"
         );
         Ok(node)

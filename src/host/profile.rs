@@ -11,9 +11,9 @@ pub struct Target {
     pub host: String,
     /// SSH port.
     pub port: u16,
-    /// Wins over the profile's user.
+    /// Overrides the profile's user.
     pub user: Option<String>,
-    /// The key that the host must show; the profile's known hosts then do not matter.
+    /// The key that the host must present. If set, known hosts are not consulted.
     pub host_key: Option<HostKey>,
     /// How to log in.
     pub profile: Arc<Profile>,
@@ -64,7 +64,7 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// A profile that can log in nowhere yet.
+    /// A profile without identities or known hosts.
     pub fn new(user: impl Into<String>) -> Self {
         Self {
             user: user.into(),
@@ -156,13 +156,13 @@ pub struct Bastion {
 pub struct Timing {
     /// For name, TCP connection and key exchange of one hop.
     pub connect: Duration,
-    /// For the login: agents may ask a person.
+    /// For the login: an agent may wait for a confirmation.
     pub login: Duration,
     /// For the first line of the helper, and for each 256 KiB of its upload.
     pub start: Duration,
-    /// Time between two signs of life of a connection.
+    /// The interval of keepalive messages.
     pub keepalive_interval: Duration,
-    /// A connection without a sign of life for so long is dead.
+    /// A connection that answers no keepalive for this long is dead.
     pub keepalive_timeout: Duration,
 }
 

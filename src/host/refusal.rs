@@ -1,7 +1,7 @@
-//! Why a host did not start the helper, told from what it printed and how it ended.
+//! Why a host did not start the helper, derived from its output and exit status.
 //!
-//! The only place that matches on texts of sudo, shells and coreutils. They are asked to speak
-//! English (`LC_ALL=C`), and what is not recognised is shown as it is.
+//! The only place that matches messages of sudo, shells and coreutils. They run with `LC_ALL=C`, and
+//! unrecognized output is shown verbatim.
 
 use std::fmt;
 
@@ -9,17 +9,17 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Refusal {
-    /// sudo wants a password and none is configured.
+    /// sudo requires a password and none is configured.
     SudoPasswordNeeded,
-    /// sudo did not take the configured password.
+    /// sudo rejected the configured password.
     SudoPasswordWrong,
     /// The user may not use sudo, or not for this.
     SudoNotAllowed,
-    /// sudo wants a terminal.
+    /// sudo requires a terminal.
     SudoRequiresTty,
     /// There is no sudo.
     SudoMissing,
-    /// sudo is there and cannot become root.
+    /// sudo is installed but cannot become root.
     SudoBroken,
     /// Programs may not be run from /opt, or sudo keeps commands from running others.
     Noexec,
@@ -27,13 +27,13 @@ pub enum Refusal {
     ReadOnly,
     /// The file system of /opt is full.
     DiskFull,
-    /// One of the few programs that the start needs is not there.
+    /// A tool that the launch script needs is missing.
     ToolMissing,
-    /// What arrived is not what was sent.
+    /// The uploaded helper has the wrong checksum.
     Corrupt,
     /// The helper is for another architecture.
     WrongArchitecture,
-    /// The login shell is none, or the key is bound to a command.
+    /// The user has no login shell, or the key has a forced command.
     NoShell,
     /// The image disables this login and names another user, as cloud-init does for root.
     LoginDisabled,
@@ -43,26 +43,26 @@ pub enum Refusal {
     StrangeShell,
     /// The server refuses to run commands.
     ExecRefused,
-    /// The helper was killed before it spoke.
+    /// The helper was killed before it was ready.
     Killed,
-    /// The helper did not speak in time.
+    /// The helper was not ready in time.
     Silent,
-    /// It was sent, and asked for once more in the same start.
+    /// The host requested the helper twice in one launch.
     AskedAgain,
-    /// More than 64 KiB were printed before the helper could speak.
+    /// More than 64 KiB were printed before the helper was ready.
     Chatty,
-    /// It ended, and what it printed is not known to us.
+    /// It exited with unrecognized output.
     Unknown,
 }
 
-/// How the start ended.
+/// How the launch ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
     /// With an exit status.
     Exit(u32),
     /// By a signal.
     Signal,
-    /// Without saying so.
+    /// Without an exit status.
     Closed,
 }
 
@@ -218,12 +218,12 @@ impl Refusal {
         }
     }
 
-    /// Whether trying again soon can help by itself.
+    /// Whether a retry may succeed without intervention.
     pub(crate) fn is_transient(self) -> bool {
         matches!(self, Self::Killed | Self::Corrupt | Self::Booting)
     }
 
-    /// Whether a helper that was damaged in the cache could look so.
+    /// Whether a corrupt helper in the cache could cause this.
     pub(crate) fn may_be_damage(self) -> bool {
         matches!(
             self,
@@ -242,13 +242,11 @@ impl Refusal {
             | Self::WrongArchitecture
             | Self::Killed
             | Self::Silent
-            | Self::AskedAgain => format!(
-                "At most the helper was put below /opt/etcd-node/cache on {host}; nothing else was changed."
-            ),
+            | Self::AskedAgain => {
+                format!("Nothing outside /opt/etcd-node/cache was changed on {host}.")
+            }
             Self::DiskFull | Self::Corrupt => {
-                format!(
-                    "What was sent of the helper was removed again; nothing was changed on {host}."
-                )
+                format!("The partial upload was removed; nothing was changed on {host}.")
             }
             _ => format!("Nothing was changed on {host}."),
         }
@@ -283,17 +281,17 @@ impl Refusal {
                 "repair sudo on {host}: it must be owned by root with the setuid bit, on a file system without nosuid, and its sudoers files must be valid (visudo -c)."
             ),
             Self::Noexec => format!(
-                "mount the file system of /opt on {host} without noexec; if it is not noexec, take the NOEXEC tag from the sudoers line of {user}, and see that no security module forbids it."
+                "mount the file system of /opt on {host} without noexec; if it is not noexec, remove the NOEXEC tag from the sudoers line of {user}, and check that no security module forbids it."
             ),
             Self::ReadOnly => {
                 format!("make /opt on {host} writable; the helper is kept in /opt/etcd-node.")
             }
             Self::DiskFull => format!("free at least 64 MiB on the file system of /opt on {host}."),
             Self::ToolMissing => {
-                format!("install the named program on {host}; coreutils and gzip have them all.")
+                format!("install the named tool on {host}; it is part of coreutils or gzip.")
             }
             Self::Corrupt => {
-                "try again; if it repeats, something between here and there changes the data."
+                "try again. If it fails again, something on the way to the host corrupts the data."
                     .to_owned()
             }
             Self::WrongArchitecture => {
@@ -301,26 +299,26 @@ impl Refusal {
                     .to_owned()
             }
             Self::NoShell => format!(
-                "give {user} a login shell on {host}, and see that the key is not bound to a command (command= in authorized_keys, ForceCommand in sshd_config)."
+                "give {user} a login shell on {host}, and check that the key has no forced command (command= in authorized_keys, ForceCommand in sshd_config)."
             ),
             Self::StrangeShell => {
                 format!("give {user} a POSIX shell, csh or fish as login shell on {host}.")
             }
             Self::ExecRefused => format!(
-                "see that sshd on {host} lets {user} run commands (ForceCommand, restrict, no-session options)."
+                "check that sshd on {host} lets {user} run commands (ForceCommand, restrict, no-session options)."
             ),
-            Self::Killed => format!("see the journal of {host}: it may be out of memory."),
+            Self::Killed => format!("check the journal of {host}; it may be out of memory."),
             Self::Silent => format!(
-                "see the load of {host}, and whether something in the login scripts of {user} waits for input."
+                "check the load of {host}, and whether a login script of {user} waits for input."
             ),
             Self::AskedAgain => format!(
-                "see what {host} runs when {user} logs in: the script that starts the helper asks for it once, so something else answers there."
+                "check what {host} runs when {user} logs in. The launch script requests the helper only once, so another program is answering."
             ),
             Self::Chatty => format!(
                 "the login scripts of {user} on {host} print too much in a non-interactive session; make them silent without a terminal."
             ),
             Self::Unknown => {
-                format!("run `ssh {user}@{host} sudo -n true` by hand and see what it says.")
+                format!("run `ssh {user}@{host} sudo -n true` by hand and check its output.")
             }
         }
     }
@@ -330,16 +328,16 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::SudoPasswordNeeded => "sudo needs a password",
-            Self::SudoPasswordWrong => "sudo did not take the password",
-            Self::SudoNotAllowed => "sudo does not allow it",
-            Self::SudoRequiresTty => "sudo wants a terminal (requiretty)",
+            Self::SudoPasswordWrong => "sudo rejected the password",
+            Self::SudoNotAllowed => "sudo denied the command",
+            Self::SudoRequiresTty => "sudo requires a terminal (requiretty)",
             Self::SudoMissing => "sudo is not installed",
             Self::SudoBroken => "sudo cannot become root",
-            Self::Noexec => "programs below /opt may not be executed",
+            Self::Noexec => "binaries in /opt cannot be executed",
             Self::ReadOnly => "/opt is read-only",
-            Self::DiskFull => "no space is left for it",
-            Self::ToolMissing => "a program that the start needs is missing",
-            Self::Corrupt => "it arrived damaged",
+            Self::DiskFull => "no space is left on the device",
+            Self::ToolMissing => "a required tool is missing",
+            Self::Corrupt => "the upload was corrupted",
             Self::WrongArchitecture => "it is for another architecture",
             Self::NoShell => "the login has no shell that runs commands",
             Self::LoginDisabled => "the host does not allow logins as this user",
@@ -347,10 +345,10 @@ impl fmt::Display for Refusal {
             Self::StrangeShell => "the login shell does not understand the command",
             Self::ExecRefused => "the SSH server refuses to run commands",
             Self::Killed => "it was killed",
-            Self::Silent => "it said nothing in time",
-            Self::AskedAgain => "the host asked for it again after it was sent",
+            Self::Silent => "it did not become ready in time",
+            Self::AskedAgain => "the host requested it again after the upload",
             Self::Chatty => "the login printed more than 64 KiB before it",
-            Self::Unknown => "the reason is not known",
+            Self::Unknown => "the cause is unknown",
         })
     }
 }

@@ -50,7 +50,7 @@ const NIST_CURVES: [kex::Name; 3] = [
 /// Pause before the next address of a name is tried beside the former (RFC 8305, section 5).
 const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 
-/// Bytes that the other side may send before it waits for us: large, for far hosts.
+/// The SSH channel window, large enough for high-latency links.
 const WINDOW_BYTES: u32 = 16 << 20;
 
 /// Host key algorithms without those that rest on SHA-1, best first.
@@ -81,7 +81,7 @@ pub(crate) struct Session {
     _proxy: Option<ProxyProcess>,
 }
 
-/// One host on the way, the last included.
+/// A jump host or the target.
 struct Hop<'a> {
     host: &'a str,
     port: u16,
@@ -180,15 +180,15 @@ impl Hop<'_> {
             let mut proxy = None;
             let attempt =
                 self.exchange(through.as_ref(), &mut proxy, resolver, &known, &algorithms);
-            let mut shaken = timeout(self.timing.connect, attempt)
+            let mut handshake = timeout(self.timing.connect, attempt)
                 .await
                 .unwrap_or_else(|_| Err(self.timeout(self.timing.connect, "connecting")));
-            if let Err(error) = &mut shaken
+            if let Err(error) = &mut handshake
                 && let Some(proxy) = proxy.take()
             {
                 *error = proxy.explain(error.clone()).await;
             }
-            match shaken {
+            match handshake {
                 Ok((mut handle, key)) => {
                     let login = auth::login(&mut handle, self.host, self.user, self.identities);
                     timeout(self.timing.login, login)
@@ -197,7 +197,7 @@ impl Hop<'_> {
                     // Not before the login: cloud-init replaces the image's host keys before it authorizes ours.
                     if let Some((first_use, key)) = self.first_use.zip(key) {
                         let name = known_hosts::name(name, port);
-                        first_use.learn(&name, &key).map_err(Arc::new)?;
+                        first_use.learn(&name, &key)?;
                     }
                     return Ok(Session {
                         handle,
@@ -205,7 +205,7 @@ impl Hop<'_> {
                         _proxy: proxy,
                     });
                 }
-                // A pinned fingerprint does not say of which type its key is: ask for all.
+                // A fingerprint does not reveal the key type, so try each type.
                 Err(Error::HostKey(mismatch))
                     if matches!(self.host_key, Some(HostKey::Fingerprint(_))) =>
                 {
@@ -250,7 +250,7 @@ impl Hop<'_> {
             verdict: Arc::clone(&verdict),
         };
         let config = Arc::new(self.config(known, algorithms));
-        let shaken = match (through, self.proxy_command) {
+        let handshake = match (through, self.proxy_command) {
             (None, Some(command)) => {
                 let (process, stream) =
                     ProxyProcess::spawn(command, self.host, self.port, self.user)?;
@@ -293,7 +293,7 @@ impl Hop<'_> {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
-        match (shaken, verdict) {
+        match (handshake, verdict) {
             (_, Some(Err(rejection))) => Err(Error::HostKey(Arc::new(rejection))),
             (Ok(handle), verdict) => Ok((handle, verdict.and_then(Result::ok).flatten())),
             (Err(error), _) => Err(Error::Handshake {
@@ -396,9 +396,9 @@ fn forward_text(error: &russh::Error) -> String {
     match error {
         russh::Error::ChannelOpenFailure(reason) => match reason {
             russh::ChannelOpenFailure::AdministrativelyProhibited => {
-                "it is forbidden there".to_owned()
+                "TCP forwarding is forbidden".to_owned()
             }
-            russh::ChannelOpenFailure::ConnectFailed => "nothing answers there".to_owned(),
+            russh::ChannelOpenFailure::ConnectFailed => "the connection failed".to_owned(),
             other => format!("{other:?}"),
         },
         other => other.to_string(),
@@ -435,15 +435,15 @@ pub(crate) struct Peer {
 
 impl Peer {
     /// Whether the host presents a certificate of an authority that `known_hosts` trusts.
-    fn is_certified(&self, shown: &PublicKeyOrCertificate) -> bool {
-        shown
+    fn is_certified(&self, presented: &PublicKeyOrCertificate) -> bool {
+        presented
             .certificate()
             .is_some_and(|certificate| self.known.trusts_signer(certificate))
     }
 
     /// Why the key cannot be trusted; none if it can.
-    fn judge(&self, shown: &PublicKeyOrCertificate) -> Option<HostKeyError> {
-        let key = shown.public_key();
+    fn verify(&self, presented: &PublicKeyOrCertificate) -> Option<HostKeyError> {
+        let key = presented.public_key();
         let (kind, fingerprint) = (key.algorithm().to_string(), host_key::fingerprint(&key));
         let host = self.name.clone();
         if let Some(pinned) = &self.pinned {
@@ -460,7 +460,7 @@ impl Peer {
                 })
             };
         }
-        let verdict = match shown.certificate() {
+        let verdict = match presented.certificate() {
             None => self.known.check(&key),
             Some(certificate) => {
                 let now = SystemTime::now()
@@ -474,9 +474,14 @@ impl Peer {
             let is_pinned = first_use.key().is_some();
             match &verdict {
                 // An authority may rotate the keys that it certifies.
-                Verdict::Known if self.is_certified(shown) => {}
+                Verdict::Known if self.is_certified(presented) => {}
                 Verdict::Revoked { .. } | Verdict::BadCertificate { .. } => {}
-                _ if is_pinned => return first_use.verify(&host, &key).err(),
+                _ if is_pinned => {
+                    return first_use
+                        .verify(&host, &key)
+                        .err()
+                        .map(Arc::unwrap_or_clone);
+                }
                 Verdict::Unknown { others } if others.is_empty() => return None,
                 _ => {}
             }
@@ -519,14 +524,14 @@ impl client::Handler for Peer {
 
     async fn check_server_key(
         &mut self,
-        shown: &PublicKeyOrCertificate,
+        presented: &PublicKeyOrCertificate,
     ) -> Result<bool, russh::Error> {
-        let judged = self.judge(shown);
-        let is_good = judged.is_none();
-        let key = (!self.is_certified(shown)).then(|| shown.public_key());
+        let rejection = self.verify(presented);
+        let is_trusted = rejection.is_none();
+        let key = (!self.is_certified(presented)).then(|| presented.public_key());
         *self.verdict.lock().unwrap_or_else(PoisonError::into_inner) =
-            Some(judged.map_or(Ok(key), Err));
-        Ok(is_good)
+            Some(rejection.map_or(Ok(key), Err));
+        Ok(is_trusted)
     }
 
     async fn auth_banner(
@@ -535,7 +540,7 @@ impl client::Handler for Peer {
         _: &mut client::Session,
     ) -> Result<(), russh::Error> {
         let banner = text::printable(banner, &[]);
-        debug!(host = self.host, banner, "the server greets");
+        debug!(host = self.host, banner, "received the SSH banner");
         Ok(())
     }
 

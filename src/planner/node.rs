@@ -7,11 +7,11 @@ use crate::{address, name::NodeKey, problem::Problems};
 /// A node as the user wrote it, with the types checked already.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeConfig {
-    /// Where SSH finds it.
+    /// The name or address that SSH connects to.
     pub host: String,
-    /// IP address that is listened on.
+    /// The IP address to listen on.
     pub address: Option<String>,
-    /// Name or address that others are told.
+    /// The advertised name or address.
     pub advertise: Option<String>,
     /// SSH port.
     pub port: Option<i64>,
@@ -21,28 +21,28 @@ pub struct NodeConfig {
     pub ssh_profile: Option<String>,
     /// Pinned host key.
     pub host_key: Option<String>,
-    /// More names for its server certificate.
+    /// Additional names for its server certificate.
     pub server_sans: Vec<String>,
-    /// Whatever tells the machine from the one that takes its place.
+    /// An ID that changes when the machine is replaced.
     pub machine: Option<String>,
 }
 
-/// A node whose addresses are settled.
+/// A node with resolved addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
-    /// Where SSH finds it.
+    /// The name or address that SSH connects to.
     pub host: String,
-    /// IP address that is listened on.
+    /// The IP address to listen on.
     pub address: IpAddr,
-    /// Name or address that others are told.
+    /// The advertised name or address.
     pub advertise: String,
-    /// More names for its server certificate.
+    /// Additional names for its server certificate.
     pub server_sans: Vec<String>,
-    /// Whatever tells the machine from the one that takes its place.
+    /// An ID that changes when the machine is replaced.
     pub machine: Option<String>,
 }
 
-/// Resolves the addresses of all nodes; what is wrong is collected at `nodes`.
+/// Resolves the addresses of all nodes; problems are reported at `nodes`.
 pub fn resolve(
     entries: &BTreeMap<String, NodeConfig>,
     problems: &mut Problems,
@@ -59,8 +59,7 @@ pub fn resolve(
                     &["nodes", key],
                     "Invalid node key",
                     format!(
-                        "{error}. The key is part of the names of units and paths for life, after that of the \
-                         cluster.{}",
+                        "{error}. The key is a permanent part of unit names and paths.{}",
                         NodeKey::near(key)
                             .map_or_else(String::new, |near| format!(" Write \"{near}\"."))
                     ),
@@ -105,8 +104,7 @@ pub fn resolve(
                 &["nodes", key, "advertise"],
                 "Two nodes under one name",
                 format!(
-                    "Nodes \"{other}\" and \"{key}\" are both advertised as {advertise}. Others must \
-                     be able to tell them apart."
+                    "Nodes \"{other}\" and \"{key}\" are both advertised as {advertise}. Each node needs its own advertised name."
                 ),
             );
         }
@@ -134,10 +132,12 @@ fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option
         let detail = if member == "address" {
             format!("\"{text}\" is not an IP address. etcd listens on addresses, not on names.")
         } else if is_number {
-            format!("\"{text}\" is not an IP address: it has four numbers from 0 to 255.")
+            format!(
+                "\"{text}\" is not an IP address: an IPv4 address has four numbers from 0 to 255."
+            )
         } else {
             format!(
-                "Host \"{text}\" is a name, so the address that etcd listens on must be said: add \
+                "Host \"{text}\" is a name, but etcd listens on an IP address: add \
                  address = \"…\" to node \"{key}\"."
             )
         };
@@ -148,15 +148,15 @@ fn address_of(key: &str, config: &NodeConfig, problems: &mut Problems) -> Option
         problems.error(
             &["nodes", key, member],
             "Members cannot reach this address",
-            format!("{parsed} {why}. {}", way(config, member)),
+            format!("{parsed} {why}. {}", unreachable_hint(config, member)),
         );
         return None;
     }
     Some(parsed)
 }
 
-/// What to do about an address that members cannot reach.
-fn way(config: &NodeConfig, member: &str) -> String {
+/// The hint for an address that members cannot reach.
+fn unreachable_hint(config: &NodeConfig, member: &str) -> String {
     let host = config.host.parse().ok();
     if member == "address" && host.is_some_and(|host| address::unusable(host).is_none()) {
         return format!(
@@ -164,19 +164,18 @@ fn way(config: &NodeConfig, member: &str) -> String {
             config.host
         );
     }
-    "Write the address that the other nodes reach it at; `ip -brief address` on the host lists what it \
-     has."
+    "Use the address at which the other nodes reach it; `ip -brief address` on the host lists its addresses."
     .to_owned()
 }
 
-/// Names stand in URLs, in lists with commas and in certificates.
+/// Names are used in URLs, comma-separated lists and certificates.
 fn check_names(key: &str, config: &NodeConfig, problems: &mut Problems) {
     if !address::is_name(&config.host) {
         problems.error(
             &["nodes", key, "host"],
             "Invalid host",
             format!(
-                "\"{}\" is neither a name nor an IP address. User and port have members of their own.",
+                "\"{}\" is neither a name nor an IP address. Set user and port as separate attributes.",
                 config.host
             ),
         );

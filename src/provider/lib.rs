@@ -18,8 +18,16 @@ mod etcd_backup_schedule;
 mod etcd_backups;
 mod etcd_client_certificate;
 mod etcd_cluster;
+#[allow(
+    clippy::mutable_key_type,
+    reason = "the pin in a `Target` hashes by address"
+)]
 mod etcd_discovery;
 mod etcd_snapshot;
+#[allow(
+    clippy::mutable_key_type,
+    reason = "the pin in a `Target` hashes by address"
+)]
 mod etcd_status;
 mod etcd_step_ca;
 mod executor;

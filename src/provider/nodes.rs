@@ -1,4 +1,4 @@
-//! `nodes`: one dynamic attribute, checked here because Core drops what a type does not name.
+//! `nodes`: one dynamic attribute, validated here because Core silently drops attributes that an object type does not declare.
 
 use std::collections::BTreeMap;
 
@@ -18,22 +18,20 @@ const MEMBERS: [(&str, &str); 9] = [
     ("machine", "string"),
 ];
 
-/// What `nodes` says in the docs.
-pub(crate) const DESCRIPTION: &str = "The hosts by node key: a map of objects. The key (1 to 16 \
-    lower-case letters and digits) is a permanent part of unit names and paths. Members of an \
-    object:\n\
-    - `host` (string, required): name or address that SSH connects to.\n\
-    - `address` (string): IP address that is listened on; required if `host` is a name. Default: `host`.\n\
-    - `advertise` (string): name or address advertised to peers and clients. Default: the address.\n\
-    - `port` (number): SSH port. Default: `22`.\n\
+/// The description of `nodes`.
+pub(crate) const DESCRIPTION: &str = "The hosts, as a map from node key to object. A key has 1 to 16 \
+    lower-case letters and digits, and is a permanent part of unit names and paths. Each object supports:\n\
+    - `host` (string, required): Name or address that SSH connects to.\n\
+    - `address` (string): IP address of the host on the cluster's network. Required if `host` is a name. Default: `host`.\n\
+    - `advertise` (string): Name or address that a member or CA advertises to peers and clients. Default: `address`.\n\
+    - `port` (number): SSH port. Default: the provider's, or `22`.\n\
     - `user` (string): SSH user. Default: the provider's.\n\
-    - `ssh_profile` (string): name of an `ssh_profile` block of the provider.\n\
-    - `host_key` (string): public key or `SHA256:` fingerprint of the host; known hosts then do not \
-    matter.\n\
-    - `server_sans` (list of strings): more names for the node's server certificate.\n\
-    - `machine` (string): an id that another machine would not have, such as that of the resource that makes it. A plan \
-    that replaces more machines than the cluster can lose is refused then, and several nodes can move to other machines by \
-    one apply.";
+    - `ssh_profile` (string): Name of an `ssh_profile` block of the provider.\n\
+    - `host_key` (string): Public key or `SHA256:` fingerprint of the host. If set, known hosts are not consulted.\n\
+    - `server_sans` (list of strings): Additional names for the server certificate of a member or CA.\n\
+    - `machine` (string): An ID that changes whenever the machine is replaced. With it, an apply waits for a new machine to \
+    boot and resets its pinned host key, a plan that replaces more machines than a cluster can lose is refused, and several \
+    nodes can move in one apply.";
 
 /// The nodes that were read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -53,7 +51,8 @@ pub(crate) fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
         return nodes;
     }
     let Some(entries) = value.as_map() else {
-        let detail = "nodes is a map of objects, such as { \"1\" = { host = \"10.0.1.10\" } }.";
+        let detail =
+            "nodes must be a map of objects, such as { \"1\" = { host = \"10.0.1.10\" } }.";
         diagnostics.push(Diagnostic::error("Wrong type", detail).at(place));
         return nodes;
     };
@@ -65,7 +64,7 @@ pub(crate) fn read(value: &Value, diagnostics: &mut Diagnostics) -> Nodes {
         }
         let Some(members) = entry.as_map() else {
             let detail =
-                format!("Node \"{key}\" is an object, such as {{ host = \"10.0.1.10\" }}.");
+                format!("Node \"{key}\" must be an object, such as {{ host = \"10.0.1.10\" }}.");
             diagnostics.push(Diagnostic::error("Wrong type", detail).at(place));
             continue;
         };
@@ -91,11 +90,15 @@ fn node(
     let mut is_known = true;
     let mut has_host = false;
     for (name, value) in members {
-        let Some((_, wanted)) = MEMBERS.iter().find(|(known, _)| known == name) else {
+        let Some((_, expected)) = MEMBERS.iter().find(|(known, _)| known == name) else {
             diagnostics.push(
                 Diagnostic::error(
-                    format!("Unknown member \"{name}\" in node \"{key}\""),
-                    format!("A node has: {}.{}", member_names(), near(name)),
+                    format!("Unknown attribute \"{name}\" in node \"{key}\""),
+                    format!(
+                        "A node supports these attributes: {}.{}",
+                        member_names(),
+                        near(name)
+                    ),
                 )
                 .at(place.clone()),
             );
@@ -110,13 +113,14 @@ fn node(
             continue;
         }
         if !set(&mut config, name, value) {
-            let detail = format!("{name} of node \"{key}\" must be a {wanted}.");
+            let detail = format!("{name} of node \"{key}\" must be a {expected}.");
             diagnostics.push(Diagnostic::error("Wrong type", detail).at(place.clone()));
         }
     }
     if !has_host {
-        let detail =
-            format!("Node \"{key}\" has no host: add host = \"…\", the name or address for SSH.");
+        let detail = format!(
+            "Node \"{key}\" has no host. Set host to the name or address that SSH connects to."
+        );
         diagnostics.push(Diagnostic::error("Node without host", detail).at(place.clone()));
     }
     is_known.then_some(config)
@@ -126,13 +130,13 @@ fn member_names() -> String {
     MEMBERS.map(|(name, _)| name).join(", ")
 }
 
-/// The member that was probably meant.
+/// Suggests the attribute that was probably meant.
 fn near(name: &str) -> String {
     let near = planner::near::nearest(name, MEMBERS.iter().map(|(known, _)| *known));
     near.map_or_else(String::new, |near| format!(" Did you mean {near}?"))
 }
 
-/// Takes a member over; false if it has another type.
+/// Stores an attribute; returns false if it has the wrong type.
 fn set(config: &mut NodeConfig, name: &str, value: &Value) -> bool {
     let text = || match value.plain() {
         Value::String(text) => Some(text.clone()),

@@ -59,7 +59,7 @@ const ERRORS: [Case; 20] = [
     case(
         "port = 22",
         "prot = 22",
-        &["Unknown member \"prot\"", "Did you mean port?"],
+        &["Unknown attribute \"prot\"", "Did you mean port?"],
         "\"a\" =",
     ),
     case(

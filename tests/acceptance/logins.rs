@@ -97,7 +97,10 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
     plan_says(
         &site,
         &wrong,
-        &["did not let root in", "Nothing was changed on the host"],
+        &[
+            "Authentication as root on",
+            "Nothing was changed on the host",
+        ],
     )?;
 
     // What exists already is not taken to be as it was if something else answers for its host.
@@ -106,8 +109,8 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
     site.apply()?.expect_ok();
     let changed = [
         "shows another host key than the known one",
-        "the host was installed anew",
-        "something else answers at the address of the host",
+        "the host was reinstalled",
+        "another machine answers at this address",
     ];
     plan_says(&site, &ssh(&other.display().to_string()), &changed)?;
     site.write("main.tf", &configuration(&site, &right))?;
@@ -273,7 +276,7 @@ fn every_way_of_the_ssh_block_works() -> Outcome {
     }
     // Without its certificate the key is nobody's.
     fs::remove_file(&certificate_file)?;
-    plan_says(&site, &block(&signed_file), &["did not let ops in"])?;
+    plan_says(&site, &block(&signed_file), &["Authentication as ops on"])?;
 
     // Through a bastion, with a login of its own there, to a host that only it reaches.
     let hidden = hide(bastion, host)?;

@@ -55,14 +55,14 @@ async fn validation_needs_no_configured_provider_and_names_the_users_attribute()
         (
             "main",
             node("hots"),
-            ".nodes: Unknown member \"hots\" in node \"1\"",
+            ".nodes: Unknown attribute \"hots\" in node \"1\"",
         ),
         // One mistake hides no other.
         ("Not a name", node("hots"), ".name:"),
         (
             "Not a name",
             node("hots"),
-            ".nodes: Unknown member \"hots\" in node \"1\"",
+            ".nodes: Unknown attribute \"hots\" in node \"1\"",
         ),
     ] {
         let config = life.config([

@@ -22,7 +22,7 @@ fn file(path: std::path::PathBuf) -> Identity {
 }
 
 #[tokio::test]
-async fn keys_of_each_type_let_in_by_file_and_by_value() {
+async fn logs_in_with_each_key_type_from_a_file_or_a_value() {
     let sshd = Sshd::start().await;
     for kind in KINDS {
         let path = sshd.client_key(kind);
@@ -72,7 +72,7 @@ async fn a_key_with_a_passphrase_needs_the_right_one() {
 }
 
 #[tokio::test]
-async fn a_certificate_lets_in_where_its_bare_key_does_not() {
+async fn a_certificate_is_accepted_where_its_bare_key_is_not() {
     let sshd =
         Sshd::with(|path| format!("TrustedUserCAKeys {}", path.join("authority.pub").display()))
             .await;
@@ -114,7 +114,7 @@ async fn a_certificate_lets_in_where_its_bare_key_does_not() {
 }
 
 #[tokio::test]
-async fn an_agent_lets_in_with_keys_of_each_type() {
+async fn logs_in_with_each_key_type_from_an_agent() {
     let sshd = Sshd::start().await;
     let socket = sshd.path().join("agent");
     let mut agent = tokio::process::Command::new("ssh-agent")
@@ -158,15 +158,15 @@ async fn an_agent_lets_in_with_keys_of_each_type() {
 }
 
 #[tokio::test]
-async fn a_refused_login_tells_what_was_tried_and_shows_no_secret() {
+async fn a_rejected_login_lists_its_attempts_without_secrets() {
     let sshd = Sshd::with(|_| "PasswordAuthentication yes".to_owned()).await;
-    let stranger = sshd.path().join("stranger");
-    keygen("ed25519", &stranger, "");
+    let unauthorized = sshd.path().join("unauthorized");
+    keygen("ed25519", &unauthorized, "");
     let target = target_with(&sshd, |profile| {
         profile.identities = vec![
             Identity::Password(Secret::new("hunter2")),
             file(sshd.path().join("absent")),
-            file(stranger.clone()),
+            file(unauthorized.clone()),
             Identity::Agent {
                 socket: sshd.path().join("no-agent"),
             },
@@ -185,9 +185,9 @@ async fn a_refused_login_tells_what_was_tried_and_shows_no_secret() {
     let shown = tried.join("\n");
     for expected in [
         "absent: No such file",
-        "stranger: refused",
+        "unauthorized: rejected",
         "no-agent",
-        "password: refused",
+        "password: rejected",
     ] {
         assert!(shown.contains(expected), "{expected}: {shown}");
     }

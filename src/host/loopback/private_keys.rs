@@ -119,7 +119,7 @@ async fn a_key_file_selects_one_of_many_agent_keys() {
             certificate_file: None,
         });
         let target = target_with(&sshd, |profile| {
-            profile.identities = file.into_iter().chain([agent]).collect()
+            profile.identities = file.into_iter().chain([agent]).collect();
         });
         pool(&sshd).node(&target).await.map(drop)
     };

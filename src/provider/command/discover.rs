@@ -4,7 +4,11 @@ use std::error::Error;
 
 use planner::{etcd_status::Health, node::NodeConfig};
 
-use super::{Said, login::reach, options::Given};
+use super::{
+    Said,
+    login::{reach, settings},
+    options::Given,
+};
 use crate::etcd_discovery::{discover, head, named};
 
 pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
@@ -14,7 +18,7 @@ pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
         .first()
         .ok_or("name the hosts: terraform-provider-etcd discover HOST...")?;
     let reach = reach(given)?;
-    let target = (reach.route)(first).map_err(|bad| bad.why)?;
+    let ssh = settings(given)?.export(first).map_err(|bad| bad.why)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
@@ -37,7 +41,7 @@ pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
         Health::Unknown
     };
     Ok(Said {
-        text: head(&target.profile, target.user()) + &found.configuration(),
+        text: head(&ssh) + &found.configuration(),
         code: code.exit_code(),
     })
 }

@@ -46,20 +46,7 @@ const TIMEOUT: u64 = 5;
 /// # Errors
 /// A sentence about an option, or the helper cannot be read.
 pub(super) fn reach(given: &Given<'_>) -> Result<Reach, Box<dyn std::error::Error>> {
-    let seconds = given.value("timeout").map(str::parse).transpose();
-    let seconds = seconds.ok().filter(|seconds| *seconds != Some(0));
-    let seconds = seconds.ok_or("--timeout is a number of seconds, from 1")?;
-    let timeout = Duration::from_secs(seconds.unwrap_or(TIMEOUT));
-    let options = [
-        ("user", "user"),
-        ("private_key_file", "identity"),
-        ("known_hosts_file", "known-hosts"),
-        ("config_file", "ssh-config"),
-    ];
-    let options = Value::object(
-        options.map(|(name, flag)| (name, Value::optional_string(given.value(flag)))),
-    );
-    let settings = Settings::of_command(&options, timeout)?;
+    let settings = settings(given)?;
     let user = given.value("user").map(str::to_owned);
     let operator = format!("status by pid {}", std::process::id());
     Ok(Reach {
@@ -71,6 +58,25 @@ pub(super) fn reach(given: &Given<'_>) -> Result<Reach, Box<dyn std::error::Erro
                 ..node.clone()
             })
         }),
-        limit: timeout * 2,
+        limit: timeout(given)? * 2,
     })
+}
+
+/// The SSH settings that these options give.
+pub(super) fn settings(given: &Given<'_>) -> Result<Settings, String> {
+    let options = [
+        ("user", "user"),
+        ("private_key_file", "identity"),
+        ("known_hosts_file", "known-hosts"),
+        ("config_file", "ssh-config"),
+    ];
+    let options = options.map(|(name, flag)| (name, Value::optional_string(given.value(flag))));
+    Settings::of_command(&Value::object(options), timeout(given)?)
+}
+
+fn timeout(given: &Given<'_>) -> Result<Duration, &'static str> {
+    let seconds = given.value("timeout").map(str::parse).transpose();
+    let seconds = seconds.ok().filter(|seconds| *seconds != Some(0));
+    let seconds = seconds.ok_or("--timeout is a number of seconds, from 1")?;
+    Ok(Duration::from_secs(seconds.unwrap_or(TIMEOUT)))
 }

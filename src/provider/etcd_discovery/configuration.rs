@@ -138,7 +138,7 @@ impl Body {
 }
 
 /// A value as an expression. Maps of objects take a line for each.
-fn literal(value: &Value, depth: usize) -> String {
+pub(super) fn literal(value: &Value, depth: usize) -> String {
     match value.plain() {
         Value::Bool(truth) => truth.to_string(),
         Value::Number(number) => number.to_string(),

@@ -7,7 +7,6 @@ mod survey;
 use std::{collections::BTreeSet, sync::Arc};
 
 use async_trait::async_trait;
-use host::{Bastion, Identity, Profile};
 use planner::{
     etcd_discovery::{clusters, unseen_hosts},
     node::NodeConfig,
@@ -15,7 +14,7 @@ use planner::{
 use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
 
 use self::{
-    configuration::{Body, quoted},
+    configuration::{Body, literal},
     survey::Survey,
 };
 use crate::{
@@ -124,41 +123,26 @@ fn in_one_line(text: &str) -> String {
     text.chars().map(shown).collect()
 }
 
-/// The head of a configuration that logs in like this.
-pub(crate) fn head(profile: &Profile, user: &str) -> String {
-    let mut ssh = Body::default();
-    ssh.attribute("user", quoted(user));
-    login(&profile.identities, &mut ssh);
-    if let Some(host::KnownHosts::File(path)) = profile.known_hosts.first() {
-        ssh.attribute("known_hosts_file", quoted(&path.display().to_string()));
-    }
-    if let Some(Bastion {
-        host,
-        port,
-        user,
-        identities,
-        ..
-    }) = &profile.bastion
-    {
-        let mut bastion = Body::default();
-        bastion.attribute("host", quoted(host));
-        bastion.attribute("port", port.to_string());
-        bastion.attribute("user", quoted(user));
-        login(identities, &mut bastion);
-        ssh.block("bastion", &bastion);
+/// The `terraform` and `provider` blocks, with this `ssh` block.
+pub(crate) fn head(settings: &Value) -> String {
+    let attributes = |block: &Value| {
+        let mut body = Body::default();
+        for (name, value) in block.as_map().into_iter().flatten() {
+            if !value.is_null() && value.as_list().is_none() {
+                body.attribute(name, literal(value, 0));
+            }
+        }
+        body
+    };
+    let mut ssh = attributes(settings);
+    for hop in settings.get("jump_host").as_list().unwrap_or_default() {
+        ssh.block("jump_host", &attributes(hop));
     }
     format!(
         "terraform {{\n  required_providers {{\n    etcd = {{\n      source = \"etcd-fleet/etcd\"\n    }}\n  }}\n}}\n\n\
          provider \"etcd\" {{\n  ssh {{\n{}  }}\n}}\n\n",
         ssh.text(2)
     )
-}
-
-/// The first key, if it is in a file; an agent is found without a word.
-fn login(identities: &[Identity], body: &mut Body) {
-    if let Some(Identity::KeyFile { path, .. }) = identities.first() {
-        body.attribute("private_key_file", quoted(&path.display().to_string()));
-    }
 }
 
 /// The data source.

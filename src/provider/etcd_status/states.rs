@@ -70,9 +70,11 @@ pub(crate) fn objects_of_state(text: &[u8]) -> Result<Vec<Object>, Error> {
         for instance in instances.filter(|one| one.deposed.is_none()) {
             let values = json::from_json(&instance.attributes, &schema.block.ty()).ok();
             let object = values.and_then(|values| read(&resource.kind, &values));
-            objects.push(object.ok_or_else(|| Error::Resource {
+            let mut object = object.ok_or_else(|| Error::Resource {
                 address: format!("{}.{}", resource.kind, resource.name),
-            })?);
+            })?;
+            crate::ssh::apply_stored_host_keys(&instance.attributes, &mut object.nodes);
+            objects.push(object);
         }
     }
     Ok(objects)

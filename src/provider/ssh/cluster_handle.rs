@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use planner::node::NodeConfig;
-use tf_plugin::{Attribute, Mode, Type, Value};
+use tf_plugin::{Attribute, Mode, Object, Type, Value};
 
 use super::{Logins, host_keys};
 use crate::{cluster, nodes};
@@ -19,9 +19,9 @@ pub(super) fn extend_type(attribute: &mut Attribute) {
     let Type::Object(handle) = &mut attribute.ty else {
         return;
     };
-    let member = |name| {
+    let member = |name: &str| {
         (
-            name,
+            name.to_owned(),
             if name == "port" {
                 Type::Number
             } else {
@@ -29,7 +29,11 @@ pub(super) fn extend_type(attribute: &mut Attribute) {
             },
         )
     };
-    let entry = Type::object(INHERITED.into_iter().chain([PINNED]).map(member));
+    let members = INHERITED.into_iter().chain([PINNED]).map(member);
+    let entry = Type::Object(Object {
+        members: members.collect(),
+        optional: Vec::new(),
+    });
     handle.members.insert(SSH.to_owned(), Type::map(entry));
     if attribute.mode != Mode::Computed {
         handle.optional.push(SSH.to_owned());

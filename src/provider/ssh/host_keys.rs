@@ -41,6 +41,16 @@ pub(super) fn enforce_all(logins: &Logins, values: &Value) {
     }
 }
 
+/// For commands that read a state file: turns the pinned keys in a resource's `attributes` into the `host_key` of `nodes`.
+pub(crate) fn apply_stored(
+    attributes: &serde_json::Value,
+    nodes: &mut BTreeMap<String, NodeConfig>,
+) {
+    for (key, node) in nodes.iter_mut().filter(|(_, node)| node.host_key.is_none()) {
+        node.host_key = attributes[NAME][key].as_str().map(str::to_owned);
+    }
+}
+
 /// The keys that are pinned now, with null for a host that was not reached yet.
 pub(super) fn current(logins: &Logins, values: &Value) -> Value {
     map_of(nodes_of(values).entries.iter().filter_map(|(key, node)| {

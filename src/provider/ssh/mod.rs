@@ -20,7 +20,7 @@ use planner::node::NodeConfig;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 pub(crate) use self::{
-    openssh::ConfigFile,
+    host_keys::apply_stored as apply_stored_host_keys,
     resource::{Role, WithSsh},
     schema::blocks,
     settings::Settings,

@@ -19,7 +19,7 @@ use crate::common::held;
 const UNSET: &str = "/nonexistent/unset";
 
 /// A configuration file, and its answers so far.
-pub(crate) struct ConfigFile {
+pub(super) struct ConfigFile {
     path: PathBuf,
     answers: Mutex<HashMap<Query, Result<HostConfig, String>>>,
 }
@@ -66,7 +66,7 @@ impl ConfigFile {
         }
     }
 
-    pub(crate) fn path(&self) -> &Path {
+    pub(super) fn path(&self) -> &Path {
         &self.path
     }
 

@@ -2,6 +2,8 @@
 //!
 //! A value of the node wins over the settings, those over the OpenSSH configuration, and that over the default.
 
+mod export;
+
 use std::{env, path::PathBuf, sync::Arc, time::Duration};
 
 use host::{Bastion, HostKey, Identity, KnownHosts, Profile, Secret, Target};
@@ -154,11 +156,6 @@ impl Settings {
         }
         settings.connect_timeout = Some(connect_timeout);
         Ok(settings)
-    }
-
-    /// The OpenSSH configuration, if one is read.
-    pub(crate) fn config(&self) -> Option<&ConfigFile> {
-        self.config.as_ref()
     }
 
     /// How to reach a node. Its `ssh_profile` is the caller's concern.

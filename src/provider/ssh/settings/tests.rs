@@ -180,3 +180,20 @@ fn environment_fills_only_what_the_block_omits() {
     assert_eq!(filled.get("private_key_file").as_str(), Some("/keys/block"));
     assert!(filled.get("private_key").is_null() && filled.get("config_file").is_null());
 }
+
+#[test]
+fn exported_settings_reach_the_address_as_the_alias_was_reached() {
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    let path = Value::string(file.path().display().to_string());
+    let options = " Port 2202\n ProxyJump o@outer,i@inner:2222\nHost *\n IdentityFile /keys/shop\n";
+    for (patterns, config_file) in [("shop 192.0.2.1", &path), ("shop", &Value::Null)] {
+        let text = format!("Host {patterns}\n HostName 192.0.2.1\n{options}");
+        std::fs::write(file.path(), text).expect("a writable file");
+        let (settings, _) = read(&Value::object([("config_file", path.clone())]));
+        let block = settings.export(&node("shop")).expect("a block");
+        assert_eq!(block.get("config_file"), config_file);
+        let found = read(&block).0.target(&node("192.0.2.1")).expect("a target");
+        assert_eq!((found.port, &*first_key(&found)), (2202, "/keys/shop"));
+        assert_eq!(chain(&found), ["o@outer:22", "i@inner:2222"]);
+    }
+}
