@@ -13,3 +13,4 @@ pub mod problem;
 pub mod role;
 pub mod system_user;
 pub mod text;
+pub mod timestamp;

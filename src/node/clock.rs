@@ -2,6 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+pub(crate) use formats::timestamp::rfc3339 as text;
 use time::{OffsetDateTime, PrimitiveDateTime, macros::format_description};
 
 /// Milliseconds since 1970.
@@ -26,15 +27,6 @@ pub(crate) fn stamp(now_ms: i64) -> String {
         .ok()
         .and_then(|at| at.format(&format).ok())
         .unwrap_or_else(|| now_ms.to_string())
-}
-
-/// `2026-11-21 03:59:59 UTC`, for people.
-pub(crate) fn text(at_ms: i64) -> String {
-    let format = format_description!("[year]-[month]-[day] [hour]:[minute]:[second] UTC");
-    OffsetDateTime::from_unix_timestamp(at_ms.div_euclid(1000))
-        .ok()
-        .and_then(|at| at.format(&format).ok())
-        .unwrap_or_else(|| at_ms.to_string())
 }
 
 /// A time as `systemctl show` prints it with TZ=UTC ("Sat 2026-11-21 03:59:59 UTC"), in milliseconds
@@ -93,7 +85,6 @@ mod tests {
         assert_eq!(stamp(0), "19700101T000000Z");
         assert_eq!(stamp(1_795_233_599_999), "20261121T035959Z");
         assert_eq!(stamp(951_782_400_000), "20000229T000000Z");
-        assert_eq!(text(1_795_233_599_000), "2026-11-21 03:59:59 UTC");
     }
 
     #[test]

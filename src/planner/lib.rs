@@ -45,4 +45,4 @@ mod stored;
 pub mod talos_artifact;
 pub mod version;
 
-pub use formats::{backup, name, problem, system_user, text};
+pub use formats::{backup, name, problem, system_user, text, timestamp};

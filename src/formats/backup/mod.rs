@@ -10,6 +10,7 @@ mod record;
 mod retention;
 mod revision;
 
+pub use crate::timestamp::rfc3339 as instant;
 pub use destination::{Destination, Keys, S3Config};
 pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secrets_file};
 pub use job::{
@@ -17,7 +18,7 @@ pub use job::{
 };
 pub use key::{BackupKey, SeenKey};
 pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
-pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder, instant};
+pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
 pub use record::{FORMAT as RECORD_FORMAT, Record};
 pub use retention::{Listed, Owner, Rehearsed, UNFINISHED, complete, expired, rehearsed};
 pub use revision::{REVISION_BUMP, revision_flags};

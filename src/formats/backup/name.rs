@@ -95,15 +95,6 @@ impl BackupName {
     }
 }
 
-/// `2026-12-21 09:30 UTC`, from milliseconds since 1970.
-pub fn instant(at_ms: i64) -> String {
-    const MINUTE: StaticFormatDescription =
-        format_description!("[year]-[month]-[day] [hour]:[minute] UTC");
-    let at = OffsetDateTime::from_unix_timestamp(at_ms.div_euclid(1000));
-    let at = at.unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    at.format(MINUTE).expect("every instant has these parts")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

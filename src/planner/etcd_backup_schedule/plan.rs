@@ -138,7 +138,7 @@ mod tests {
         assert_eq!(
             told(30, ""),
             [
-                "2 (10.0.1.12): no backup was restored to see that it can be since 2026-11-21 09:30 UTC"
+                "2 (10.0.1.12): no backup was restored to see that it can be since 2026-11-21T09:30:00Z"
             ]
         );
         assert_eq!(
@@ -172,7 +172,7 @@ mod tests {
         assert_eq!(hosts(1), [""; 0]);
         assert_eq!(
             hosts(2),
-            ["1 (10.0.1.11): there was no backup since 2026-12-21 09:30 UTC"]
+            ["1 (10.0.1.11): there was no backup since 2026-12-21T09:30:00Z"]
         );
     }
 

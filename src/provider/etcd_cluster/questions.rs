@@ -309,11 +309,10 @@ pub(super) async fn ask_backup(
     let mut detail = found.manifest.as_ref().map_or_else(
         || format!("It has {} bytes.", found.size()),
         |manifest| {
-            let taken = time::OffsetDateTime::from_unix_timestamp(manifest.taken_ms / 1000);
             format!(
                 "It was taken on {} of member {} with etcd {}, has {} bytes, and holds revision {} and perhaps later \
                  ones.",
-                taken.map(|at| at.to_string()).unwrap_or_default(),
+                planner::timestamp::rfc3339(manifest.taken_ms),
                 manifest.member,
                 manifest.etcd_version,
                 manifest.size,
