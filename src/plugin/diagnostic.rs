@@ -1,6 +1,6 @@
 //! What a user is told: errors and warnings at the user's own attribute.
 
-use crate::{path::Path, printable::printable, tfplugin5};
+use crate::{cli::Cli, path::Path, printable::printable, tfplugin5};
 
 /// One error or warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,8 +107,8 @@ impl Diagnostics {
                 Severity::Warning => tfplugin5::diagnostic::Severity::Warning,
             }
             .into(),
-            summary: printable(&diagnostic.summary),
-            detail: printable(&diagnostic.detail),
+            summary: printable(&Cli::current().adapt(&diagnostic.summary)),
+            detail: printable(&Cli::current().adapt(&diagnostic.detail)),
             attribute: diagnostic.path.map(|path| path.to_wire()),
         };
         self.0.into_iter().map(wire).collect()

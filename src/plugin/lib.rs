@@ -7,6 +7,7 @@
 //! It must never know of etcd, SSH or Talos, open a network connection, or print anything to
 //! standard output but the handshake line.
 
+mod cli;
 mod connection;
 mod diagnostic;
 pub mod docs;
@@ -58,6 +59,7 @@ pub mod go_plugin;
 #[path = "gen/health.rs"]
 pub mod health;
 
+pub use cli::Cli;
 pub use diagnostic::{Diagnostic, Diagnostics, Severity};
 pub use handshake::is_started_by_core;
 pub use number::Number;
