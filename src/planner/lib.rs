@@ -26,7 +26,6 @@ mod finding;
 mod fixture;
 pub mod issuer;
 pub mod item;
-pub mod monitoring;
 pub mod near;
 pub mod node;
 pub mod observed;

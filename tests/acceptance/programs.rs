@@ -36,6 +36,9 @@ fn both_programs_run_in_an_empty_root() -> Outcome {
         .output()?;
     assert!(!output.status.success());
     let text = String::from_utf8_lossy(&output.stderr);
-    assert!(text.contains("OpenTofu and Terraform start it"), "{text}");
+    assert!(
+        text.contains("OpenTofu and Terraform start this binary"),
+        "{text}"
+    );
     Ok(())
 }

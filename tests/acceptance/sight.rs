@@ -77,7 +77,7 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
     let json: Json = serde_json::from_slice(&fs::read(newcomer.home().join("etcd.json"))?)?;
     assert_eq!(json["clusters"][0]["healthy_members"], 3, "{json}");
     let page = fs::read_to_string(newcomer.home().join("etcd.html"))?;
-    assert!(page.contains("All is well"), "{page}");
+    assert!(page.contains("No problems found"), "{page}");
 
     // The same in a configuration.
     let check = newcomer.read(&code(SEE, "## 7.", "terraform")?.concat());
@@ -105,7 +105,8 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
     newcomer.follow("tofu fmt -check -diff")?.expect_ok();
     let found = fs::read_to_string(newcomer.home().join("main.tf"))?;
     assert!(
-        found.contains("# etcd theirs on") && found.contains("(other.service) was made by hand"),
+        found.contains("# unmanaged etcd member theirs on")
+            && found.contains("(other.service) was deployed by an unknown tool"),
         "{found}"
     );
     assert_eq!(found.matches("and is stopped").count(), 1, "{found}");

@@ -379,7 +379,7 @@ fn a_cluster_of_other_tools_is_taken_over_while_clients_write() -> Outcome {
     let found = site.state("data.etcd_discovery.all")?;
     for tool in [
         "etcd-ansible",
-        "Debian's package",
+        "the Debian package",
         "Kubespray",
         "trusts the CA in",
     ] {

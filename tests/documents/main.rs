@@ -2,6 +2,7 @@
 //!
 //! `UPDATE_EXPECT=1 cargo test -p tests --test documents` writes them anew.
 
+mod cli;
 mod dependencies;
 mod layers;
 mod links;
@@ -141,10 +142,13 @@ fn every_option_of_etcd_has_its_line() {
 
 #[test]
 fn alerts_and_dashboard_are_files() {
-    check("monitoring/alerts.yaml", &planner::monitoring::alerts());
+    check(
+        "monitoring/alerts.yaml",
+        &presentation::monitoring::alerts(),
+    );
     check(
         "monitoring/dashboard.json",
-        &planner::monitoring::dashboard(),
+        &presentation::monitoring::dashboard(),
     );
 }
 

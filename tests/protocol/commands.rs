@@ -1,4 +1,4 @@
-//! What the provider does for a person who runs it.
+//! The CLI commands of the provider binary.
 
 use std::{fs, os::unix::fs::MetadataExt, path::Path};
 
@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 use crate::{clis::clis, provider::program};
 
-/// Runs a program for somebody who has nothing but a home directory; gives its exit code and both streams.
+/// Runs a binary with only `HOME` set. Returns its exit code, standard output and standard error.
 async fn run(
     program: &Path,
     arguments: &[&str],
@@ -26,14 +26,14 @@ async fn run(
 }
 
 #[tokio::test]
-async fn it_installs_itself_where_every_cli_looks() -> Outcome {
+async fn install_makes_the_provider_available_to_every_cli() -> Outcome {
     for cli in clis()? {
         let home = tempfile::tempdir()?;
-        let (code, [told, errors]) = run(&program()?, &["install"], home.path()).await?;
+        let (code, [printed, errors]) = run(&program()?, &["install"], home.path()).await?;
         assert_eq!(code, Some(0), "{errors}");
-        // What it says to write is a configuration.
-        let start = told.find("terraform {").ok_or("a block to copy")?;
-        fs::write(home.path().join("main.tf"), &told[start..])?;
+        // The printed snippet must be a valid configuration.
+        let start = printed.find("terraform {").ok_or("a block to copy")?;
+        fs::write(home.path().join("main.tf"), &printed[start..])?;
         let init = run(&cli, &["init"], home.path()).await?;
         assert_eq!(init.0, Some(0), "{init:?}");
         let schema = run(&cli, &["providers", "schema", "-json"], home.path()).await?;
@@ -43,29 +43,69 @@ async fn it_installs_itself_where_every_cli_looks() -> Outcome {
 }
 
 #[tokio::test]
-async fn it_says_that_a_configuration_of_the_cli_hides_the_users_providers() -> Outcome {
+async fn install_warns_when_the_cli_configuration_hides_the_plugin_directory() -> Outcome {
     let home = tempfile::tempdir()?;
     let direct = "provider_installation {\n  direct {}\n}\n";
     fs::write(home.path().join(".tofurc"), direct)?;
-    let (_, [told, _]) = run(&program()?, &["install"], home.path()).await?;
+    let (_, [printed, _]) = run(&program()?, &["install"], home.path()).await?;
     assert!(
-        told.contains(".tofurc") && told.contains("filesystem_mirror"),
-        "{told}"
+        printed.contains(".tofurc") && printed.contains("filesystem_mirror"),
+        "{printed}"
     );
     Ok(())
 }
 
 #[tokio::test]
-async fn it_names_its_commands_to_whoever_asks_for_another() -> Outcome {
+async fn suggests_a_command_for_a_misspelled_one() -> Outcome {
     let home = tempfile::tempdir()?;
-    let (code, [_, told]) = run(&program()?, &["instal"], home.path()).await?;
-    assert_eq!(code, Some(64), "{told}");
-    assert!(told.contains("terraform-provider-etcd install"), "{told}");
+    let (code, [_, printed]) = run(&program()?, &["instal"], home.path()).await?;
+    assert_eq!(code, Some(64), "{printed}");
+    assert!(printed.contains("'install'"), "{printed}");
+    Ok(())
+}
+
+/// Scripts depend on these spellings and exit codes, which are those of 0.2.1.
+#[tokio::test]
+async fn released_spellings_keep_their_exit_codes() -> Outcome {
+    let home = tempfile::tempdir()?;
+    let state = r#"{"version": 4, "resources": []}"#;
+    fs::write(home.path().join("empty"), state)?;
+    for (line, exit_code, expected) in [
+        ("", 1, "doctor"),
+        ("help", 0, "doctor"),
+        ("-help", 0, "doctor"),
+        ("version", 0, "terraform-provider-etcd 0."),
+        ("-version", 0, "terraform-provider-etcd 0."),
+        ("status --unknown -h", 0, "--known-hosts"),
+        ("status -state empty -json", 3, "\"seen_at\""),
+        (
+            "status -state=empty,,empty --html --json --json",
+            3,
+            "\"seen_at\"",
+        ),
+        ("status --state empty --user a --user -b --html", 3, "<html"),
+        ("status --state", 64, "--state"),
+        ("status --json=1", 64, "--json"),
+        ("status --unknown", 64, "--unknown"),
+        ("status --state empty --timeout 0", 3, "--timeout"),
+        ("doctor", 3, "CLUSTER"),
+        ("doctor a b", 3, "CLUSTER"),
+        ("discover", 3, "HOST"),
+        ("mirror", 1, "DIRECTORY"),
+        ("completion", 1, "completion"),
+        ("completion csh", 1, "fish"),
+        ("install surplus", 64, "surplus"),
+    ] {
+        let arguments: Vec<&str> = line.split_whitespace().collect();
+        let (code, printed) = run(&program()?, &arguments, home.path()).await?;
+        assert_eq!(code, Some(exit_code), "{line}: {printed:?}");
+        assert!(printed.concat().contains(expected), "{line}: {printed:?}");
+    }
     Ok(())
 }
 
 #[tokio::test]
-async fn shells_complete_its_words() -> Outcome {
+async fn completion_scripts_complete_commands_and_flags() -> Outcome {
     let home = tempfile::tempdir()?;
     for shell in ["bash", "zsh", "fish"] {
         let (code, [script, errors]) =
@@ -76,24 +116,28 @@ async fn shells_complete_its_words() -> Outcome {
     }
     let complete = |words: &str| {
         format!(
-            "source ./bash; COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); _terraform_provider_etcd; \
-             echo ${{COMPREPLY[@]}}"
+            "source ./bash; COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
+             function=$(complete -p terraform-provider-etcd | grep -o '_terraform[^ ]*'); \
+             $function terraform-provider-etcd ${{COMP_WORDS[-1]}} ${{COMP_WORDS[-2]}}; echo ${{COMPREPLY[@]}}"
         )
     };
-    for (words, completed) in [("x stat", "status"), ("x status --js", "--json")] {
-        let told = run(
+    for (words, completed) in [
+        ("terraform-provider-etcd stat", "status"),
+        ("terraform-provider-etcd status --js", "--json"),
+    ] {
+        let printed = run(
             Path::new("/bin/bash"),
             &["-c", &complete(words)],
             home.path(),
         )
         .await?;
-        assert_eq!(told.1[0].trim(), completed, "{told:?}");
+        assert_eq!(printed.1[0].trim(), completed, "{printed:?}");
     }
     Ok(())
 }
 
 #[tokio::test]
-async fn it_fills_a_mirror_that_serves_as_one() -> Outcome {
+async fn mirror_writes_a_directory_that_works_as_a_download_mirror() -> Outcome {
     let home = tempfile::tempdir()?;
     let lab = lab::Home::open()?;
     let mut source = lab::archive::ensure_defaults(&lab)?;
@@ -105,14 +149,14 @@ async fn it_fills_a_mirror_that_serves_as_one() -> Outcome {
             .envs(lab::archive::sha256sums(&lab).map(|path| ("ETCD_DOWNLOAD_SHA256SUMS", path)))
             .output()
             .await?;
-        let told = String::from_utf8_lossy(&output.stdout);
+        let printed = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.success(), "{output:?}");
         for file in ["etcd-v3.5.", "step-ca_linux_", "step_linux_"] {
-            assert!(told.contains(file), "{told}");
+            assert!(printed.contains(file), "{printed}");
         }
         source = home.path().join(name);
     }
-    // Filled anew from itself, and served to others.
+    // A mirror can be refreshed from itself, and its files are world-readable.
     let output = Command::new(program()?)
         .args(["mirror", "two"])
         .current_dir(home.path())
@@ -124,20 +168,20 @@ async fn it_fills_a_mirror_that_serves_as_one() -> Outcome {
     for entry in fs::read_dir(source.join("etcd"))? {
         for file in fs::read_dir(entry?.path())? {
             let about = file?.metadata()?;
-            assert!(about.len() > 0, "it is whole still");
+            assert!(about.len() > 0, "a file was truncated");
             assert_eq!(about.mode() & 0o777, 0o644);
         }
     }
-    for (words, exit, says) in [
+    for (words, exit, expected) in [
         (["three", "new"], 1, "new is no version of etcd"),
         (["3.6", "3.5"], 1, "name the directory to fill"),
-        (["three", "--all"], 64, "does not take `--all`"),
-        (["three", "--help"], 0, "mirror DIRECTORY [VERSION...]"),
+        (["three", "--all"], 64, "unexpected argument '--all'"),
+        (["three", "--help"], 0, "<DIRECTORY> [VERSION]..."),
     ] {
         let words = [&["mirror"], &words[..]].concat();
-        let (code, told) = run(&program()?, &words, home.path()).await?;
-        assert_eq!(code, Some(exit), "{told:?}");
-        assert!(told.concat().contains(says), "{told:?}");
+        let (code, printed) = run(&program()?, &words, home.path()).await?;
+        assert_eq!(code, Some(exit), "{printed:?}");
+        assert!(printed.concat().contains(expected), "{printed:?}");
         assert!(!home.path().join("three").exists());
     }
     Ok(())

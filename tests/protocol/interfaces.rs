@@ -212,24 +212,33 @@ async fn help(arguments: &[&str]) -> Result<String, Failure> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
+/// The long flags in a help text, each with whether it takes a value.
+fn flags(help: &str) -> impl Iterator<Item = (&str, bool)> {
+    let lines = help.lines().map(str::trim_start);
+    lines
+        .filter(|line| line.starts_with('-'))
+        .filter_map(|line| {
+            let syntax = line.split("  ").next()?;
+            let mut words = syntax[syntax.find("--")?..].split(' ');
+            Some((words.next()?, words.next().is_some()))
+        })
+}
+
 async fn add_commands(interface: &mut Interface) -> Outcome {
     let usage = help(&[]).await?;
-    let commands = usage.lines().filter_map(|line| {
-        line.strip_prefix("  terraform-provider-etcd ")?
-            .split(' ')
-            .next()
-    });
+    for (flag, _) in flags(&usage) {
+        interface.insert(format!("command {flag}"), String::new());
+    }
+    let section = usage.lines().skip_while(|line| *line != "Commands:");
+    let commands = section
+        .skip(1)
+        .map_while(|line| line.split_whitespace().next());
     for command in commands {
         interface.insert(format!("command {command}"), String::new());
         let text = help(&[command]).await?;
-        let flags = text
-            .lines()
-            .filter_map(|line| line.strip_prefix("  --")?.split("  ").next());
-        for flag in flags {
-            let (name, contract) = flag
-                .split_once(' ')
-                .map_or((flag, "switch"), |(name, _)| (name, "value"));
-            interface.insert(format!("flag {command} --{name}"), contract.to_owned());
+        for (flag, takes_value) in flags(&text).filter(|_| command != "help") {
+            let contract = if takes_value { "value" } else { "switch" };
+            interface.insert(format!("flag {command} {flag}"), contract.to_owned());
         }
     }
     Ok(())

@@ -1,9 +1,9 @@
-//! What an etcd is that this provider did not make: whose it is, and the way to take it over.
+//! Identifies etcd members that this provider does not manage, and works out how to take them over.
 
-mod foreign;
-mod stranger;
+mod cluster;
+mod member;
 mod tool;
 
-pub use foreign::{Foreign, clusters, unseen_hosts};
-pub use stranger::Stranger;
+pub use cluster::{UnmanagedCluster, clusters, undiscovered_hosts};
+pub use member::UnmanagedMember;
 pub use tool::Tool;

@@ -1,33 +1,33 @@
-//! Tools that make clusters, by what they leave on a host.
+//! Deployment tools, recognized by the files and units that they create.
 
 use std::fmt;
 
-/// What made an etcd.
+/// The tool that deployed a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tool {
-    /// A static pod of kubeadm, which the kubelet runs.
+    /// A static pod that kubeadm created.
     Kubeadm,
-    /// A container of something else.
+    /// Any other container.
     Container,
     /// `etcd.service` with `/etc/etcd.env`.
     Kubespray,
-    /// The package of Debian or Ubuntu.
+    /// The Debian or Ubuntu package.
     Debian,
     /// `etcd-<cluster>-<n>.service` with `/etc/etcd/etcd-<cluster>-<n>-conf.yaml`.
     EtcdAnsible,
-    /// Anything else.
-    Hand,
+    /// A manual installation, or any other tool.
+    Unknown,
 }
 
 impl fmt::Display for Tool {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
             Self::Kubeadm => "kubeadm",
-            Self::Container => "a container",
+            Self::Container => "a container runtime",
             Self::Kubespray => "Kubespray",
-            Self::Debian => "Debian's package",
+            Self::Debian => "the Debian package",
             Self::EtcdAnsible => "etcd-ansible",
-            Self::Hand => "hand or an unknown tool",
+            Self::Unknown => "an unknown tool",
         })
     }
 }

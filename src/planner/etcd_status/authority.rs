@@ -1,10 +1,11 @@
-//! A CA at a glance.
+//! The status of a CA.
 
 use serde::Serialize;
 
 use super::{
-    health::{Health, Problem, ordered, worst},
-    instant::Instant,
+    health::{Cause, Health, Problem, sorted, worst},
+    timestamp::Timestamp,
+    units::count,
 };
 use crate::{
     etcd_step_ca::Desired,
@@ -13,72 +14,69 @@ use crate::{
     on_hosts::OnHosts as _,
 };
 
-/// How long before its end a root or an intermediate is told, in milliseconds: another root takes weeks to be trusted
-/// everywhere.
-const NOTICE_MS: i64 = 90 * 24 * 3_600_000;
+const DAY_MS: i64 = 24 * 3_600_000;
 
-/// A CA.
+/// How long before the root or the intermediate expires the warning starts. Distributing a new root takes weeks.
+const EXPIRY_WARNING_MS: i64 = 90 * DAY_MS;
+
+/// The status of a CA.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Authority {
-    /// Its name.
+    /// The `name` of the resource.
     pub name: String,
-    /// Its uid.
+    /// The `id` of the resource.
     pub id: String,
-    /// How it is.
+    /// The worst health among `problems`.
     pub health: Health,
-    /// The host that signs.
+    /// The host of the active node.
     pub host: String,
-    /// Clusters and clients that have certificates from it.
+    /// The clusters and clients that use certificates from this CA.
     pub consumers: Vec<String>,
-    /// When the first of root and intermediate expires; `None` if it was not seen.
-    pub expires_at: Option<Instant>,
-    /// What is not well, the worst first.
+    /// When the root or the intermediate expires, whichever is first. `None` if the CA was not observed.
+    pub expires_at: Option<Timestamp>,
+    /// Most severe first.
     pub problems: Vec<Problem>,
 }
 
 impl Authority {
-    /// What the facts say of it.
-    pub fn new(desired: &Desired, seen: &Observed) -> Self {
-        let host = seen.host(&desired.active);
+    /// Derives the status from the observed facts.
+    pub fn new(desired: &Desired, observed: &Observed) -> Self {
+        let host = observed.host(&desired.active);
         let ca = host.and_then(|host| host.ca.as_ref());
         let ca = ca.filter(|ca| ca.present);
         let expires_ms = ca.map(|ca| ca.root_not_after_ms.min(ca.intermediate_not_after_ms));
         let now_ms = host.map_or(0, |host| host.now_ms);
         let mut problems: Vec<Problem> = desired
-            .drift(seen)
+            .drift(observed)
             .into_iter()
-            .map(|sentence| Problem::new(Health::Warning, sentence))
+            .map(|sentence| Problem::new(Health::Warning, Cause::Resource, sentence))
             .collect();
-        let status = desired.status(seen);
+        let status = desired.status(observed);
         if status != "ready" {
-            let is_unseen = matches!(
-                seen.hosts.get(&desired.active),
-                Some(Fact::Unknown(_)) | None
+            let (health, reason) = match observed.hosts.get(&desired.active) {
+                Some(Fact::Known(_)) => (Health::Critical, String::new()),
+                Some(Fact::Unknown(reason)) => (Health::Unknown, format!(": {reason}")),
+                None => (Health::Unknown, String::new()),
+            };
+            let cause = Cause::Node(desired.active.clone());
+            problems.push(Problem::new(health, cause, format!("{status}{reason}")));
+        }
+        if let Some(end_ms) = expires_ms.filter(|end_ms| end_ms - now_ms < EXPIRY_WARNING_MS) {
+            let days = usize::try_from((end_ms - now_ms) / DAY_MS).unwrap_or(0);
+            let sentence = format!(
+                "the root or intermediate certificate expires in {}",
+                count(days, "day")
             );
-            let health = if is_unseen {
-                Health::Unknown
-            } else {
-                Health::Critical
-            };
-            let why = match seen.hosts.get(&desired.active) {
-                Some(Fact::Unknown(why)) => format!(": {why}"),
-                _ => String::new(),
-            };
-            problems.push(Problem::new(health, format!("{status}{why}")));
+            problems.push(Problem::new(Health::Warning, Cause::Resource, sentence));
         }
-        if let Some(end_ms) = expires_ms.filter(|end_ms| end_ms - now_ms < NOTICE_MS) {
-            let days = (end_ms - now_ms).max(0) / (24 * 3_600_000);
-            let sentence = format!("its own certificates expire in {days} days");
-            problems.push(Problem::new(Health::Warning, sentence));
-        }
-        let problems = ordered(problems);
+        let problems = sorted(problems);
         Self {
             name: desired.name.to_string(),
             id: desired.id.clone(),
             health: worst(&problems),
             host: desired.nodes[&desired.active].host.clone(),
             consumers: ca.map(consumers).unwrap_or_default(),
-            expires_at: expires_ms.map(Instant),
+            expires_at: expires_ms.map(Timestamp),
             problems,
         }
     }
@@ -88,4 +86,24 @@ fn consumers(ca: &CaFact) -> Vec<String> {
     let mut consumers = ca.consumers.clone();
     consumers.sort();
     consumers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{etcd_status::fixture::authority, etcd_step_ca::fixture as ca};
+
+    #[test]
+    fn an_unreachable_ca_is_unknown_and_a_stopped_one_is_critical() {
+        let unreachable = authority(|_| ca::lost());
+        assert_eq!(
+            (unreachable.health, unreachable.problems.len()),
+            (Health::Unknown, 1)
+        );
+        let stopped = authority(|mut host| {
+            ca::stop(&mut host);
+            ca::seen(host)
+        });
+        assert_eq!(stopped.health, Health::Critical);
+    }
 }

@@ -1,130 +1,102 @@
-//! A cluster at a glance.
+//! The status of a cluster and its members.
 
 use std::collections::BTreeSet;
 
 use serde::Serialize;
 
 use super::{
-    health::{Health, Problem, ordered, worst},
-    instant::Instant,
-    words::{count, size},
+    dependent::{Backup, Dependent},
+    health::{Health, Problem, sorted, worst},
+    problems,
+    timestamp::Timestamp,
 };
 use crate::{
-    etcd_cluster::{
-        Desired, Role, Trust, called_member, kept_stem, names, quorum, raised, raiser,
-        unknown_members, warn_of_kept_certificates, why_not_healthy,
-    },
-    facts::{EtcdFact, Fact, HostFacts},
-    monitoring::NEARLY_FULL_PERCENT,
+    etcd_cluster::{Desired, Role, Trust, kept_stem, names, quorum, raised},
+    facts::{Fact, HostFacts},
     name::NodeKey,
     observed::Observed,
     on_hosts::OnHosts as _,
-    problem::Problems,
 };
 
-/// A cluster.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+/// The status of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Cluster {
-    /// Its name.
+    /// The `name` of the resource.
     pub name: String,
-    /// Its uid.
+    /// The `id` of the resource.
     pub id: String,
-    /// How it is.
+    /// The worst health among `problems`.
     pub health: Health,
-    /// Members that vote, answer and see a quorum.
+    /// The number of voters that respond and have quorum.
     pub healthy_members: usize,
-    /// How many more of these can fail before it takes no writes.
+    /// How many more voters can fail before the cluster loses quorum.
     pub tolerated_failures: usize,
-    /// Node key of the leader; `None` if no member knows one.
+    /// The node key of the leader, if there is one.
     pub leader: Option<String>,
-    /// Versions that its members run, without repetition.
+    /// The distinct etcd versions that the members run.
     pub versions: Vec<String>,
-    /// Size of the largest database file among the members, in bytes.
+    /// The size of the largest database among the members.
     pub database_bytes: u64,
-    /// Largest size that it may have, in bytes.
+    /// The backend quota.
     pub quota_bytes: u64,
-    /// `NOSPACE` and `CORRUPT`, as far as they are raised.
+    /// The active alarms: `NOSPACE` or `CORRUPT`.
     pub alarms: Vec<String>,
     /// The certificate that expires first.
     pub next_expiry: Option<Expiry>,
-    /// The newest backup of each schedule.
+    /// The latest backup of each enabled schedule.
     pub backups: Vec<Backup>,
-    /// What differs on the hosts, as a plan says it.
+    /// The drift that the next plan reports.
     pub drift: Vec<String>,
-    /// By node key.
+    /// Sorted by node key.
     pub members: Vec<Member>,
-    /// What is not well, the worst first.
+    /// Most severe first.
     pub problems: Vec<Problem>,
 }
 
-/// A member.
+/// The status of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Member {
-    /// Its node key.
+    /// The node key.
     pub node: String,
-    /// Its host, as the configuration says it.
+    /// The configured `host`.
     pub host: String,
-    /// Where clients reach it.
+    /// The advertised client URL.
     pub client_url: String,
-    /// `leader`, `follower`, `learner`, or `down`, and `unknown` if its host was not seen.
+    /// `leader`, `follower`, `learner` or `down`; `unknown` if the host is unreachable.
     pub role: &'static str,
-    /// What it runs; empty if it does not answer.
+    /// The running etcd version. Empty if the member does not respond.
     pub version: String,
-    /// Size of its database file, in bytes.
+    /// The database size. Zero if the member does not respond.
     pub database_bytes: u64,
-    /// Since when its unit runs.
-    pub up_since: Option<Instant>,
+    /// When the member's unit last started.
+    pub up_since: Option<Timestamp>,
 }
 
-/// The certificate that expires first.
+/// The expiry of a member's certificate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Expiry {
-    /// When.
-    pub at: Instant,
-    /// Its node key.
+    /// The end of the validity period.
+    pub at: Timestamp,
+    /// The node key.
     pub node: String,
     /// `peer`, `server` or `client`.
     pub role: &'static str,
 }
 
-/// The newest backup of a schedule.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Backup {
-    /// Name of the schedule.
-    pub schedule: String,
-    /// When it was taken and read back; `None` if there is none.
-    pub verified_at: Option<Instant>,
-    /// Where backups go.
-    pub location: String,
-}
-
-/// What belongs to a cluster and lives on hosts too: a schedule of backups, a client's certificate.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Attached {
-    /// How sentences begin that are about it: `backup schedule k8s`.
-    pub called: String,
-    /// What differs on hosts.
-    pub drift: Vec<String>,
-    /// `ready`, or what is missing.
-    pub status: String,
-    /// Of a schedule that is switched on.
-    pub backup: Option<Backup>,
-}
-
 impl Cluster {
-    /// What the facts say of it.
-    pub fn new(desired: &Desired, seen: &Observed, attached: &[Attached]) -> Self {
-        let answers = || desired.nodes.keys().filter_map(|key| seen.member(key));
-        let healthy = desired.nodes.keys().filter(|key| seen.is_healthy(key));
+    /// Derives the status from the observed facts.
+    pub fn new(desired: &Desired, observed: &Observed, dependents: &[Dependent]) -> Self {
+        let responding = || desired.nodes.keys().filter_map(|key| observed.member(key));
+        let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
         let healthy = healthy.count();
-        let leader = desired.nodes.keys().find(|key| seen.leads(key));
-        let versions: BTreeSet<&str> = answers().map(|etcd| etcd.version.as_str()).collect();
-        let alarms: BTreeSet<String> = raised(desired, seen)
+        let leader = desired.nodes.keys().find(|key| observed.leads(key));
+        let versions: BTreeSet<&str> = responding().map(|etcd| etcd.version.as_str()).collect();
+        let alarms: BTreeSet<String> = raised(desired, observed)
             .into_iter()
             .map(|(_, kind)| kind)
             .collect();
-        let drift = desired.drift(seen);
-        let database_bytes = answers().map(|etcd| etcd.database_size_bytes).max();
+        let drift = desired.drift(observed);
+        let database_bytes = responding().map(|etcd| etcd.database_size_bytes).max();
         let mut cluster = Self {
             name: desired.name.to_string(),
             id: desired.id.clone(),
@@ -136,173 +108,45 @@ impl Cluster {
             database_bytes: database_bytes.unwrap_or_default(),
             quota_bytes: desired.quota_bytes(),
             alarms: alarms.into_iter().collect(),
-            next_expiry: next_expiry(desired, seen),
-            backups: attached
+            next_expiry: next_expiry(desired, observed),
+            backups: dependents
                 .iter()
-                .filter_map(|one| one.backup.clone())
+                .filter_map(|dependent| dependent.backup.clone())
                 .collect(),
             members: desired
                 .nodes
                 .keys()
-                .map(|key| member(desired, seen, key))
+                .map(|key| member(desired, observed, key))
                 .collect(),
             problems: Vec::new(),
             drift,
         };
-        let mut problems = cluster.problems(desired, seen);
-        problems.extend(attached.iter().flat_map(Attached::problems));
-        cluster.problems = ordered(problems);
+        let mut problems = problems::find(desired, observed, cluster.database_bytes);
+        problems.extend(
+            dependents
+                .iter()
+                .flat_map(|dependent| dependent.problems.clone()),
+        );
+        cluster.problems = sorted(problems);
         cluster.health = worst(&cluster.problems);
         cluster
     }
 
-    fn problems(&self, desired: &Desired, seen: &Observed) -> Vec<Problem> {
-        let mut problems: Vec<Problem> = quorum_lost(desired, seen, self.healthy_members)
-            .into_iter()
-            .collect();
-        for key in desired.nodes.keys().filter(|key| !seen.is_healthy(key)) {
-            let called = desired.called(key);
-            // Drift says it with the cause.
-            if !self
-                .drift
-                .iter()
-                .any(|sentence| sentence.starts_with(&called))
-            {
-                let why = why_not_healthy(desired, seen, key);
-                problems.push(Problem::new(Health::Warning, why));
-            }
-        }
-        for (id, kind) in raised(desired, seen) {
-            let means = match kind.as_str() {
-                "NOSPACE" => ": the database is full, and the cluster takes no writes",
-                "CORRUPT" => ": its data differs from that of the others",
-                _ => "",
-            };
-            let who = raiser(desired, seen, id);
-            problems.push(Problem::new(
-                Health::Critical,
-                format!("{who} raises the alarm {kind}{means}"),
-            ));
-        }
-        for member in unknown_members(desired, seen) {
-            let sentence = format!("{} is no node of the configuration", called_member(member));
-            problems.push(Problem::new(Health::Warning, sentence));
-        }
-        let names = desired.unresolved_names(seen, None).into_iter();
-        problems.extend(names.map(|sentence| Problem::new(Health::Warning, sentence)));
-        let percent = self.used_percent();
-        if percent >= NEARLY_FULL_PERCENT {
-            let sentence = format!(
-                "the database has {percent} % of the {} that it may have, and takes no writes when it has all",
-                size(self.quota_bytes)
-            );
-            problems.push(Problem::new(Health::Warning, sentence));
-        }
-        let mut ending = Problems::default();
-        warn_of_kept_certificates(desired, seen, &mut ending);
-        problems.extend(
-            ending
-                .0
-                .into_iter()
-                .map(|found| Problem::new(Health::Warning, found.summary)),
-        );
-        // Clients of such a node reach another database.
-        let displaced = desired
-            .nodes
-            .keys()
-            .filter(|key| seen.port_holder(key).is_some());
-        let displaced: Vec<String> = displaced
-            .map(|key| why_not_healthy(desired, seen, key))
-            .collect();
-        let drift = self
-            .drift
-            .iter()
-            .filter(|sentence| !displaced.contains(sentence));
-        problems.extend(drift.map(|sentence| Problem::new(severity(sentence), sentence)));
-        problems.extend(
-            displaced
-                .iter()
-                .map(|sentence| Problem::new(Health::Critical, sentence)),
-        );
-        problems
-    }
-
-    /// How much of its quota the database has, in percent.
+    /// The database size as a percentage of the quota.
     pub fn used_percent(&self) -> u64 {
-        self.database_bytes * 100 / self.quota_bytes.max(1)
+        problems::percent(self.database_bytes, self.quota_bytes)
     }
 }
 
-/// An invalid certificate stops what it is for, and a split loses writes; other drift leaves the cluster as it is.
-fn severity(drift: &str) -> Health {
-    let critical = [
-        "certificate has expired",
-        "certificate is not valid yet",
-        "as a separate cluster",
-    ];
-    if critical.iter().any(|words| drift.contains(words)) {
-        Health::Critical
-    } else {
-        Health::Warning
-    }
-}
-
-/// That the cluster takes no writes, or that this is not known.
-fn quorum_lost(desired: &Desired, seen: &Observed, healthy: usize) -> Option<Problem> {
-    if healthy > 0 {
-        return None;
-    }
-    let all = desired.nodes.len();
-    let unseen = desired
-        .nodes
-        .keys()
-        .filter(|key| seen.host(key).is_none())
-        .count();
-    let is_denied = |etcd: &EtcdFact| !etcd.reachable && !etcd.denied.is_empty();
-    let hosts = desired.nodes.keys().filter_map(|key| seen.host(key));
-    let mut etcd = hosts.filter_map(|host| host.etcd.as_ref());
-    let is_told = desired.nodes.keys().any(|key| seen.member(key).is_some());
-    if etcd.any(is_denied) {
-        return Some(Problem::new(
-            Health::Unknown,
-            "its members do not report their health",
-        ));
-    }
-    if unseen >= quorum(all) && !is_told {
-        let sentence = format!("{unseen} of {} could not be asked", count(all, "host"));
-        return Some(Problem::new(Health::Unknown, sentence));
-    }
-    let sentence = format!(
-        "it takes no writes: of {} none sees a quorum",
-        count(all, "member")
-    );
-    Some(Problem::new(Health::Critical, sentence))
-}
-
-impl Attached {
-    /// What is not well about it.
-    pub fn problems(&self) -> Vec<Problem> {
-        let told = |sentence: &String| {
-            let named = format!("{}: {sentence}", self.called);
-            Problem::new(severity(sentence), named)
-        };
-        let mut problems: Vec<Problem> = self.drift.iter().map(told).collect();
-        if problems.is_empty() && self.status != "ready" {
-            problems.push(told(&self.status));
-        }
-        problems
-    }
-}
-
-fn member(desired: &Desired, seen: &Observed, key: &NodeKey) -> Member {
+fn member(desired: &Desired, observed: &Observed, key: &NodeKey) -> Member {
     let node = &desired.nodes[key];
-    let host = seen.host(key);
-    let etcd = seen.member(key);
+    let host = observed.host(key);
+    let etcd = observed.member(key);
     let role = match etcd {
         _ if host.is_none() => "unknown",
         None => "down",
         Some(etcd) if etcd.is_learner => "learner",
-        Some(_) if seen.leads(key) => "leader",
+        Some(_) if observed.leads(key) => "leader",
         Some(_) => "follower",
     };
     let unit = host.and_then(|host| host.units.get(&names::unit(&desired.name, key)));
@@ -314,12 +158,12 @@ fn member(desired: &Desired, seen: &Observed, key: &NodeKey) -> Member {
         role,
         version: etcd.map(|etcd| etcd.version.clone()).unwrap_or_default(),
         database_bytes: etcd.map_or(0, |etcd| etcd.database_size_bytes),
-        up_since: (since_ms > 0).then_some(Instant(since_ms)),
+        up_since: (since_ms > 0).then_some(Timestamp(since_ms)),
     }
 }
 
-fn next_expiry(desired: &Desired, seen: &Observed) -> Option<Expiry> {
-    let of_host = |key: &NodeKey, host: &HostFacts| {
+fn next_expiry(desired: &Desired, observed: &Observed) -> Option<Expiry> {
+    let earliest_on_host = |key: &NodeKey, host: &HostFacts| {
         let expiry = |role: Role| {
             let stem = if desired.trust == Trust::Kept && role != Role::Client {
                 kept_stem(&desired.name, key, role)
@@ -329,7 +173,7 @@ fn next_expiry(desired: &Desired, seen: &Observed) -> Option<Expiry> {
             let fact = host.certificates.get(&format!("{stem}.crt"))?;
             let is_certificate = fact.present && fact.error.is_empty();
             is_certificate.then(|| Expiry {
-                at: Instant(fact.ends_ms()),
+                at: Timestamp(fact.ends_ms()),
                 node: key.to_string(),
                 role: role.as_str(),
             })
@@ -339,8 +183,8 @@ fn next_expiry(desired: &Desired, seen: &Observed) -> Option<Expiry> {
     let hosts = desired
         .nodes
         .keys()
-        .filter_map(|key| match seen.hosts.get(key)? {
-            Fact::Known(host) => of_host(key, host),
+        .filter_map(|key| match observed.hosts.get(key)? {
+            Fact::Known(host) => earliest_on_host(key, host),
             Fact::Unknown(_) => None,
         });
     hosts.min()

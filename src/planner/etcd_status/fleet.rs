@@ -1,4 +1,4 @@
-//! All clusters and CAs together.
+//! The combined status of all clusters and CAs.
 
 use serde::Serialize;
 
@@ -6,28 +6,28 @@ use super::{
     authority::Authority,
     cluster::Cluster,
     health::{Health, Problem, worst},
-    instant::Instant,
+    timestamp::Timestamp,
 };
 
-/// All that was looked at.
+/// A complete status report.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Fleet {
-    /// The worst of all.
+    /// The worst health in the report.
     pub health: Health,
-    /// When it was observed, by the observer's clock.
-    pub seen_at: Instant,
-    /// By name.
+    /// The time of the observation, by the controller's clock.
+    pub seen_at: Timestamp,
+    /// Sorted by name.
     pub clusters: Vec<Cluster>,
-    /// By name.
+    /// Sorted by name.
     pub authorities: Vec<Authority>,
-    /// What belongs to none of them: a host that could not be asked, a state that could not be read.
+    /// Problems that belong to no listed cluster or CA, such as an unreachable host.
     pub problems: Vec<Problem>,
 }
 
 impl Fleet {
-    /// Puts together what was seen.
+    /// Sorts the clusters and CAs, and derives the overall health.
     pub fn new(
-        seen_at: Instant,
+        seen_at: Timestamp,
         mut clusters: Vec<Cluster>,
         mut authorities: Vec<Authority>,
         problems: Vec<Problem>,
@@ -46,30 +46,20 @@ impl Fleet {
         }
     }
 
-    /// What is not well, each with the name of what it is about, the worst first.
-    pub fn sentences(&self) -> Vec<String> {
-        self.named_problems()
-            .into_iter()
-            .map(|problem| problem.sentence)
-            .collect()
-    }
-
-    pub(super) fn named_problems(&self) -> Vec<Problem> {
-        let named = |name: &str, problem: &Problem| {
-            Problem::new(problem.health, format!("{name}: {}", problem.sentence))
-        };
+    /// Every problem in the report, most severe first, prefixed with the name of its cluster or CA.
+    pub fn all_problems(&self) -> Vec<Problem> {
         let of_clusters = self.clusters.iter().flat_map(|cluster| {
             let problems = cluster.problems.iter();
-            problems.map(move |problem| named(&cluster.name, problem))
+            problems.map(move |problem| problem.prefixed(&cluster.name))
         });
         let of_authorities = self.authorities.iter().flat_map(|authority| {
             let name = format!("CA {}", authority.name);
             let problems = authority.problems.iter();
-            problems.map(move |problem| named(&name, problem))
+            problems.map(move |problem| problem.prefixed(&name))
         });
         let all = of_clusters.chain(of_authorities);
         let mut all: Vec<Problem> = all.chain(self.problems.iter().cloned()).collect();
-        // Those of one cluster stay together.
+        // The sort is stable, so the problems of one cluster stay together.
         all.sort_by_key(|problem| std::cmp::Reverse(problem.health));
         all
     }
@@ -83,6 +73,7 @@ mod tests {
     use serde_json::Value;
 
     use super::{Health, Problem};
+    use crate::etcd_status::Cause;
     use crate::etcd_status::fixture::{cluster, fleet};
 
     fn collect_keys(value: &Value, prefix: &str, keys: &mut BTreeSet<String>) {
@@ -99,7 +90,7 @@ mod tests {
     #[test]
     fn json_keys_match_the_golden_file() {
         let mut fleet = fleet(vec![cluster(|_| {})]);
-        let problem = Problem::new(Health::Warning, "a problem".to_owned());
+        let problem = Problem::new(Health::Warning, Cause::Resource, "a problem");
         fleet.clusters[0].problems.push(problem.clone());
         fleet.authorities[0].problems.push(problem.clone());
         fleet.problems.push(problem);

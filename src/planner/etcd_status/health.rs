@@ -1,29 +1,31 @@
-//! How something is, in one word, and why.
+//! Health levels, and the problems that determine them.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// From well to worst.
+use crate::name::{Name, NodeKey};
+
+/// Ordered from best to worst.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
-    /// All is as it should be.
+    /// No problem was found.
     #[default]
     Ready,
-    /// It serves, and a person should look at it.
+    /// Available, but needs attention.
     Warning,
-    /// No host answered: it may be well.
+    /// The health could not be observed.
     Unknown,
-    /// It does not serve, or will soon stop to.
+    /// Unavailable, or about to become unavailable.
     Critical,
 }
 
 impl Health {
-    /// All of them.
+    /// Every level.
     pub const ALL: [Self; 4] = [Self::Ready, Self::Warning, Self::Unknown, Self::Critical];
 
-    /// As people read it.
+    /// The name used in reports and in the `health` attributes.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ready => "ready",
@@ -33,8 +35,7 @@ impl Health {
         }
     }
 
-    /// What monitoring systems expect of a program that checks something: 0 is well, 1 a warning, 2 critical, and 3 not
-    /// known.
+    /// The exit code by the Nagios plugin convention.
     pub fn exit_code(self) -> u8 {
         match self {
             Self::Ready => 0,
@@ -51,27 +52,52 @@ impl fmt::Display for Health {
     }
 }
 
-/// Something that is not well.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+/// What a problem is about. Code decides by this, never by the sentence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// No member has quorum.
+    QuorumLost,
+    /// Too few hosts are reachable to determine the health.
+    HostsUnreachable,
+    /// The member or the host of one node.
+    Node(NodeKey),
+    /// The backup schedule with this name.
+    BackupSchedule(Name),
+    /// The resource as a whole.
+    Resource,
+}
+
+/// Something that needs attention.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Problem {
-    /// How bad it is.
+    /// The severity.
     pub health: Health,
-    /// What it is, without a full stop.
+    /// Selects the actions that `doctor` suggests.
+    #[serde(skip)]
+    pub cause: Cause,
+    /// The description: one line, without a final period.
     pub sentence: String,
 }
 
 impl Problem {
-    pub(super) fn new(health: Health, sentence: impl Into<String>) -> Self {
+    /// Replaces control characters, because the sentence may quote a host and is printed to a terminal.
+    pub fn new(health: Health, cause: Cause, sentence: impl Into<String>) -> Self {
         Self {
             health,
-            // Hosts have a part in it, and people read it in terminals.
+            cause,
             sentence: sentence.into().replace(char::is_control, " "),
         }
     }
+
+    /// The same problem, with its subject in front of the sentence.
+    pub(super) fn prefixed(&self, subject: &str) -> Self {
+        let sentence = format!("{subject}: {}", self.sentence);
+        Self::new(self.health, self.cause.clone(), sentence)
+    }
 }
 
-/// The worst first, each once.
-pub(super) fn ordered(mut problems: Vec<Problem>) -> Vec<Problem> {
+/// Sorts by descending severity and removes duplicates.
+pub(super) fn sorted(mut problems: Vec<Problem>) -> Vec<Problem> {
     problems.sort_by(|one, other| {
         let worst = other.health.cmp(&one.health);
         worst.then_with(|| one.sentence.cmp(&other.sentence))
@@ -80,8 +106,7 @@ pub(super) fn ordered(mut problems: Vec<Problem>) -> Vec<Problem> {
     problems
 }
 
-/// The worst of them.
-pub(super) fn worst<'a>(problems: impl IntoIterator<Item = &'a Problem>) -> Health {
-    let all = problems.into_iter().map(|problem| problem.health);
-    all.max().unwrap_or_default()
+pub(super) fn worst(problems: &[Problem]) -> Health {
+    let levels = problems.iter().map(|problem| problem.health);
+    levels.max().unwrap_or_default()
 }

@@ -1,25 +1,25 @@
-//! What a person on call wants to know of clusters and CAs, as text and as a page.
+//! The health of clusters and CAs, derived from the same facts as a plan.
 //!
-//! Made from the same facts as a plan. It asks no host and changes nothing.
+//! The `presentation` crate renders these types. Their serialized form is the output of `status --json`, so field names
+//! are part of the public interface.
 
 mod authority;
 mod cluster;
+mod dependent;
 mod diagnosis;
 #[cfg(test)]
 mod fixture;
 mod fleet;
-mod grid;
 mod health;
-mod instant;
-mod page;
-mod table;
-mod words;
+mod problems;
+mod timestamp;
+pub mod units;
 
 pub use authority::Authority;
-pub use cluster::{Attached, Backup, Cluster, Expiry, Member};
-pub use diagnosis::{Finding, diagnose, diagnosis};
+pub use cluster::{Cluster, Expiry, Member};
+pub use dependent::{Backup, Dependent};
+pub use diagnosis::{Action, Finding, SLOW_FSYNC_MS, diagnose};
 pub use fleet::Fleet;
-pub use health::{Health, Problem};
-pub use instant::Instant;
-pub use page::page;
-pub use table::{details, table};
+pub use health::{Cause, Health, Problem};
+pub use problems::NEARLY_FULL_PERCENT;
+pub use timestamp::Timestamp;

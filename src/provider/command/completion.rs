@@ -1,65 +1,23 @@
-//! `terraform-provider-etcd completion`: scripts that shells read, made from the table of commands.
+//! The `completion` command: prints a shell completion script.
 
-use std::{error::Error, fmt::Write as _};
+use std::string::FromUtf8Error;
 
-use super::{COMMANDS, Command, Said, options::Given};
+use clap_complete::{generate, shells};
 
-const PROGRAM: &str = "terraform-provider-etcd";
+use super::{BINARY, arguments::Shell, definition};
 
-pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
-    match given.words[..] {
-        ["bash"] => Ok(bash().into()),
-        // It understands bash's own words for this.
-        ["zsh"] => Ok(format!("autoload -U +X bashcompinit && bashcompinit\n{}", bash()).into()),
-        ["fish"] => Ok(fish().into()),
-        _ => Err(format!("name your shell: {PROGRAM} completion bash|zsh|fish").into()),
-    }
-}
-
-fn flags(command: &Command) -> Vec<String> {
-    let flags = command.flags.iter().copied().flatten();
-    flags.map(|flag| format!("--{}", flag.name)).collect()
-}
-
-fn bash() -> String {
-    let names = COMMANDS.map(|command| command.name).join(" ");
-    let mut cases = String::new();
-    for command in COMMANDS.iter().filter(|command| !command.flags.is_empty()) {
-        let _ = writeln!(
-            cases,
-            "    {}) words=\"{}\" ;;",
-            command.name,
-            flags(command).join(" ")
-        );
-    }
-    format!(
-        "_terraform_provider_etcd() {{\n  local word=${{COMP_WORDS[COMP_CWORD]}} words=\n  \
-         if [ \"$COMP_CWORD\" = 1 ]; then\n    COMPREPLY=($(compgen -W \"{names}\" -- \"$word\"))\n    return\n  fi\n  \
-         case ${{COMP_WORDS[1]}} in\n{cases}  esac\n  \
-         case $word in\n    -*) COMPREPLY=($(compgen -W \"$words\" -- \"$word\")) ;;\n    \
-         *) COMPREPLY=($(compgen -f -- \"$word\")) ;;\n  esac\n}}\n\
-         complete -F _terraform_provider_etcd {PROGRAM}\n"
-    )
-}
-
-fn fish() -> String {
-    let mut text = String::new();
-    for Command {
-        name, about, flags, ..
-    } in &COMMANDS
-    {
-        let _ = writeln!(
-            text,
-            "complete -c {PROGRAM} -n __fish_use_subcommand -a '{name}' -d '{about}'"
-        );
-        for flag in flags.iter().copied().flatten() {
-            let takes = if flag.value.is_empty() { "" } else { " -r" };
-            let _ = writeln!(
-                text,
-                "complete -c {PROGRAM} -n '__fish_seen_subcommand_from {name}' -l {}{takes} -d '{}'",
-                flag.name, flag.about
-            );
+pub(super) fn script(shell: Shell) -> Result<String, FromUtf8Error> {
+    let (mut definition, mut script) = (definition(), Vec::new());
+    match shell {
+        Shell::Bash => {
+            // The bash script of clap_complete 4.6 completes no flags of subcommands if the binary's name has a hyphen.
+            let alias = BINARY.replace('-', "_");
+            generate(shells::Bash, &mut definition, &alias, &mut script);
+            let registration = format!("complete -F _{alias} -o bashdefault -o default {BINARY}\n");
+            script.extend(registration.bytes());
         }
+        Shell::Zsh => generate(shells::Zsh, &mut definition, BINARY, &mut script),
+        Shell::Fish => generate(shells::Fish, &mut definition, BINARY, &mut script),
     }
-    text
+    String::from_utf8(script)
 }

@@ -1,47 +1,43 @@
-//! `terraform-provider-etcd discover`: configuration for what runs on hosts.
-
-use std::error::Error;
+//! The `discover` command: prints the configuration that imports the clusters and CAs on some hosts.
 
 use planner::{etcd_status::Health, node::NodeConfig};
 
 use super::{
-    Said,
-    login::{reach, settings},
-    options::Given,
+    CommandResult, Output,
+    arguments::DiscoverArguments,
+    login::{host_access, ssh_settings},
 };
-use crate::etcd_discovery::{discover, head, named};
+use crate::etcd_discovery::{Inventory, node_for_host, provider_configuration};
 
-pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
-    let words = given.words.iter().flat_map(|word| word.split(','));
-    let hosts: Vec<NodeConfig> = words.map(|host| named(host.to_owned())).collect();
-    let first = hosts
-        .first()
-        .ok_or("name the hosts: terraform-provider-etcd discover HOST...")?;
-    let reach = reach(given)?;
-    let ssh = settings(given)?.export(first).map_err(|bad| bad.why)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()?;
-    let found = runtime.block_on(async {
-        let found = discover(&reach, &hosts).await;
-        reach.pool.close().await;
-        found
+pub(super) fn run(arguments: &DiscoverArguments) -> CommandResult {
+    let hosts: Vec<NodeConfig> = arguments.hosts.iter().cloned().map(node_for_host).collect();
+    let first = hosts.first().ok_or("at least one host is required")?;
+    let access = host_access(&arguments.login)?;
+    let ssh = ssh_settings(&arguments.login)?
+        .export(first)
+        .map_err(|bad| bad.why)?;
+    let inventory = tokio::runtime::Runtime::new()?.block_on(async {
+        let inventory = Inventory::discover(&access, &hosts).await;
+        access.pool.close().await;
+        inventory
     });
-    if found.recorded.is_empty() && found.strangers.is_empty() && found.authorities.is_empty() {
-        let problems = found
-            .problems
-            .iter()
-            .map(|problem| format!("\n{}", problem.sentence));
-        let problems: String = problems.collect();
-        return Err(format!("no etcd was found on these hosts{problems}").into());
+    if inventory.is_empty() {
+        let mut lines = vec!["no etcd member or CA was found on these hosts"];
+        lines.extend(
+            inventory
+                .problems
+                .iter()
+                .map(|problem| problem.sentence.as_str()),
+        );
+        return Err(lines.join("\n").into());
     }
-    let code = if found.problems.is_empty() {
+    let health = if inventory.problems.is_empty() {
         Health::Ready
     } else {
         Health::Unknown
     };
-    Ok(Said {
-        text: head(&ssh) + &found.configuration(),
-        code: code.exit_code(),
+    Ok(Output {
+        text: provider_configuration(&ssh) + &inventory.configuration(),
+        exit_code: health.exit_code(),
     })
 }

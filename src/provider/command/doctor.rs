@@ -1,35 +1,31 @@
-//! `terraform-provider-etcd doctor`: what is wrong with a cluster, and what to type.
+//! The `doctor` command: diagnoses one cluster.
 
-use std::error::Error;
-
-use planner::etcd_status::diagnosis;
+use presentation::terminal;
+use tf_plugin::Cli;
 
 use super::{
-    Said,
-    login::reach,
-    options::Given,
-    status::{asked, painted},
+    CommandResult, Output,
+    arguments::DoctorArguments,
+    login::host_access,
+    status::{scope, style},
 };
-use crate::etcd_status::{Depth, gather};
+use crate::etcd_status::{Depth, Survey};
 
-pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
-    let [name] = given.words[..] else {
-        return Err("name one cluster: terraform-provider-etcd doctor CLUSTER".into());
-    };
-    let (asked, reach) = (asked(given)?, reach(given)?);
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()?;
-    let seen = runtime.block_on(async {
-        let seen = gather(&reach, &asked, Depth::Causes).await;
-        reach.pool.close().await;
-        seen
+pub(super) fn run(arguments: &DoctorArguments) -> CommandResult {
+    let name = &arguments.cluster;
+    let scope = scope(&arguments.sources)?;
+    let access = host_access(&arguments.login)?;
+    let survey = tokio::runtime::Runtime::new()?.block_on(async {
+        let survey = Survey::run(&access, &scope, Depth::Diagnosis).await;
+        access.pool.close().await;
+        survey
     });
-    let findings = seen.diagnose(name);
-    let findings = findings.ok_or_else(|| format!("there is no cluster {name}"))?;
+    let findings = survey.diagnose(name).ok_or_else(|| {
+        format!("cluster {name} was not found. Run `terraform-provider-etcd status` with the same flags to list the clusters")
+    })?;
     let worst = findings.iter().map(|finding| finding.problem.health).max();
-    Ok(Said {
-        text: painted(diagnosis(name, &findings)),
-        code: worst.unwrap_or_default().exit_code(),
+    Ok(Output {
+        text: terminal::diagnosis(name, &findings, Cli::current().command(), style()),
+        exit_code: worst.unwrap_or_default().exit_code(),
     })
 }

@@ -9,15 +9,12 @@ use planner::version;
 use semver::Version;
 use tf_plugin::{Diagnostics, Value};
 
-use super::place;
+use super::{arguments::MirrorArguments, place};
 use crate::{
     download::{self, Architecture, Downloads, Program, Release},
     provider::{read_archives, read_source},
     report::chain,
 };
-
-/// The words that it takes.
-pub(super) const WORDS: &str = "DIRECTORY [VERSION...]";
 
 /// Why the directory is not complete.
 #[derive(Debug, thiserror::Error)]
@@ -50,8 +47,11 @@ fn with_hint(error: &download::Error) -> String {
 
 /// Fills the directory that the first word names with these versions of etcd, or with the default one, and with the
 /// programs of a CA. What is there already stays.
-pub(super) fn run(words: &[&str]) -> Result<String, Error> {
-    let (directory, versions) = words.split_first().ok_or(Error::NoDirectory)?;
+pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
+    let MirrorArguments {
+        directory,
+        versions,
+    } = arguments;
     // A version in its place would become a directory.
     if version::plain(directory).is_some() {
         return Err(Error::NoDirectory);
@@ -101,7 +101,7 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> Error {
 }
 
 /// All that hosts need for these versions of etcd: those hosts that this program has a helper for.
-fn releases(versions: &[&str]) -> Result<Vec<Release>, Error> {
+fn releases(versions: &[String]) -> Result<Vec<Release>, Error> {
     let architecture =
         Architecture::from_machine(std::env::consts::ARCH).ok_or(Error::Architecture)?;
     let release = |program, version| Release {
@@ -109,8 +109,7 @@ fn releases(versions: &[&str]) -> Result<Vec<Release>, Error> {
         version,
         architecture,
     };
-    let parse =
-        |text: &&str| version::plain(text).ok_or_else(|| Error::Version((*text).to_owned()));
+    let parse = |text: &String| version::plain(text).ok_or_else(|| Error::Version(text.clone()));
     let mut etcd: Vec<Version> = versions.iter().map(parse).collect::<Result<_, _>>()?;
     if etcd.is_empty() {
         etcd.push(version::default_version());

@@ -1,156 +1,126 @@
-//! `terraform-provider-etcd status`: how all clusters are, in one table.
+//! The `status` command: reports the health of clusters and CAs.
 
 use std::{
-    error::Error,
     fs,
     io::{self, IsTerminal as _, Read as _, Write as _},
     path::{Path, PathBuf},
-    sync::Arc,
     time::Duration,
 };
 
-use planner::{
-    etcd_status::{Fleet, Health, details, page, table},
-    node::NodeConfig,
+use planner::{etcd_status::Fleet, node::NodeConfig};
+use presentation::{
+    html,
+    terminal::{self, Style},
 };
+use tf_plugin::Cli;
 
 use super::{
-    Said,
-    login::reach,
-    options::{Flag, Given},
+    CommandResult, Output,
+    arguments::{SourceArguments, StatusArguments},
+    login::host_access,
 };
-use crate::etcd_status::{Asked, Depth, StateError, gather, objects_of_state};
+use crate::etcd_status::{Depth, Scope, StateError, Survey, resources_in_state};
 
-/// Options that say what is looked at.
-pub(super) const SOURCES: &[Flag] = &[
-    Flag {
-        name: "state",
-        value: "PATH",
-        about: "state file, directory with state files, or - for standard input (default: terraform.tfstate here)",
-    },
-    Flag {
-        name: "host",
-        value: "HOST[,HOST...]",
-        about: "hosts to ask for what the provider made there, instead of a state",
-    },
-];
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Options that say how the answer looks.
-pub(super) const FLAGS: &[Flag] = &[
-    Flag {
-        name: "json",
-        value: "",
-        about: "print all facts as JSON",
-    },
-    Flag {
-        name: "html",
-        value: "",
-        about: "print them as a page for a browser, which needs nothing else",
-    },
-    Flag {
-        name: "watch",
-        value: "",
-        about: "look again every two seconds, until Ctrl-C",
-    },
-];
+/// Where the local backend stores the state.
+const DEFAULT_STATE: &str = "terraform.tfstate";
 
-/// Pause between two polls of `--watch`.
-const PAUSE: Duration = Duration::from_secs(2);
+/// Moves the cursor home, then clears the screen and the scrollback.
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J\x1b[3J";
 
-/// The state that the CLIs write without a backend.
-const STATE: &str = "terraform.tfstate";
-
-/// Why nothing can be looked at.
 #[derive(Debug, thiserror::Error)]
-enum Problem {
+pub(super) enum Error {
     #[error(
-        "there is no {STATE} here. Say where the clusters are: --state PATH, --host HOST, or, for a state in a backend, \
-         `tofu state pull | terraform-provider-etcd status --state -`"
+        "no {DEFAULT_STATE} in the current directory. Pass --state PATH or --host HOST. For a remote backend, run \
+         `{} state pull | terraform-provider-etcd status --state -`",
+        Cli::current().command()
     )]
     NoState,
-    #[error("{} has no state file", .0.display())]
+    #[error("no *.tfstate file found in {}", .0.display())]
     EmptyDirectory(PathBuf),
-    #[error("reading {}", path.display())]
+    #[error("failed to read {}", path.display())]
     File { path: PathBuf, source: io::Error },
-    #[error("reading the state {}", path.display())]
+    #[error("failed to read the state from {}", path.display())]
     State { path: PathBuf, source: StateError },
-    #[error("there is no cluster {name} (there is: {known})")]
-    Unknown { name: String, known: String },
+    #[error("cluster {name} was not found (known clusters: {known})")]
+    UnknownCluster { name: String, known: String },
 }
 
-pub(super) fn run(given: &Given<'_>) -> Result<Said, Box<dyn Error>> {
-    let asked = asked(given)?;
-    let reach = reach(given)?;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(async {
-        let said = loop {
-            let seen = gather(&reach, &asked, Depth::Facts).await;
-            let fleet = only(seen.fleet(), &given.words)?;
-            let said = Said {
-                text: text(given, &fleet)?,
-                code: fleet.health.exit_code(),
-            };
-            if !given.has("watch") {
-                break said;
+pub(super) fn run(arguments: &StatusArguments) -> CommandResult {
+    let scope = scope(&arguments.sources)?;
+    let access = host_access(&arguments.login)?;
+    tokio::runtime::Runtime::new()?.block_on(async {
+        let output = loop {
+            let survey = Survey::run(&access, &scope, Depth::Status).await;
+            let fleet = select(survey.fleet(), &arguments.clusters)?;
+            let text = render(arguments, &fleet)?;
+            if !arguments.watch {
+                let exit_code = fleet.health.exit_code();
+                break Output { text, exit_code };
             }
-            let mut stdout = io::stdout();
-            let clear = if stdout.is_terminal() {
-                "\x1b[H\x1b[2J\x1b[3J"
-            } else {
-                "\n"
-            };
-            // The reader may have gone.
-            let steps = seen.steps.join(
-                "
-",
-            );
-            if writeln!(stdout, "{clear}{}\n{steps}", said.text)
-                .and_then(|()| stdout.flush())
-                .is_err()
-            {
-                break Said::default();
+            // A closed pipe ends the watch.
+            if redraw(&text, &survey.recent_operations).is_err() {
+                break Output::default();
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(WATCH_INTERVAL).await;
         };
-        reach.pool.close().await;
-        Ok(said)
+        access.pool.close().await;
+        Ok(output)
     })
 }
 
-/// What is looked at, by the options.
-pub(super) fn asked(given: &Given<'_>) -> Result<Asked, Box<dyn Error>> {
-    let host = |host: &str| NodeConfig {
-        host: host.to_owned(),
-        ..NodeConfig::default()
+fn redraw(report: &str, operations: &[String]) -> io::Result<()> {
+    let mut stdout = io::stdout();
+    let separator = if stdout.is_terminal() {
+        CLEAR_SCREEN
+    } else {
+        "\n"
     };
-    let mut asked = Asked {
-        hosts: given.values("host").map(host).collect(),
-        ..Asked::default()
-    };
-    let mut paths: Vec<PathBuf> = given.values("state").map(PathBuf::from).collect();
-    if paths.is_empty() && asked.hosts.is_empty() {
-        if !Path::new(STATE).is_file() {
-            return Err(Problem::NoState.into());
-        }
-        paths.push(STATE.into());
-    }
-    for path in paths {
-        for (path, text) in states(&path)? {
-            let objects = objects_of_state(planner::text::decode(text).as_bytes());
-            let objects = objects.map_err(|source| Problem::State { path, source })?;
-            asked.objects.extend(objects.into_iter().map(Arc::new));
-        }
-    }
-    Ok(asked)
+    writeln!(stdout, "{separator}{report}\n{}", operations.join("\n"))?;
+    stdout.flush()
 }
 
-/// The text of each state file that a path stands for.
-fn states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Problem> {
+/// Reads the states and hosts that `--state` and `--host` name.
+pub(super) fn scope(sources: &SourceArguments) -> Result<Scope, Error> {
+    let node = |host: &String| NodeConfig {
+        host: host.clone(),
+        ..NodeConfig::default()
+    };
+    // Empty items, as in `--host a,b,`, are ignored.
+    let is_set = |item: &&String| !item.is_empty();
+    let mut scope = Scope {
+        hosts: sources.hosts.iter().filter(is_set).map(node).collect(),
+        ..Scope::default()
+    };
+    let mut paths: Vec<PathBuf> = sources
+        .states
+        .iter()
+        .filter(is_set)
+        .map(PathBuf::from)
+        .collect();
+    if paths.is_empty() && scope.hosts.is_empty() {
+        if !Path::new(DEFAULT_STATE).is_file() {
+            return Err(Error::NoState);
+        }
+        paths.push(DEFAULT_STATE.into());
+    }
+    for path in paths {
+        for (path, text) in read_states(&path)? {
+            let resources = resources_in_state(planner::text::decode(text).as_bytes());
+            scope
+                .resources
+                .extend(resources.map_err(|source| Error::State { path, source })?);
+        }
+    }
+    Ok(scope)
+}
+
+/// The path and content of each state that one `--state` value names.
+fn read_states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Error> {
     let failed = |path: &Path| {
         let path = path.to_owned();
-        |source| Problem::File { path, source }
+        |source| Error::File { path, source }
     };
     if path == Path::new("-") {
         let mut text = Vec::new();
@@ -159,9 +129,9 @@ fn states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Problem> {
     }
     let mut files = Vec::new();
     if path.is_dir() {
-        find(path, &mut files).map_err(failed(path))?;
+        find_states(path, &mut files).map_err(failed(path))?;
         if files.is_empty() {
-            return Err(Problem::EmptyDirectory(path.to_owned()));
+            return Err(Error::EmptyDirectory(path.to_owned()));
         }
     } else {
         files.push(path.to_owned());
@@ -174,16 +144,18 @@ fn states(path: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Problem> {
     files.into_iter().map(read).collect()
 }
 
-/// State files below a directory. In `.terraform` the CLIs keep files of this name that are none.
-fn find(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
+/// Searches recursively, except in `.terraform`, where `terraform.tfstate` holds the backend configuration.
+fn find_states(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let path = entry.path();
-        let is_state = path.extension().is_some_and(|end| end == "tfstate");
-        // Links are not followed: they may lead in a circle.
+        let is_state = path
+            .extension()
+            .is_some_and(|extension| extension == "tfstate");
+        // Symbolic links are not followed, because they can form a cycle.
         let kind = entry.file_type()?;
         if kind.is_dir() && entry.file_name() != ".terraform" {
-            find(&path, files)?;
+            find_states(&path, files)?;
         } else if kind.is_file() && is_state {
             files.push(path);
         }
@@ -191,8 +163,8 @@ fn find(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     Ok(())
 }
 
-/// The clusters that the user names, or all.
-fn only(fleet: Fleet, names: &[&str]) -> Result<Fleet, Problem> {
+/// Keeps the named clusters, or everything if no name is given.
+fn select(fleet: Fleet, names: &[String]) -> Result<Fleet, Error> {
     if names.is_empty() {
         return Ok(fleet);
     }
@@ -201,9 +173,9 @@ fn only(fleet: Fleet, names: &[&str]) -> Result<Fleet, Problem> {
         .iter()
         .map(|cluster| &*cluster.name)
         .collect();
-    if let Some(name) = names.iter().find(|name| !known.contains(name)) {
-        return Err(Problem::Unknown {
-            name: (*name).to_owned(),
+    if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
+        return Err(Error::UnknownCluster {
+            name: name.clone(),
             known: if known.is_empty() {
                 "none".to_owned()
             } else {
@@ -213,53 +185,27 @@ fn only(fleet: Fleet, names: &[&str]) -> Result<Fleet, Problem> {
     }
     let clusters = fleet.clusters.into_iter();
     let clusters = clusters
-        .filter(|cluster| names.contains(&&*cluster.name))
+        .filter(|cluster| names.contains(&cluster.name))
         .collect();
     Ok(Fleet::new(fleet.seen_at, clusters, Vec::new(), Vec::new()))
 }
 
-/// Colours on a terminal, unless turned off.
-pub(super) fn painted(text: String) -> String {
-    let has_colours = io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none();
-    if has_colours { coloured(&text) } else { text }
+/// Color is used on a terminal, unless `NO_COLOR` is set.
+pub(super) fn style() -> Style {
+    if io::stdout().is_terminal() && std::env::var_os("NO_COLOR").is_none() {
+        Style::Color
+    } else {
+        Style::Plain
+    }
 }
 
-fn text(given: &Given<'_>, fleet: &Fleet) -> Result<String, serde_json::Error> {
-    if given.has("json") {
-        return Ok(serde_json::to_string_pretty(fleet)? + "\n");
-    }
-    if given.has("html") {
-        return Ok(page(fleet));
-    }
-    let text = match (&given.words[..], &fleet.clusters[..]) {
-        ([_], [cluster]) => details(cluster, fleet.seen_at.0),
-        _ => table(fleet),
-    };
-    Ok(painted(text))
-}
-
-/// With the word for the health in its colour, where a line begins with it.
-fn coloured(text: &str) -> String {
-    let colour = |health| match health {
-        Health::Ready => "32",
-        Health::Warning => "33",
-        Health::Unknown => "35",
-        Health::Critical => "1;31",
-    };
-    let line = |line: &str| {
-        let health = Health::ALL.into_iter().find(|health| {
-            let rest = line.strip_prefix(health.as_str());
-            rest.is_some_and(|rest| rest.starts_with(' '))
-        });
-        health.map_or_else(
-            || line.to_owned(),
-            |health| {
-                let (word, rest) = line.split_at(health.as_str().len());
-                format!("\x1b[{}m{word}\x1b[0m{rest}", colour(health))
-            },
-        )
-    };
-    text.split_inclusive('\n').map(line).collect()
+fn render(arguments: &StatusArguments, fleet: &Fleet) -> Result<String, serde_json::Error> {
+    Ok(match (&arguments.clusters[..], &fleet.clusters[..]) {
+        _ if arguments.json => serde_json::to_string_pretty(fleet)? + "\n",
+        _ if arguments.html => html::page(fleet),
+        ([_], [cluster]) => terminal::cluster(cluster, fleet.seen_at, style()),
+        _ => terminal::summary(fleet, style()),
+    })
 }
 
 #[cfg(test)]
@@ -267,18 +213,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_word_for_the_health_is_coloured() {
-        let text = "HEALTH  CLUSTER\nready   ready\nreadyish\n";
-        let wanted = "HEALTH  CLUSTER\n\u{1b}[32mready\u{1b}[0m   ready\nreadyish\n";
-        assert_eq!(coloured(text), wanted);
-    }
-
-    #[test]
-    fn finds_states_below_a_directory_but_not_those_of_backends() {
+    fn finds_states_recursively_and_skips_backend_configuration() {
         let directory = tempfile::tempdir().expect("a directory");
         let write = |path: &str| {
             let path = directory.path().join(path);
-            fs::create_dir_all(path.parent().expect("a parent")).expect("made");
+            fs::create_dir_all(path.parent().expect("a parent")).expect("created");
             fs::write(path, "{}").expect("written");
         };
         for path in [
@@ -289,21 +228,21 @@ mod tests {
         ] {
             write(path);
         }
-        let found = states(directory.path()).expect("states");
+        let found = read_states(directory.path()).expect("states");
         let names = found
             .iter()
             .map(|(path, _)| path.strip_prefix(directory.path()));
         let names: Vec<_> = names
-            .map(|name| name.expect("below").display().to_string())
+            .map(|name| name.expect("inside the directory").display().to_string())
             .collect();
         assert_eq!(names, ["a/x.tfstate", "b/terraform.tfstate"]);
         assert!(
-            matches!(states(&directory.path().join("a/.terraform/..")), Ok(found) if found.len() == 1)
+            matches!(read_states(&directory.path().join("a/.terraform/..")), Ok(found) if found.len() == 1)
         );
-        fs::create_dir(directory.path().join("empty")).expect("made");
+        fs::create_dir(directory.path().join("empty")).expect("created");
         assert!(matches!(
-            states(&directory.path().join("empty")),
-            Err(Problem::EmptyDirectory(_))
+            read_states(&directory.path().join("empty")),
+            Err(Error::EmptyDirectory(_))
         ));
     }
 }

@@ -1,11 +1,14 @@
-//! How all clusters are: for a person at a terminal, and for configurations.
+//! Observes clusters and CAs for the `status` and `doctor` commands and for the `etcd_status` data source.
 
-mod gather;
-mod object;
-mod source;
-mod states;
+mod access;
+mod batch;
+mod data_source;
+mod resource;
+mod state_file;
+mod survey;
 
-pub(crate) use gather::{Asked, Reach, gather};
-pub(crate) use object::Depth;
-pub(crate) use source::EtcdStatus;
-pub(crate) use states::{Error as StateError, objects_of_state};
+pub(crate) use access::HostAccess;
+pub(crate) use data_source::EtcdStatus;
+pub(crate) use resource::Depth;
+pub(crate) use state_file::{Error as StateError, resources_in_state};
+pub(crate) use survey::{Scope, Survey};

@@ -1,24 +1,26 @@
-//! Rules that Prometheus loads.
+//! Prometheus alerting rules.
 
 use std::fmt::Write as _;
 
-use super::{DISK, NEARLY_FULL_PERCENT, SLOW_DISK_MS, USED};
+use planner::etcd_status::{NEARLY_FULL_PERCENT, SLOW_FSYNC_MS};
+
+use super::{FSYNC_P99, QUOTA_USAGE};
 
 struct Alert {
     name: &'static str,
     expression: String,
-    /// How long it must hold.
-    lasting: &'static str,
+    /// The `for` clause: how long the expression must hold before the alert fires.
+    pending_for: &'static str,
     severity: &'static str,
-    /// With templates of Prometheus.
+    /// A Prometheus template.
     summary: &'static str,
 }
 
 fn rules() -> Vec<Alert> {
-    let rule = |name, expression: &str, lasting, severity, summary| Alert {
+    let rule = |name, expression: &str, pending_for, severity, summary| Alert {
         name,
         expression: expression.to_owned(),
-        lasting,
+        pending_for,
         severity,
         summary,
     };
@@ -28,7 +30,7 @@ fn rules() -> Vec<Alert> {
             "2 * sum by (cluster) (up{job=\"etcd\"}) <= count by (cluster) (up{job=\"etcd\"})",
             "1m",
             "critical",
-            "etcd cluster {{ $labels.cluster }} takes no writes: half of its members or more are down",
+            "etcd cluster {{ $labels.cluster }} has lost quorum: at least half of its members are down",
         ),
         rule(
             "EtcdHasNoLeader",
@@ -42,51 +44,51 @@ fn rules() -> Vec<Alert> {
             "up{job=\"etcd\"} == 0",
             "3m",
             "warning",
-            "etcd member {{ $labels.instance }} of {{ $labels.cluster }} does not answer",
+            "etcd member {{ $labels.instance }} of {{ $labels.cluster }} is down",
         ),
         rule(
             "EtcdDatabaseIsNearlyFull",
-            &format!("{USED} > 0.{NEARLY_FULL_PERCENT}"),
+            &format!("{QUOTA_USAGE} > 0.{NEARLY_FULL_PERCENT}"),
             "10m",
             "warning",
-            "The database of etcd cluster {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its quota, and takes \
-             no writes when it has all",
+            "The database of etcd cluster {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its quota; etcd \
+             rejects writes when the quota is exceeded",
         ),
         rule(
             "EtcdDiskIsSlow",
-            &format!("{DISK} > 0.{SLOW_DISK_MS:03}"),
+            &format!("{FSYNC_P99} > 0.{SLOW_FSYNC_MS:03}"),
             "10m",
             "warning",
-            "The disk of etcd member {{ $labels.instance }} of {{ $labels.cluster }} takes {{ $value | humanizeDuration }} for \
-             a write",
+            "The p99 WAL fsync latency of etcd member {{ $labels.instance }} of {{ $labels.cluster }} is \
+             {{ $value | humanizeDuration }}",
         ),
         rule(
             "EtcdChangesItsLeaderOften",
             "max by (cluster) (increase(etcd_server_leader_changes_seen_total{job=\"etcd\"}[15m])) >= 4",
             "5m",
             "warning",
-            "etcd cluster {{ $labels.cluster }} had {{ $value | humanize }} leaders in a quarter of an hour",
+            "etcd cluster {{ $labels.cluster }} had {{ $value | humanize }} leader changes in 15 minutes",
         ),
         rule(
             "EtcdProposalsFail",
             "sum by (cluster) (increase(etcd_server_proposals_failed_total{job=\"etcd\"}[15m])) > 5",
             "5m",
             "warning",
-            "Writes to etcd cluster {{ $labels.cluster }} fail",
+            "Raft proposals in etcd cluster {{ $labels.cluster }} are failing",
         ),
         rule(
             "EtcdBackupIsOld",
             "time() - max by (cluster, schedule) (etcd_backup_timestamp_seconds) > 2 * 86400",
             "10m",
             "warning",
-            "The newest backup of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old",
+            "The latest backup of {{ $labels.cluster }} is {{ $value | humanizeDuration }} old",
         ),
         rule(
             "EtcdBackupFails",
             "max by (cluster, schedule) (etcd_backup_failures) >= 2",
             "10m",
             "warning",
-            "Backups of {{ $labels.cluster }} fail on a host",
+            "Backups of {{ $labels.cluster }} are failing on at least one host",
         ),
         rule(
             "EtcdBackupIsNotRehearsed",
@@ -94,16 +96,16 @@ fn rules() -> Vec<Alert> {
              > 2 * max by (cluster, schedule) (etcd_backup_rehearsal_interval_seconds)",
             "10m",
             "warning",
-            "No backup of {{ $labels.cluster }} was restored for {{ $value | humanizeDuration }}, to see that it can be",
+            "The last successful restore test of {{ $labels.cluster }} was {{ $value | humanizeDuration }} ago",
         ),
     ]
 }
 
-/// The file that Prometheus loads.
+/// Renders the rule file.
 pub fn alerts() -> String {
     let quoted = |text: &str| format!("'{}'", text.replace('\'', "''"));
     let mut text = String::from(
-        "# Generated by terraform-provider-etcd. The job `etcd` needs the label `cluster` at its targets.\n\
+        "# Generated by terraform-provider-etcd. The targets of the `etcd` job need a `cluster` label.\n\
          groups:\n  - name: etcd\n    rules:\n",
     );
     for alert in rules() {
@@ -113,7 +115,7 @@ pub fn alerts() -> String {
              annotations:\n          summary: {}\n          description: {}\n",
             alert.name,
             quoted(&alert.expression),
-            alert.lasting,
+            alert.pending_for,
             alert.severity,
             quoted(alert.summary),
             quoted("Run terraform-provider-etcd doctor {{ $labels.cluster }}"),

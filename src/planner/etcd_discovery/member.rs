@@ -1,4 +1,4 @@
-//! An etcd that another tool made, by its process.
+//! An unmanaged etcd member, as its process describes it.
 
 use std::collections::BTreeMap;
 
@@ -8,31 +8,31 @@ use crate::{
     facts::{EtcdFact, Process},
 };
 
-/// An etcd that this provider did not make.
+/// An etcd member that this provider does not manage.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Stranger {
-    /// Its name as a member.
-    pub member: String,
-    /// Its unit; empty if it has none.
+pub struct UnmanagedMember {
+    /// The member name.
+    pub name: String,
+    /// The systemd unit. Empty if there is none.
     pub unit: String,
-    /// Its tool.
+    /// The tool that deployed the member.
     pub tool: Tool,
-    /// Its data directory.
+    /// The value of `data-dir`.
     pub data_directory: String,
-    /// Where it listens for clients.
+    /// A client listen URL, preferably on loopback.
     pub endpoint: String,
-    /// What clients trust, and a certificate with its key that it lets in: nothing for a member without TLS.
+    /// The paths of the trusted CA, the server certificate and its key. `None` without TLS.
     pub tls: Option<[String; 3]>,
-    /// All its options.
+    /// All configured options, by flag name.
     pub options: BTreeMap<String, String>,
-    /// It has a service, and does not run.
+    /// Whether the member has a unit but is not running.
     pub is_stopped: bool,
-    /// What it says of itself and its cluster, if it was asked.
-    pub answer: Option<EtcdFact>,
+    /// The status and member list that it reported, if it was queried.
+    pub status: Option<EtcdFact>,
 }
 
-impl Stranger {
-    /// Reads its options as etcd does: a configuration file is all that counts, if there is one.
+impl UnmanagedMember {
+    /// Reads the options as etcd does: a configuration file overrides all flags and environment variables.
     pub fn new(process: &Process) -> Self {
         let options = options_of(process);
         let get = |name: &str| options.get(name).cloned();
@@ -40,28 +40,28 @@ impl Stranger {
         let is_local = |url: &&str| url.contains("127.0.0.1") || url.contains("localhost");
         let mut all = urls.split(',').map(str::trim);
         let endpoint = all.clone().find(is_local).or_else(|| all.next());
-        let of_server = |name: &str| {
+        let server_option = |name: &str| {
             let nested = format!("client-transport-security.{name}");
             get(&nested).or_else(|| get(name))
         };
-        let tls = of_server("trusted-ca-file")
-            .zip(of_server("cert-file"))
-            .zip(of_server("key-file"))
+        let tls = server_option("trusted-ca-file")
+            .zip(server_option("cert-file"))
+            .zip(server_option("key-file"))
             .map(|((ca, certificate), key)| [ca, certificate, key]);
         Self {
-            member: get("name").unwrap_or_else(|| "default".to_owned()),
+            name: get("name").unwrap_or_else(|| "default".to_owned()),
             unit: process.unit.clone(),
             tool: tool(process, &options),
             data_directory: get("data-dir").unwrap_or_default(),
             endpoint: endpoint.unwrap_or_default().to_owned(),
             tls,
             is_stopped: false,
-            answer: None,
+            status: None,
             options,
         }
     }
 
-    /// The URL at which it can be asked, if it may be one that is adopted in place.
+    /// The URL to query, if the member is a candidate for a takeover in place.
     pub fn client_url(&self) -> Option<&str> {
         let is_service =
             !self.unit.is_empty() && !matches!(self.tool, Tool::Kubeadm | Tool::Container);
@@ -69,72 +69,74 @@ impl Stranger {
             .filter(|_| is_service && !self.is_stopped)
     }
 
-    /// The first URL with TLS in an option.
+    /// The first HTTPS URL in an option.
     pub(super) fn url(&self, option: &str) -> Option<&str> {
         let mut urls = self.options.get(option)?.split(',').map(str::trim);
         urls.find(|url| url.starts_with("https://"))
     }
 
-    /// What it is, in a sentence without a full stop.
-    pub fn sentence(&self, host: &str) -> String {
+    /// Describes the member in one sentence, without a final period.
+    pub fn describe(&self, host: &str) -> String {
         let unit = match self.unit.as_str() {
             "" => String::new(),
             unit => format!(" ({unit})"),
         };
         let state = if self.is_stopped {
-            ", and is stopped"
+            " and is stopped"
         } else {
             ""
         };
         format!(
-            "etcd {} on {host}{unit} was made by {}, not by this provider{state}",
-            self.member, self.tool
+            "unmanaged etcd member {} on {host}{unit} was deployed by {}{state}",
+            self.name, self.tool
         )
     }
 
-    /// How it gets under this provider, or why it stays, in lines.
-    pub fn way(&self) -> Vec<String> {
+    /// Lines that explain how to migrate the member to this provider, or why that is not possible.
+    pub fn migration_advice(&self) -> Vec<String> {
         match self.tool {
             Tool::Kubeadm => vec![
-                "The kubelet runs it from /etc/kubernetes/manifests/etcd.yaml, and would start it again beside any other: \
-                 it stays with kubeadm."
-                    .to_owned(),
-                "To leave it, make a cluster here and let the API servers use it: guide \"API servers\".".to_owned(),
+                "A static pod cannot be taken over: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.".to_owned(),
+                "To migrate, create a new cluster and point the API servers at it. See the guide \"API servers\".".to_owned(),
             ],
-            _ if self.is_stopped => vec!["Start it if it is still a member, and discover again.".to_owned()],
-Tool::Container => vec!["What runs its container manages it.".to_owned()],
+            _ if self.is_stopped => {
+                vec!["If it is still a cluster member, start it and run discovery again.".to_owned()]
+            }
+            Tool::Container => vec!["A member in a container cannot be taken over.".to_owned()],
             _ => {
-                let in_place = "Take it over in place, with its data: an etcd_cluster with all its hosts as nodes and \
-                                take_over = true. If that is refused, take its data over into a new cluster.";
-                let without = "Take its data over into a new cluster, because it speaks without TLS.";
-                let way = if self.tls.is_some() { in_place } else { without };
+                let method = if self.tls.is_some() {
+                    "To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. \
+                     If the plan rejects that, migrate its data to a new cluster."
+                } else {
+                    "It does not use TLS, so it cannot be taken over in place. Migrate its data to a new cluster."
+                };
                 vec![
-                    way.to_owned(),
-                    "For that, stop its writers, save its data as root there:".to_owned(),
-                    self.snapshot(),
-                    "and give the new cluster restore { from = \"./snapshot.db\" }.".to_owned(),
+                    method.to_owned(),
+                    "To migrate the data, stop all writers and take a snapshot as root on that host:".to_owned(),
+                    self.snapshot_command(),
+                    "Then create the new cluster with restore { from = \"./snapshot.db\" }.".to_owned(),
                 ]
             }
         }
     }
 
-    /// The command that saves its data.
-    fn snapshot(&self) -> String {
+    fn snapshot_command(&self) -> String {
         let tls = self.tls.as_ref().map(|[ca, certificate, key]| {
-            let [ca, certificate, key] = [ca, certificate, key].map(|path| word(path));
+            let [ca, certificate, key] = [ca, certificate, key].map(|path| shell_quote(path));
             format!(" --cacert {ca} --cert {certificate} --key {key}")
         });
         format!(
             "  ETCDCTL_API=3 etcdctl --endpoints {}{} snapshot save snapshot.db",
-            word(&self.endpoint),
+            shell_quote(&self.endpoint),
             tls.unwrap_or_default()
         )
     }
 }
 
-/// A text as one word of a shell: any user of the host can choose what its process is called with.
-fn word(text: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._:@,=+-[]".contains(letter);
+/// Quotes a value for a shell. Any user of the host can start a process with arbitrary arguments.
+fn shell_quote(text: &str) -> String {
+    let is_plain =
+        |character: char| character.is_ascii_alphanumeric() || "/._:@,=+-[]".contains(character);
     if !text.is_empty() && text.chars().all(is_plain) {
         return text.to_owned();
     }
@@ -142,30 +144,30 @@ fn word(text: &str) -> String {
 }
 
 fn tool(process: &Process, options: &BTreeMap<String, String>) -> Tool {
-    let speaks_of = |path: &str| options.values().any(|value| value.starts_with(path));
+    let has_path_under = |path: &str| options.values().any(|value| value.starts_with(path));
     let unit = process
         .unit
         .strip_suffix(".service")
         .unwrap_or(&process.unit);
     if process.is_contained {
-        let is_kubeadm = speaks_of("/etc/kubernetes/pki/etcd");
+        let is_kubeadm = has_path_under("/etc/kubernetes/pki/etcd");
         return if is_kubeadm {
             Tool::Kubeadm
         } else {
             Tool::Container
         };
     }
-    let is_of_member = |file: &String| file.ends_with(&format!("/etc/etcd/{unit}-conf.yaml"));
-    if unit.starts_with("etcd-") && process.arguments.iter().any(is_of_member) {
+    let is_member_config = |file: &String| file.ends_with(&format!("/etc/etcd/{unit}-conf.yaml"));
+    if unit.starts_with("etcd-") && process.arguments.iter().any(is_member_config) {
         return Tool::EtcdAnsible;
     }
-    if unit == "etcd" && speaks_of("/etc/ssl/etcd/ssl/") {
+    if unit == "etcd" && has_path_under("/etc/ssl/etcd/ssl/") {
         return Tool::Kubespray;
     }
     if unit == "etcd" && process.executable == "/usr/bin/etcd" {
         return Tool::Debian;
     }
-    Tool::Hand
+    Tool::Unknown
 }
 
 #[cfg(test)]
@@ -179,14 +181,14 @@ mod tests {
     }
 
     fn check(process: &Process, expected: &Expect) {
-        let stranger = Stranger::new(process);
-        let mut lines = vec![stranger.sentence("10.0.1.21")];
-        lines.extend(stranger.way());
+        let member = UnmanagedMember::new(process);
+        let mut lines = vec![member.describe("10.0.1.21")];
+        lines.extend(member.migration_advice());
         expected.assert_eq(&lines.join("\n"));
     }
 
     #[test]
-    fn a_static_pod_stays_with_kubeadm() {
+    fn a_kubeadm_static_pod_cannot_be_taken_over() {
         let process = Process {
             executable: "/usr/local/bin/etcd".to_owned(),
             arguments: words(
@@ -206,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_that_saves_the_data_of_kubespray_fits() {
+    fn the_snapshot_command_uses_the_tls_files_of_kubespray() {
         let variables = [
             ("ETCD_NAME", "etcd1"),
             ("ETCD_DATA_DIR", "/var/lib/etcd"),
@@ -239,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_file_counts_more_than_flags() {
+    fn a_configuration_file_overrides_flags() {
         let process = Process {
             unit: "etcd-k8s-1.service".to_owned(),
             executable: "/opt/bin/etcd".to_owned(),
@@ -263,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_was_started_by_hand_is_found_too() {
+    fn recognizes_a_manually_started_member() {
         let process = Process {
             arguments: words("./etcd --data-dir x --listen-client-urls http://127.0.0.1:12379"),
             ..Process::default()
@@ -277,12 +279,12 @@ mod tests {
                   ETCDCTL_API=3 etcdctl --endpoints http://127.0.0.1:12379 snapshot save snapshot.db
                 and give the new cluster restore { from = "./snapshot.db" }."#]],
         );
-        assert_eq!(word("a'; reboot"), r"'a'\''; reboot'");
+        assert_eq!(shell_quote("a'; reboot"), r"'a'\''; reboot'");
         let debian = Process {
             unit: "etcd.service".to_owned(),
             executable: "/usr/bin/etcd".to_owned(),
             ..Process::default()
         };
-        assert_eq!(Stranger::new(&debian).tool, Tool::Debian);
+        assert_eq!(UnmanagedMember::new(&debian).tool, Tool::Debian);
     }
 }

@@ -1,13 +1,13 @@
-//! Resources that adopt a cluster of another tool. They have no id, and are not imported.
+//! Generates the resources that take over an unmanaged cluster. They have no ID and need no import block.
 
 use planner::{etcd_cluster::Config, node::NodeConfig, options};
 use tf_plugin::Value;
 
 use crate::recorded::Recorded;
 
-/// Adds the cluster, and a CA for it alone: until it has left the certificates of the older tool, its members let in
-/// every certificate of their CA.
-pub(super) fn add(config: &Config, all: &mut Vec<Recorded>) {
+/// Adds the cluster and a dedicated CA. The CA is not shared because, while the members still use the certificates of the
+/// previous tool, they accept every certificate that it issues.
+pub(super) fn add_resources(config: &Config, all: &mut Vec<Recorded>) {
     let Some((key, first)) = config.nodes.first_key_value() else {
         return;
     };
@@ -22,7 +22,7 @@ pub(super) fn add(config: &Config, all: &mut Vec<Recorded>) {
         number += 1;
         name = format!("{}-{number}", config.name);
     }
-    // The older tool may have a step-ca there, with the usual unit and port.
+    // The previous tool may run step-ca on this host, with the default unit name and port.
     let mut port = 9001;
     while all
         .iter()

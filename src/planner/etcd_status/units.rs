@@ -1,11 +1,11 @@
-//! Sizes and times as people say them, short enough for a column.
+//! Human-readable sizes, durations and counts, short enough for a table column.
 
 const MINUTE: i64 = 60;
 const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
 
-/// How long something takes or took, in milliseconds, by its largest unit.
-pub(super) fn span(ms: i64) -> String {
+/// Formats a duration, rounded down to its largest unit.
+pub fn duration(ms: i64) -> String {
     let seconds = ms.max(0) / 1000;
     let (count, unit) = if seconds < MINUTE {
         (seconds, "s")
@@ -21,21 +21,21 @@ pub(super) fn span(ms: i64) -> String {
     format!("{count} {unit}")
 }
 
-/// When something was, seen from now.
-pub(super) fn ago(at_ms: i64, now_ms: i64) -> String {
-    format!("{} ago", span(now_ms - at_ms))
+/// The time since `at_ms`, such as `2 min ago`.
+pub fn ago(at_ms: i64, now_ms: i64) -> String {
+    format!("{} ago", duration(now_ms - at_ms))
 }
 
-/// When something will be, seen from now.
-pub(super) fn until(at_ms: i64, now_ms: i64) -> String {
+/// The time left until `at_ms`, or `expired`.
+pub fn until(at_ms: i64, now_ms: i64) -> String {
     if at_ms <= now_ms {
         return "expired".to_owned();
     }
-    span(at_ms - now_ms)
+    duration(at_ms - now_ms)
 }
 
-/// A size in bytes.
-pub(super) fn size(bytes: u64) -> String {
+/// Formats a size in binary units.
+pub fn size(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let (mut whole, mut rest, mut unit) = (bytes, 0, 0);
     while whole >= 1024 && unit + 1 < UNITS.len() {
@@ -49,9 +49,9 @@ pub(super) fn size(bytes: u64) -> String {
 }
 
 /// `1 node`, `2 nodes`.
-pub(super) fn count(number: usize, what: &str) -> String {
-    let end = if number == 1 { "" } else { "s" };
-    format!("{number} {what}{end}")
+pub fn count(number: usize, noun: &str) -> String {
+    let suffix = if number == 1 { "" } else { "s" };
+    format!("{number} {noun}{suffix}")
 }
 
 #[cfg(test)]
@@ -59,8 +59,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn says_times_by_their_largest_unit() {
-        for (seconds, words) in [
+    fn rounds_durations_to_their_largest_unit() {
+        for (seconds, expected) in [
             (0, "0 s"),
             (59, "59 s"),
             (60, "1 min"),
@@ -68,15 +68,15 @@ mod tests {
             (DAY, "1 day"),
             (730 * DAY, "730 days"),
         ] {
-            assert_eq!(span(seconds * 1000), words);
+            assert_eq!(duration(seconds * 1000), expected);
         }
         assert_eq!(until(5, 5), "expired");
         assert_eq!(ago(0, 120_000), "2 min ago");
     }
 
     #[test]
-    fn says_sizes_with_a_tenth_where_it_counts() {
-        for (bytes, words) in [
+    fn shows_one_decimal_for_single_digit_sizes() {
+        for (bytes, expected) in [
             (0, "0 B"),
             (1023, "1023 B"),
             (20 * 1024, "20 KiB"),
@@ -84,7 +84,7 @@ mod tests {
             (8 << 30, "8 GiB"),
             (u64::MAX, "16777215 TiB"),
         ] {
-            assert_eq!(size(bytes), words);
+            assert_eq!(size(bytes), expected);
         }
     }
 }

@@ -1,25 +1,26 @@
-//! Resources in a state file, as OpenTofu and Terraform write it.
+//! Reads this provider's resources from a state file.
 
 use serde::Deserialize;
 use tf_plugin::json;
 
-use super::object::{Object, read};
+use super::resource::Resource;
 use crate::recorded::schema;
 
-/// Format of state files that both CLIs write.
+/// The state format version of both OpenTofu and Terraform.
 const VERSION: u64 = 4;
 
-/// Why a text is no state.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(
-        "it is encrypted. Let OpenTofu read it: `tofu state pull | terraform-provider-etcd status --state -`"
+        "the state is encrypted. Decrypt it with OpenTofu: tofu state pull | terraform-provider-etcd status --state -"
     )]
     Encrypted,
-    #[error("it is not a state file of OpenTofu or Terraform")]
-    Other(#[source] Option<serde_json::Error>),
-    #[error("{address} in it cannot be read by this version of the provider")]
-    Resource { address: String },
+    #[error("the content is not an OpenTofu or Terraform state")]
+    NotState(#[source] Option<serde_json::Error>),
+    #[error(
+        "{address} cannot be read by this provider version. Use the version that wrote the state"
+    )]
+    InvalidResource { address: String },
 }
 
 #[derive(Deserialize)]
@@ -27,12 +28,12 @@ struct State {
     #[serde(default)]
     version: u64,
     #[serde(default)]
-    resources: Vec<Resource>,
+    resources: Vec<StateResource>,
     encrypted_data: Option<serde::de::IgnoredAny>,
 }
 
 #[derive(Deserialize)]
-struct Resource {
+struct StateResource {
     mode: String,
     #[serde(rename = "type")]
     kind: String,
@@ -45,23 +46,21 @@ struct Resource {
 struct Instance {
     #[serde(default)]
     attributes: serde_json::Value,
-    /// Set while a replaced object is still there.
+    /// Set on an object that `create_before_destroy` has replaced but not yet destroyed.
     deposed: Option<String>,
 }
 
-/// All resources on hosts in a state.
-///
-/// # Errors
-/// [`Error`]: it is none, or one of them cannot be read.
-pub(crate) fn objects_of_state(text: &[u8]) -> Result<Vec<Object>, Error> {
-    let state: State = serde_json::from_slice(text).map_err(|error| Error::Other(Some(error)))?;
+/// Returns the clusters, CAs, backup schedules and client certificates in a state.
+pub(crate) fn resources_in_state(text: &[u8]) -> Result<Vec<Resource>, Error> {
+    let state: State =
+        serde_json::from_slice(text).map_err(|error| Error::NotState(Some(error)))?;
     if state.encrypted_data.is_some() {
         return Err(Error::Encrypted);
     }
     if state.version != VERSION {
-        return Err(Error::Other(None));
+        return Err(Error::NotState(None));
     }
-    let mut objects = Vec::new();
+    let mut resources = Vec::new();
     for resource in state.resources.iter().filter(|one| one.mode == "managed") {
         let Some(schema) = schema(&resource.kind) else {
             continue;
@@ -69,15 +68,15 @@ pub(crate) fn objects_of_state(text: &[u8]) -> Result<Vec<Object>, Error> {
         let instances = resource.instances.iter();
         for instance in instances.filter(|one| one.deposed.is_none()) {
             let values = json::from_json(&instance.attributes, &schema.block.ty()).ok();
-            let object = values.and_then(|values| read(&resource.kind, &values));
-            let mut object = object.ok_or_else(|| Error::Resource {
+            let parsed = values.and_then(|values| Resource::read(&resource.kind, &values));
+            let mut parsed = parsed.ok_or_else(|| Error::InvalidResource {
                 address: format!("{}.{}", resource.kind, resource.name),
             })?;
-            crate::ssh::apply_stored_host_keys(&instance.attributes, &mut object.nodes);
-            objects.push(object);
+            crate::ssh::apply_stored_host_keys(&instance.attributes, &mut parsed.nodes);
+            resources.push(parsed);
         }
     }
-    Ok(objects)
+    Ok(resources)
 }
 
 #[cfg(test)]
@@ -87,19 +86,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn says_what_a_file_is_that_is_no_state() {
-        let told = |text: &str| match objects_of_state(text.as_bytes()) {
-            Ok(objects) => objects.len().to_string(),
+    fn rejects_encrypted_states_and_other_files() {
+        let outcome = |text: &str| match resources_in_state(text.as_bytes()) {
+            Ok(resources) => resources.len().to_string(),
             Err(error) => error.to_string(),
         };
-        assert_eq!(told(r#"{"version":4,"resources":[]}"#), "0");
-        assert!(told("resource {}").contains("not a state file"));
-        assert!(told("{}").contains("not a state file"));
-        assert!(told(r#"{"encrypted_data":"x","meta":{}}"#).contains("tofu state pull"));
+        assert_eq!(outcome(r#"{"version":4,"resources":[]}"#), "0");
+        assert!(outcome("resource {}").contains("not an OpenTofu or Terraform state"));
+        assert!(outcome("{}").contains("not an OpenTofu or Terraform state"));
+        assert!(outcome(r#"{"encrypted_data":"x","meta":{}}"#).contains("tofu state pull"));
     }
 
     #[test]
-    fn finds_resources_on_hosts_and_leaves_the_others_alone() {
+    fn reads_own_managed_resources_and_skips_others() {
         let nodes = json!({
             "type": ["object", {"1": ["object", {"host": "string"}]}],
             "value": {"1": {"host": "10.0.1.10"}},
@@ -114,7 +113,7 @@ mod tests {
         let state = |resource: serde_json::Value| {
             let other = json!({"mode": "data", "type": "etcd_backups", "name": "x"});
             let state = json!({"version": 4, "resources": [other, resource]});
-            objects_of_state(state.to_string().as_bytes())
+            resources_in_state(state.to_string().as_bytes())
         };
         let found = state(resource("etcd_step_ca", &ca)).expect("a state");
         assert_eq!(
@@ -125,7 +124,7 @@ mod tests {
         let others = state(resource("aws_instance", &ca)).expect("a state");
         assert!(others.is_empty());
         let broken = state(resource("etcd_step_ca", &json!({"name": "main"})));
-        let why = broken.err().map(|error| error.to_string());
-        assert!(why.is_some_and(|why| why.starts_with("etcd_step_ca.main")));
+        let message = broken.err().map(|error| error.to_string());
+        assert!(message.is_some_and(|message| message.starts_with("etcd_step_ca.main")));
     }
 }

@@ -1,15 +1,15 @@
-//! A dashboard that Grafana imports.
+//! A Grafana dashboard.
 
 use serde_json::{Value, json};
 
-use super::{DISK, USED};
+use super::{FSYNC_P99, QUOTA_USAGE};
 
-/// Title, unit of Grafana, query and legend.
+/// Title, Grafana unit, query and legend.
 type Panel = (&'static str, &'static str, &'static str, &'static str);
 
 const PANELS: [Panel; 10] = [
     (
-        "Members that answer",
+        "Members up",
         "short",
         "sum by (cluster) (up{job=\"etcd\"})",
         "{{cluster}}",
@@ -20,58 +20,58 @@ const PANELS: [Panel; 10] = [
         "sum by (cluster) (etcd_server_has_leader{job=\"etcd\"})",
         "{{cluster}}",
     ),
-    ("Part of the quota", "percentunit", USED, "{{cluster}}"),
+    ("Quota usage", "percentunit", QUOTA_USAGE, "{{cluster}}"),
     (
-        "Size of the database",
+        "Database size",
         "bytes",
         "etcd_mvcc_db_total_size_in_bytes{job=\"etcd\"}",
         "{{cluster}} {{instance}}",
     ),
     (
-        "Write to the log, 99 of 100",
+        "WAL fsync latency (p99)",
         "s",
-        DISK,
+        FSYNC_P99,
         "{{cluster}} {{instance}}",
     ),
     (
-        "Way to other members, 99 of 100",
+        "Peer round-trip time (p99)",
         "s",
         "histogram_quantile(0.99, sum by (cluster, instance, le) \
          (rate(etcd_network_peer_round_trip_time_seconds_bucket{job=\"etcd\"}[5m])))",
         "{{cluster}} {{instance}}",
     ),
     (
-        "Writes",
+        "Committed proposals",
         "ops",
         "max by (cluster) (rate(etcd_server_proposals_committed_total{job=\"etcd\"}[5m]))",
         "{{cluster}}",
     ),
     (
-        "Failed writes",
+        "Failed proposals",
         "ops",
         "sum by (cluster) (rate(etcd_server_proposals_failed_total{job=\"etcd\"}[5m]))",
         "{{cluster}}",
     ),
     (
-        "Changes of the leader in an hour",
+        "Leader changes per hour",
         "short",
         "max by (cluster) (increase(etcd_server_leader_changes_seen_total{job=\"etcd\"}[1h]))",
         "{{cluster}}",
     ),
     (
-        "Memory",
+        "Resident memory",
         "bytes",
         "process_resident_memory_bytes{job=\"etcd\"}",
         "{{cluster}} {{instance}}",
     ),
 ];
 
-/// The file that Grafana imports. It asks which Prometheus to use, and which clusters to show.
+/// Renders the dashboard as JSON. Its variables select the Prometheus data source and the clusters.
 pub fn dashboard() -> String {
     let source = json!({ "type": "prometheus", "uid": "${source}" });
     let panels = PANELS.iter().enumerate().map(|(index, panel)| {
         let (title, unit, query, legend) = panel;
-        // All metrics have the label that a person chooses by.
+        // Every query is filtered by the `cluster` variable.
         let query = query.replace("{job=\"etcd\"}", "{job=\"etcd\", cluster=~\"$cluster\"}");
         json!({
             "id": index + 1,
@@ -100,6 +100,6 @@ pub fn dashboard() -> String {
         ]},
         "panels": panels.collect::<Vec<Value>>(),
     });
-    let text = serde_json::to_string_pretty(&dashboard).expect("texts and numbers are JSON");
+    let text = serde_json::to_string_pretty(&dashboard).expect("a JSON value always serializes");
     text + "\n"
 }

@@ -1,8 +1,8 @@
-//! Clusters of other tools, put together from what their members answer.
+//! Groups unmanaged members into clusters, and derives the configuration that takes each one over.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use super::stranger::Stranger;
+use super::member::UnmanagedMember;
 use crate::{
     address,
     etcd_cluster::Config,
@@ -13,29 +13,29 @@ use crate::{
     version,
 };
 
-/// A cluster of another tool.
+/// A cluster that this provider does not manage.
 #[derive(Debug)]
-pub struct Foreign<'a> {
-    /// Its members that answered, each with its host.
-    members: Vec<(&'a str, &'a Stranger, &'a EtcdFact)>,
+pub struct UnmanagedCluster<'a> {
+    /// The members that responded, each with its host and its status.
+    members: Vec<(&'a str, &'a UnmanagedMember, &'a EtcdFact)>,
 }
 
-/// Members by the id of their cluster: names and tokens are often the same in several.
-pub fn clusters(strangers: &[(String, Stranger)]) -> Vec<Foreign<'_>> {
-    let mut clusters: Vec<Foreign<'_>> = Vec::new();
-    for (host, stranger) in strangers {
-        let Some(answer) = stranger.answer.as_ref().filter(|answer| answer.reachable) else {
+/// Groups members by cluster ID. Names and tokens are often identical across clusters.
+pub fn clusters(members: &[(String, UnmanagedMember)]) -> Vec<UnmanagedCluster<'_>> {
+    let mut clusters: Vec<UnmanagedCluster<'_>> = Vec::new();
+    for (host, unmanaged) in members {
+        let Some(status) = unmanaged.status.as_ref().filter(|status| status.reachable) else {
             continue;
         };
-        let member = (host.as_str(), stranger, answer);
+        let member = (host.as_str(), unmanaged, status);
         match clusters
             .iter_mut()
-            .find(|cluster| cluster.members[0].2.cluster_id == answer.cluster_id)
+            .find(|cluster| cluster.members[0].2.cluster_id == status.cluster_id)
         {
-            // Its host was named in two ways.
-            Some(cluster) if cluster.has(answer.member_id) => {}
+            // The same host was given under two names.
+            Some(cluster) if cluster.has(status.member_id) => {}
             Some(cluster) => cluster.members.push(member),
-            None => clusters.push(Foreign {
+            None => clusters.push(UnmanagedCluster {
                 members: vec![member],
             }),
         }
@@ -43,19 +43,18 @@ pub fn clusters(strangers: &[(String, Stranger)]) -> Vec<Foreign<'_>> {
     clusters
 }
 
-/// Hosts of members that are listed, and were not found yet.
-pub fn unseen_hosts(strangers: &[(String, Stranger)]) -> Vec<String> {
-    let clusters = clusters(strangers);
+/// The hosts of members that are in a member list but have not been discovered yet.
+pub fn undiscovered_hosts(members: &[(String, UnmanagedMember)]) -> Vec<String> {
+    let clusters = clusters(members);
     let urls = clusters
         .iter()
-        .flat_map(Foreign::missing)
+        .flat_map(UnmanagedCluster::missing)
         .filter_map(|member| member.peer_urls.first());
-    urls.filter_map(|url| Some(place(url)?.0.to_owned()))
+    urls.filter_map(|url| Some(host_and_port(url)?.0.to_owned()))
         .collect()
 }
 
-/// Host and port of a URL.
-fn place(url: &str) -> Option<(&str, i64)> {
+fn host_and_port(url: &str) -> Option<(&str, i64)> {
     let (host, port) = url
         .split_once("://")?
         .1
@@ -65,9 +64,9 @@ fn place(url: &str) -> Option<(&str, i64)> {
     (host.parse::<IpAddr>().is_ok() || address::is_name(host)).then_some((host, port.parse().ok()?))
 }
 
-/// Cluster and node key in the unit `etcd-CLUSTER-KEY.service`.
-fn names_in_unit(stranger: &Stranger) -> Option<(&str, &str)> {
-    let (name, key) = stranger
+/// The cluster name and node key in a unit name of the form `etcd-CLUSTER-KEY.service`.
+fn names_in_unit(unmanaged: &UnmanagedMember) -> Option<(&str, &str)> {
+    let (name, key) = unmanaged
         .unit
         .strip_prefix("etcd-")?
         .strip_suffix(".service")?
@@ -75,11 +74,11 @@ fn names_in_unit(stranger: &Stranger) -> Option<(&str, &str)> {
     (Name::parse(name).is_ok() && NodeKey::parse(key).is_ok()).then_some((name, key))
 }
 
-impl Foreign<'_> {
+impl UnmanagedCluster<'_> {
     fn has(&self, id: u64) -> bool {
         self.members
             .iter()
-            .any(|(_, _, answer)| answer.member_id == id)
+            .any(|(_, _, status)| status.member_id == id)
     }
 
     fn missing(&self) -> impl Iterator<Item = &MemberFact> {
@@ -90,65 +89,68 @@ impl Foreign<'_> {
             .filter(|member| !self.has(member.id))
     }
 
-    /// What its units call it, else its token.
+    /// The name in the unit names, or else the cluster token.
     fn name(&self) -> String {
         let first = self.members[0].1;
-        let of_unit = names_in_unit(first).map(|(name, _)| name.to_owned());
+        let from_unit = names_in_unit(first).map(|(name, _)| name.to_owned());
         let token = first
             .options
             .get("initial-cluster-token")
             .map(|token| token.to_lowercase().replace('_', "-"));
-        // A long one is random.
+        // A long token is probably random.
         let token = token.filter(|token| token.len() <= 20 && Name::parse(token).is_ok());
-        of_unit.or(token).unwrap_or_else(|| "etcd".to_owned())
+        from_unit.or(token).unwrap_or_else(|| "etcd".to_owned())
     }
 
-    /// The configuration that adopts it as it runs, with the options of its first member.
+    /// The configuration that takes the cluster over unchanged, with the options of its first member.
     ///
     /// # Errors
-    /// A sentence that says why there is none.
+    /// A sentence that explains reason no configuration can be generated.
     pub fn config(&self) -> Result<Config, String> {
-        let (name, (host, first, answer)) = (self.name(), self.members[0]);
-        let refusal = |why: &str| format!("cluster {name} on {host} gets no configuration: {why}");
+        let (name, (host, first, status)) = (self.name(), self.members[0]);
+        let refusal = |reason: &str| {
+            format!("cannot generate a configuration for cluster {name} on {host}: {reason}")
+        };
         let missing: Vec<String> = self
             .missing()
             .map(|member| member.peer_urls.join(","))
             .collect();
-        if answer.members.is_empty() {
+        if status.members.is_empty() {
             return Err(refusal(
-                "it does not list its members. Bring a majority of them back",
+                "the member list is unavailable. Restore quorum first",
             ));
         }
         if !missing.is_empty() {
             let missing = missing.join(", ");
             return Err(refusal(&format!(
-                "no member answered for {missing}. Start those, or name their hosts too"
+                "no member responded for {missing}. Start those members, or add their hosts to the list"
             )));
         }
         let versions = self
             .members
             .iter()
-            .filter_map(|(_, _, answer)| version::plain(&answer.version));
+            .filter_map(|(_, _, status)| version::plain(&status.version));
         let Some(version) = versions
             .max()
             .filter(|version| version::line(version).is_some())
         else {
-            let (runs, known) = (&answer.version, version::lines_in_words());
+            let (running, known) = (&status.version, version::lines_in_words());
             return Err(refusal(&format!(
-                "it runs etcd {runs}, and this provider knows {known}. Upgrade it with its own tool"
+                "it running etcd {running}, but this provider supports {known}. Upgrade it with the tool that deployed it"
             )));
         };
         let nodes = self.nodes().ok_or_else(|| {
-            refusal("its members speak to each other without TLS. Move its data by a snapshot")
+            refusal("its peer connections do not use TLS. Migrate its data with a snapshot")
         })?;
-        let port =
-            |option, default| Some(place(first.url(option)?)?.1).filter(|port| *port != default);
+        let port = |option, default| {
+            Some(host_and_port(first.url(option)?)?.1).filter(|port| *port != default)
+        };
         let metrics = first
             .options
             .get("listen-metrics-urls")
             .into_iter()
             .flat_map(|urls| urls.split(','));
-        let metrics: Vec<_> = metrics.filter_map(place).collect();
+        let metrics: Vec<_> = metrics.filter_map(host_and_port).collect();
         let is_public = metrics
             .iter()
             .any(|(host, _)| !["127.0.0.1", "::1", "localhost"].contains(host));
@@ -168,14 +170,14 @@ impl Foreign<'_> {
         })
     }
 
-    /// With the keys that its units have, so that these keep their names; else numbered.
+    /// Uses the node keys in the unit names, so that the units keep their names. Otherwise the nodes are numbered.
     fn nodes(&self) -> Option<BTreeMap<String, NodeConfig>> {
         let (mut named, mut numbered) = (BTreeMap::new(), BTreeMap::new());
-        for (index, (host, stranger, _)) in self.members.iter().enumerate() {
-            let (advertise, _) = place(stranger.url("initial-advertise-peer-urls")?)?;
-            let listens = stranger
+        for (index, (host, unmanaged, _)) in self.members.iter().enumerate() {
+            let (advertise, _) = host_and_port(unmanaged.url("initial-advertise-peer-urls")?)?;
+            let listens = unmanaged
                 .url("listen-peer-urls")
-                .and_then(place)
+                .and_then(host_and_port)
                 .map(|(address, _)| address);
             let is_address = |text: &&str| {
                 text.parse()
@@ -193,7 +195,7 @@ impl Foreign<'_> {
                     .then(|| advertise.to_owned()),
                 ..NodeConfig::default()
             };
-            named.extend(names_in_unit(stranger).map(|(_, key)| (key.to_owned(), node.clone())));
+            named.extend(names_in_unit(unmanaged).map(|(_, key)| (key.to_owned(), node.clone())));
             numbered.insert((index + 1).to_string(), node);
         }
         Some(if named.len() == numbered.len() {
@@ -210,7 +212,7 @@ mod tests {
     use crate::facts::Process;
 
     /// Member `id` of three, as etcd-ansible sets it up.
-    fn member(cluster_id: u64, id: u64, version: &str) -> (String, Stranger) {
+    fn member(cluster_id: u64, id: u64, version: &str) -> (String, UnmanagedMember) {
         let url = |id| format!("https://e{id}.example:2480");
         let process = Process {
             unit: format!("etcd-k8s-{}.service", id - 1),
@@ -226,7 +228,7 @@ mod tests {
             peer_urls: vec![url(id)],
             ..MemberFact::default()
         };
-        let answer = Some(EtcdFact {
+        let status = Some(EtcdFact {
             reachable: true,
             cluster_id,
             member_id: id,
@@ -236,17 +238,17 @@ mod tests {
         });
         (
             format!("host{id}"),
-            Stranger {
-                answer,
-                ..Stranger::new(&process)
+            UnmanagedMember {
+                status,
+                ..UnmanagedMember::new(&process)
             },
         )
     }
 
     #[test]
-    fn a_configuration_keeps_names_urls_and_options() {
+    fn the_configuration_preserves_names_urls_and_options() {
         let found = [1, 2, 3, 3].map(|id| member(7, id, "3.5.21"));
-        let config = clusters(&found)[0].config().expect("whole");
+        let config = clusters(&found)[0].config().expect("a complete cluster");
         assert_eq!((&*config.name, config.peer_port), ("k8s", Some(2480)));
         assert_eq!(config.nodes.keys().collect::<Vec<_>>(), ["0", "1", "2"]);
         let node = &config.nodes["0"];
@@ -265,20 +267,24 @@ mod tests {
     }
 
     #[test]
-    fn half_a_cluster_and_an_old_one_get_none() {
+    fn rejects_incomplete_clusters_and_unsupported_versions() {
         let found = [
             member(7, 1, "3.5.21"),
             member(7, 2, "3.5.21"),
             member(8, 3, "3.5.21"),
         ];
-        assert_eq!(unseen_hosts(&found[..2]), ["e3.example"]);
-        let why = clusters(&found)[0].config().expect_err("half");
+        assert_eq!(undiscovered_hosts(&found[..2]), ["e3.example"]);
+        let reason = clusters(&found)[0]
+            .config()
+            .expect_err("an incomplete cluster");
         assert!(
-            why.contains("no member answered for https://e3.example:2480"),
-            "{why}"
+            reason.contains("no member responded for https://e3.example:2480"),
+            "{reason}"
         );
         let old = [1, 2, 3].map(|id| member(7, id, "3.4.23"));
-        let why = clusters(&old)[0].config().expect_err("old");
-        assert!(why.contains("it runs etcd 3.4.23"), "{why}");
+        let reason = clusters(&old)[0]
+            .config()
+            .expect_err("an unsupported version");
+        assert!(reason.contains("it running etcd 3.4.23"), "{reason}");
     }
 }

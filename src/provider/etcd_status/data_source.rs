@@ -1,25 +1,25 @@
-//! `etcd_status`: the data source.
+//! The `etcd_status` data source.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use planner::{
-    etcd_status::{Cluster, page, table},
-    node::NodeConfig,
+use planner::{etcd_status::Cluster, node::NodeConfig};
+use presentation::{
+    html,
+    terminal::{self, Style},
 };
 use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
 
-use super::{Asked, Depth, Reach, gather};
+use super::{Depth, HostAccess, Scope, Survey};
 use crate::{
     common::{text, texts},
     context::ready,
     provider::Shared,
 };
 
-/// The data source.
 pub(crate) struct EtcdStatus(pub(crate) Arc<Shared>);
 
-fn cluster() -> Type {
+fn cluster_type() -> Type {
     let texts = || Type::list(Type::String);
     Type::object([
         ("health", Type::String),
@@ -38,7 +38,7 @@ fn cluster() -> Type {
     ])
 }
 
-/// A key for each cluster, from its name and id. No namesake gets the bare name: a check would pass for the wrong one.
+/// The map key for each name and ID. A shared name is never a key, because a check could pass for the wrong cluster.
 fn keys(clusters: &[(&str, &str)]) -> Vec<String> {
     let key = |(name, id): &(&str, &str)| match clusters
         .iter()
@@ -51,7 +51,7 @@ fn keys(clusters: &[(&str, &str)]) -> Vec<String> {
     clusters.iter().map(key).collect()
 }
 
-fn value(cluster: &Cluster) -> Value {
+fn cluster_value(cluster: &Cluster) -> Value {
     let number = |number: usize| Value::integer(i64::try_from(number).unwrap_or(i64::MAX));
     let bytes = |number: u64| Value::integer(i64::try_from(number).unwrap_or(i64::MAX));
     let texts = |texts: &[String]| Value::strings(texts.iter().map(|text| host::shown(text)));
@@ -59,7 +59,7 @@ fn value(cluster: &Cluster) -> Value {
         .problems
         .iter()
         .map(|problem| host::shown(&problem.sentence));
-    let expiry = cluster.next_expiry.as_ref().map(|next| next.at.text());
+    let expiry = cluster.next_expiry.as_ref().map(|next| next.at.to_string());
     let backups = cluster
         .backups
         .iter()
@@ -77,7 +77,7 @@ fn value(cluster: &Cluster) -> Value {
         ("certificates_expire_at", Value::optional_string(expiry)),
         (
             "last_backup_at",
-            Value::optional_string(backups.max().map(planner::etcd_status::Instant::text)),
+            Value::optional_string(backups.max().map(|at| at.to_string())),
         ),
         ("drift", texts(&cluster.drift)),
         ("problems", Value::strings(problems)),
@@ -95,42 +95,45 @@ impl DataSource for EtcdStatus {
         Schema {
             version: 0,
             block: Block {
-                description: "How clusters and CAs are at this moment, for `check` blocks and dashboards. A host that is down \
-                              is no error here. It reads otherwise at each plan: give it to no resource."
+                description: "Reports the current health of clusters and CAs, for `check` blocks and dashboards. An \
+                              unreachable host is reported as a problem and does not fail the read.\n\n\
+                              ~> These values change on every read. Using them in a resource causes a perpetual diff."
                     .to_owned(),
                 attributes: vec![
                     Attribute::required(
                         "hosts",
                         Type::list(Type::String),
-                        "Names or addresses of hosts. Everything that this provider made there is looked at, on all hosts \
-                         that it runs on.",
+                        "Hostnames or IP addresses. Every resource that this provider manages on one of these hosts is \
+                         reported, including its nodes on other hosts.",
                     ),
                     Attribute::optional(
                         "ssh_profile",
                         Type::String,
-                        "Name of an `ssh_profile` block of the provider, for all of them.",
+                        "The name of the provider's `ssh_profile` block to use for `hosts`.",
                     ),
                     computed(
                         "health",
                         Type::String,
-                        "The worst of all: `ready`, `warning` (it serves, but needs attention), `unknown` (it could \
-                         not be asked) or `critical`.",
+                        "The worst health of all clusters and CAs: `ready`, `warning` (available, but needs attention), \
+                         `unknown` (unreachable, or nothing was found) or `critical` (unavailable, or about to be).",
                     ),
                     computed(
                         "problems",
                         Type::list(Type::String),
-                        "What is not well, the worst first, each with the name of what it is about.",
+                        "All problems, most severe first. Each starts with the name of its resource or host.",
                     ),
                     computed(
                         "clusters",
-                        Type::map(cluster()),
-                        "The clusters by name. Several of one name are each `NAME/ID`, with the `id` of their resource.",
+                        Type::map(cluster_type()),
+                        "The status of each cluster, keyed by name. If several clusters have the same name, their keys are \
+                         `NAME/ID`, where `ID` is the `id` of the resource. `tolerated_failures` is the number of healthy \
+                         members that can fail without loss of quorum, `leader` is a node key, and timestamps are in RFC 3339 format.",
                     ),
-                    computed("text", Type::String, "All of it as a table."),
+                    computed("text", Type::String, "The report as plain-text tables, as `terraform-provider-etcd status` prints it."),
                     computed(
                         "html",
                         Type::String,
-                        "All of it as a page that needs nothing else, light or dark, for a browser or a phone.",
+                        "The report as a self-contained HTML page.",
                     ),
                 ],
                 blocks: Vec::new(),
@@ -150,13 +153,12 @@ impl DataSource for EtcdStatus {
             ssh_profile: profile.clone(),
             ..NodeConfig::default()
         };
-        let asked = Asked {
+        let scope = Scope {
             hosts: texts(&config, "hosts").into_iter().map(node).collect(),
-            ..Asked::default()
+            ..Scope::default()
         };
-        let fleet = gather(&Reach::of(&context), &asked, Depth::Facts)
-            .await
-            .fleet();
+        let access = HostAccess::from_context(&context);
+        let fleet = Survey::run(&access, &scope, Depth::Status).await.fleet();
         let names: Vec<_> = fleet
             .clusters
             .iter()
@@ -164,16 +166,23 @@ impl DataSource for EtcdStatus {
             .collect();
         let clusters = keys(&names)
             .into_iter()
-            .zip(fleet.clusters.iter().map(value));
+            .zip(fleet.clusters.iter().map(cluster_value));
         state.set("health", Value::string(fleet.health.as_str()));
-        let problems = fleet.sentences();
+        let problems = fleet.all_problems();
         state.set(
             "problems",
-            Value::strings(problems.iter().map(|text| host::shown(text))),
+            Value::strings(
+                problems
+                    .iter()
+                    .map(|problem| host::shown(&problem.sentence)),
+            ),
         );
         state.set("clusters", Value::object(clusters));
-        state.set("text", Value::string(table(&fleet)));
-        state.set("html", Value::string(page(&fleet)));
+        state.set(
+            "text",
+            Value::string(terminal::summary(&fleet, Style::Plain)),
+        );
+        state.set("html", Value::string(html::page(&fleet)));
         (state, Diagnostics::new())
     }
 }
@@ -181,7 +190,7 @@ impl DataSource for EtcdStatus {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn no_cluster_hides_another_of_its_name() {
+    fn clusters_with_the_same_name_are_keyed_by_id() {
         let keys = super::keys(&[("events", "a"), ("k8s", "b"), ("k8s", "c")]);
         assert_eq!(keys, ["events", "k8s/b", "k8s/c"]);
     }

@@ -1,0 +1,96 @@
+//! The status of resources that belong to a cluster: backup schedules and client certificates.
+
+use serde::Serialize;
+
+use super::{
+    health::{Cause, Health, Problem},
+    timestamp::Timestamp,
+};
+use crate::{
+    etcd_backup_schedule, etcd_client_certificate, facts::HostFacts, observed::Observed,
+    on_hosts::OnHosts,
+};
+
+/// The status of a backup schedule or a client certificate.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Dependent {
+    /// Each sentence starts with the kind and name of the resource.
+    pub problems: Vec<Problem>,
+    /// Set for an enabled backup schedule.
+    pub backup: Option<Backup>,
+}
+
+/// The latest backup of a schedule.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Backup {
+    /// The name of the schedule.
+    pub schedule: String,
+    /// When the backup was taken and verified. `None` before the first backup.
+    pub verified_at: Option<Timestamp>,
+    /// The directory or bucket URL.
+    pub location: String,
+}
+
+impl Dependent {
+    /// Derives the status of a backup schedule.
+    pub fn backup_schedule(desired: &etcd_backup_schedule::Desired, observed: &Observed) -> Self {
+        let cause = Cause::BackupSchedule(desired.name.clone());
+        let drift = desired.drift(observed).into_iter();
+        let drift = drift.map(|sentence| Problem::new(Health::Warning, cause.clone(), sentence));
+        Self {
+            problems: problems(desired, observed, drift.collect(), cause),
+            backup: desired.is_enabled.then(|| Backup {
+                schedule: desired.name.to_string(),
+                verified_at: etcd_backup_schedule::newest(desired, observed).map(Timestamp),
+                location: desired.location(),
+            }),
+        }
+    }
+
+    /// Derives the status of a client certificate. Outside its validity period it is critical, because the cluster
+    /// rejects the client.
+    pub fn client_certificate(
+        desired: &etcd_client_certificate::Desired,
+        observed: &Observed,
+    ) -> Self {
+        let is_invalid = |host: &HostFacts| {
+            let certificate = host.certificates.get(&desired.certificate_file);
+            certificate.is_some_and(|certificate| {
+                super::problems::is_outside_validity(certificate, host.now_ms)
+            })
+        };
+        let mut drift = Vec::new();
+        for (key, facts) in &observed.hosts {
+            let health = if facts.known().is_some_and(is_invalid) {
+                Health::Critical
+            } else {
+                Health::Warning
+            };
+            let this_host = Observed::of([(key.clone(), facts.clone())].into());
+            let sentences = desired.drift(&this_host).into_iter();
+            drift.extend(sentences.map(|sentence| Problem::new(health, Cause::Resource, sentence)));
+        }
+        Self {
+            problems: problems(desired, observed, drift, Cause::Resource),
+            backup: None,
+        }
+    }
+}
+
+/// The drift explains a `status` other than `ready`, so the status is reported only when there is no drift.
+fn problems<D: OnHosts>(
+    desired: &D,
+    observed: &Observed,
+    mut drift: Vec<Problem>,
+    cause: Cause,
+) -> Vec<Problem> {
+    let status = desired.status(observed);
+    if drift.is_empty() && status != "ready" {
+        drift.push(Problem::new(Health::Warning, cause, status));
+    }
+    let subject = format!("{} {}", D::WHAT, desired.name());
+    drift
+        .iter()
+        .map(|problem| problem.prefixed(&subject))
+        .collect()
+}

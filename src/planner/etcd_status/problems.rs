@@ -1,0 +1,235 @@
+//! Finds the problems of a cluster and rates their severity.
+
+use super::{
+    health::{Cause, Health, Problem},
+    units::{count, size},
+};
+use crate::{
+    etcd_cluster::{
+        Desired, called_member, quorum, raised, raiser, unknown_members, warn_of_kept_certificates,
+        why_not_healthy,
+    },
+    facts::{CertificateFact, EtcdFact},
+    observed::Observed,
+    on_hosts::OnHosts as _,
+    problem::Problems,
+};
+
+/// The percentage of the backend quota at which a database counts as nearly full.
+pub const NEARLY_FULL_PERCENT: u64 = 80;
+
+pub(super) fn find(desired: &Desired, observed: &Observed, database_bytes: u64) -> Vec<Problem> {
+    let mut problems = nodes(desired, observed);
+    problems.extend(unavailability(desired, observed));
+    problems.extend(alarms(desired, observed));
+
+    let mut warnings = desired.unresolved_names(observed, None);
+    for member in unknown_members(desired, observed) {
+        warnings.push(format!(
+            "{} is not in the configuration",
+            called_member(member)
+        ));
+    }
+    let used = percent(database_bytes, desired.quota_bytes());
+    if used >= NEARLY_FULL_PERCENT {
+        warnings.push(format!(
+            "the database uses {used}% of its {} quota; etcd rejects writes when the quota is exceeded",
+            size(desired.quota_bytes())
+        ));
+    }
+    let mut expiring = Problems::default();
+    warn_of_kept_certificates(desired, observed, &mut expiring);
+    warnings.extend(expiring.0.into_iter().map(|warning| warning.summary));
+    let warning = |sentence| Problem::new(Health::Warning, Cause::Resource, sentence);
+    problems.extend(warnings.into_iter().map(warning));
+    problems
+}
+
+pub(super) fn percent(part: u64, whole: u64) -> u64 {
+    part * 100 / whole.max(1)
+}
+
+pub(super) fn is_outside_validity(certificate: &CertificateFact, now_ms: i64) -> bool {
+    certificate.present
+        && certificate.error.is_empty()
+        && !(certificate.not_before_ms..certificate.ends_ms()).contains(&now_ms)
+}
+
+/// Drift, and unhealthy members that no drift explains.
+fn nodes(desired: &Desired, observed: &Observed) -> Vec<Problem> {
+    let drift = desired.drift(observed);
+    let (mut problems, mut displaced) = (Vec::new(), Vec::new());
+    for key in desired.nodes.keys() {
+        let (cause, reason) = (
+            Cause::Node(key.clone()),
+            why_not_healthy(desired, observed, key),
+        );
+        let called = desired.called(key);
+        if observed.port_holder(key).is_some() {
+            // Clients of this node reach another database.
+            problems.push(Problem::new(Health::Critical, cause, &reason));
+            displaced.push(reason);
+        } else if !observed.is_healthy(key)
+            && !drift.iter().any(|sentence| sentence.starts_with(&called))
+        {
+            problems.push(Problem::new(Health::Warning, cause, reason));
+        }
+    }
+    let critical = [
+        "certificate has expired",
+        "certificate is not valid yet",
+        "as a separate cluster",
+    ];
+    for sentence in drift
+        .iter()
+        .filter(|sentence| !displaced.contains(sentence))
+    {
+        let is_critical = critical.iter().any(|words| sentence.contains(words));
+        let health = if is_critical {
+            Health::Critical
+        } else {
+            Health::Warning
+        };
+        problems.push(Problem::new(health, Cause::Resource, sentence));
+    }
+    problems
+}
+
+/// With no healthy member, the cluster has either lost quorum or cannot be observed.
+fn unavailability(desired: &Desired, observed: &Observed) -> Option<Problem> {
+    let keys = || desired.nodes.keys();
+    if keys().any(|key| observed.is_healthy(key)) {
+        return None;
+    }
+    let is_denied = |etcd: &EtcdFact| !etcd.reachable && !etcd.denied.is_empty();
+    if keys()
+        .filter_map(|key| observed.host(key)?.etcd.as_ref())
+        .any(is_denied)
+    {
+        let sentence = "the members deny access to their health status";
+        return Some(Problem::new(Health::Unknown, Cause::Resource, sentence));
+    }
+    let total = desired.nodes.len();
+    let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
+    if unreachable >= quorum(total) && keys().all(|key| observed.member(key).is_none()) {
+        let sentence = format!(
+            "{unreachable} of {} could not be reached",
+            count(total, "host")
+        );
+        return Some(Problem::new(
+            Health::Unknown,
+            Cause::HostsUnreachable,
+            sentence,
+        ));
+    }
+    let sentence = format!(
+        "quorum is lost and the cluster rejects writes: 0 of {} healthy",
+        count(total, "member")
+    );
+    Some(Problem::new(Health::Critical, Cause::QuorumLost, sentence))
+}
+
+fn alarms(desired: &Desired, observed: &Observed) -> Vec<Problem> {
+    let problem = |(id, alarm): (u64, String)| {
+        let meaning = match alarm.as_str() {
+            "NOSPACE" => ": the database is full and the cluster rejects writes",
+            "CORRUPT" => ": its data differs from that of the other members",
+            _ => "",
+        };
+        let member = raiser(desired, observed, id);
+        let sentence = format!("{member} raised a {alarm} alarm{meaning}");
+        Problem::new(Health::Critical, Cause::Resource, sentence)
+    };
+    raised(desired, observed).into_iter().map(problem).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::fixture::{NOW_MS, etcd_mut, host_mut, lose, stop, without_quorum},
+        etcd_status::fixture::cluster,
+    };
+
+    fn rated(change: impl Fn(&mut Observed)) -> Vec<(Health, Cause)> {
+        let problems = cluster(change).problems.into_iter();
+        problems
+            .map(|problem| (problem.health, problem.cause))
+            .collect()
+    }
+
+    #[test]
+    fn one_failed_member_is_one_warning() {
+        assert_eq!(rated(|_| {}), []);
+        for fail in [stop, lose] {
+            let problems = rated(|observed| fail(observed, "2"));
+            assert!(
+                matches!(problems[..], [(Health::Warning, _)]),
+                "{problems:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn lost_quorum_is_critical() {
+        let problems = rated(|observed| {
+            stop(observed, "2");
+            stop(observed, "3");
+            without_quorum(observed);
+        });
+        assert_eq!(problems[0], (Health::Critical, Cause::QuorumLost));
+        assert_eq!(problems.len(), 4, "{problems:?}");
+    }
+
+    #[test]
+    fn an_unreachable_cluster_is_unknown() {
+        let problems = rated(|observed| {
+            for node in ["1", "2", "3"] {
+                lose(observed, node);
+            }
+        });
+        assert_eq!(problems[0], (Health::Unknown, Cause::HostsUnreachable));
+        assert_eq!(problems.len(), 4, "{problems:?}");
+    }
+
+    #[test]
+    fn a_full_database_reports_the_alarm_and_the_quota() {
+        let full = cluster(|observed| {
+            let id = etcd_mut(observed, "1").member_id;
+            for node in ["1", "2", "3"] {
+                let etcd = etcd_mut(observed, node);
+                etcd.database_size_bytes = 2 << 30;
+                etcd.alarms = vec![(id, "NOSPACE".to_owned())];
+            }
+        });
+        assert_eq!(
+            (full.health, &full.alarms[..]),
+            (Health::Critical, &["NOSPACE".to_owned()][..])
+        );
+        let [alarm, quota] = &full.problems[..] else {
+            panic!("{:?}", full.problems);
+        };
+        assert!(
+            alarm.sentence.contains("raised a NOSPACE alarm"),
+            "{alarm:?}"
+        );
+        assert!(
+            quota.sentence.contains("100% of its 2 GiB quota"),
+            "{quota:?}"
+        );
+    }
+
+    #[test]
+    fn a_certificate_outside_its_validity_period_is_critical() {
+        for (not_before_ms, not_after_ms) in [(0, NOW_MS - 1), (NOW_MS + 60_000, NOW_MS + 120_000)]
+        {
+            let status = cluster(|observed| {
+                for certificate in host_mut(observed, "2").certificates.values_mut() {
+                    certificate.not_before_ms = not_before_ms;
+                    certificate.not_after_ms = not_after_ms;
+                }
+            });
+            assert_eq!(status.health, Health::Critical, "{:?}", status.problems);
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Status reports for tests.
+
+use planner::etcd_status::{
+    Authority, Backup, Cause, Cluster, Expiry, Fleet, Health, Member, Problem, Timestamp,
+};
+
+pub(crate) const NOW: Timestamp = Timestamp(1_790_000_000_000);
+
+const MINUTE_MS: i64 = 60_000;
+const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
+
+/// A healthy three-member cluster.
+pub(crate) fn healthy(name: &str) -> Cluster {
+    let member = |number| Member {
+        node: format!("{number}"),
+        host: format!("10.0.1.1{number}"),
+        client_url: format!("https://10.0.1.1{number}:2379"),
+        role: if number == 1 { "leader" } else { "follower" },
+        version: "3.5.35".to_owned(),
+        database_bytes: 21 << 20,
+        up_since: Some(Timestamp(NOW.0 - 59 * MINUTE_MS)),
+    };
+    Cluster {
+        name: name.to_owned(),
+        healthy_members: 3,
+        tolerated_failures: 1,
+        leader: Some("1".to_owned()),
+        versions: vec!["3.5.35".to_owned()],
+        database_bytes: 21 << 20,
+        quota_bytes: 2 << 30,
+        next_expiry: Some(Expiry {
+            at: Timestamp(NOW.0 + 729 * DAY_MS),
+            node: "1".to_owned(),
+            role: "client",
+        }),
+        backups: vec![Backup {
+            schedule: "k8s".to_owned(),
+            verified_at: Some(Timestamp(NOW.0 - 25 * MINUTE_MS)),
+            location: "s3://acme-backups/k8s/".to_owned(),
+        }],
+        members: (1..=3).map(member).collect(),
+        ..Cluster::default()
+    }
+}
+
+/// A cluster whose second member is stopped.
+pub(crate) fn degraded(name: &str) -> Cluster {
+    let mut cluster = healthy(name);
+    let member = &mut cluster.members[1];
+    (member.role, member.version, member.database_bytes) = ("down", String::new(), 0);
+    member.up_since = None;
+    let sentence = "member 2 is stopped";
+    Cluster {
+        health: Health::Warning,
+        healthy_members: 2,
+        tolerated_failures: 0,
+        drift: vec![sentence.to_owned()],
+        problems: vec![Problem::new(Health::Warning, Cause::Resource, sentence)],
+        ..cluster
+    }
+}
+
+/// A report of these clusters and a healthy CA.
+pub(crate) fn fleet(clusters: Vec<Cluster>) -> Fleet {
+    let authority = Authority {
+        name: "main".to_owned(),
+        id: String::new(),
+        health: Health::Ready,
+        host: "10.0.1.10".to_owned(),
+        consumers: vec!["k8s".to_owned()],
+        expires_at: Some(Timestamp(NOW.0 + 3650 * DAY_MS)),
+        problems: Vec::new(),
+    };
+    Fleet::new(NOW, clusters, vec![authority], Vec::new())
+}

@@ -1,0 +1,11 @@
+//! Renders the planner's status reports for terminals and browsers, and generates the monitoring configuration.
+//!
+//! This crate only formats. It performs no I/O, and the planner decides what is healthy.
+
+#[cfg(test)]
+mod fixture;
+mod grid;
+pub mod html;
+pub mod monitoring;
+mod tables;
+pub mod terminal;

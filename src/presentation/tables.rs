@@ -1,0 +1,122 @@
+//! The columns and cells of the tables that the terminal and the HTML report share.
+
+use planner::etcd_status::{
+    Authority, Cluster, Fleet, Health, Member, Timestamp,
+    units::{ago, duration, size, until},
+};
+
+pub(crate) struct Table {
+    pub(crate) columns: &'static [&'static str],
+    pub(crate) rows: Vec<Vec<Cell>>,
+}
+
+pub(crate) enum Cell {
+    Health(Health),
+    Text(String),
+}
+
+impl<T: Into<String>> From<T> for Cell {
+    fn from(text: T) -> Self {
+        Self::Text(text.into())
+    }
+}
+
+pub(crate) fn clusters(fleet: &Fleet) -> Table {
+    let now = fleet.seen_at;
+    let row = |cluster: &Cluster| {
+        let backups = cluster.backups.iter();
+        let last_backup = backups.filter_map(|backup| backup.verified_at).max();
+        let (bytes, drift) = (cluster.database_bytes, cluster.drift.len());
+        let database =
+            (bytes > 0).then(|| format!("{} ({}%)", size(bytes), cluster.used_percent()));
+        vec![
+            Cell::Health(cluster.health),
+            cluster.name.as_str().into(),
+            format!("{} of {}", cluster.healthy_members, cluster.members.len()).into(),
+            text_or(cluster.leader.clone(), "none"),
+            text_or(joined(&cluster.versions), "unknown"),
+            text_or(database, "unknown"),
+            text_or(joined(&cluster.alarms), "none"),
+            text_or(
+                cluster
+                    .next_expiry
+                    .as_ref()
+                    .map(|next| until(next.at.0, now.0)),
+                "unknown",
+            ),
+            text_or(last_backup.map(|at| ago(at.0, now.0)), "none"),
+            text_or((drift > 0).then(|| drift.to_string()), "none"),
+        ]
+    };
+    Table {
+        columns: &[
+            "Health",
+            "Cluster",
+            "Members",
+            "Leader",
+            "Version",
+            "Database",
+            "Alarms",
+            "Certs expire",
+            "Last backup",
+            "Drift",
+        ],
+        rows: fleet.clusters.iter().map(row).collect(),
+    }
+}
+
+pub(crate) fn authorities(fleet: &Fleet) -> Table {
+    let row = |authority: &Authority| {
+        vec![
+            Cell::Health(authority.health),
+            authority.name.as_str().into(),
+            authority.host.as_str().into(),
+            authority.consumers.len().to_string().into(),
+            text_or(
+                authority.expires_at.map(|at| until(at.0, fleet.seen_at.0)),
+                "unknown",
+            ),
+        ]
+    };
+    Table {
+        columns: &["Health", "CA", "Host", "Consumers", "Expires"],
+        rows: fleet.authorities.iter().map(row).collect(),
+    }
+}
+
+pub(crate) fn members(cluster: &Cluster, now: Timestamp) -> Table {
+    let row = |member: &Member| {
+        vec![
+            member.node.as_str().into(),
+            member.host.as_str().into(),
+            member.role.into(),
+            member.version.as_str().into(),
+            text_or(
+                (member.database_bytes > 0).then(|| size(member.database_bytes)),
+                "",
+            ),
+            text_or(member.up_since.map(|at| duration(now.0 - at.0)), ""),
+            member.client_url.as_str().into(),
+        ]
+    };
+    Table {
+        columns: &[
+            "Node",
+            "Host",
+            "Role",
+            "Version",
+            "Database",
+            "Uptime",
+            "Client URL",
+        ],
+        rows: cluster.members.iter().map(row).collect(),
+    }
+}
+
+fn text_or(text: Option<String>, fallback: &str) -> Cell {
+    Cell::Text(text.unwrap_or_else(|| fallback.to_owned()))
+}
+
+fn joined(items: &[String]) -> Option<String> {
+    Some(items.join(", ")).filter(|text| !text.is_empty())
+}

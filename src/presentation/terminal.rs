@@ -1,0 +1,126 @@
+//! The text output of `status` and `doctor`.
+
+use planner::etcd_status::{
+    Action, Cluster, Finding, Fleet, Problem, Timestamp,
+    units::{ago, size, until},
+};
+
+pub use crate::grid::Style;
+use crate::{
+    grid::grid,
+    tables::{self, Cell, Table},
+};
+
+const QUORUM_LOSS_GUIDE: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#a-majority-is-lost";
+
+/// One row for each cluster and CA, followed by their problems.
+pub fn summary(fleet: &Fleet, style: Style) -> String {
+    let tables = [tables::clusters(fleet), tables::authorities(fleet)].into_iter();
+    let tables = tables.filter(|table| !table.rows.is_empty());
+    let mut sections: Vec<String> = tables.map(|one| table(one, style)).collect();
+    sections.extend(problems(&fleet.all_problems(), style));
+    if sections.is_empty() {
+        return "No cluster or CA was found.\n".to_owned();
+    }
+    sections.join("\n")
+}
+
+/// One cluster with its members and problems.
+pub fn cluster(cluster: &Cluster, now: Timestamp, style: Style) -> String {
+    let field = |name: &str, value: String| vec![Cell::from(name), Cell::from(value)];
+    let members = format!(
+        "{} of {} healthy; fault tolerance {}",
+        cluster.healthy_members,
+        cluster.members.len(),
+        cluster.tolerated_failures
+    );
+    let database = format!(
+        "{} of {}",
+        size(cluster.database_bytes),
+        size(cluster.quota_bytes)
+    );
+    let expiry = cluster.next_expiry.as_ref().map_or_else(
+        || "unknown".to_owned(),
+        |next| {
+            format!(
+                "{} ({} certificate of node {})",
+                until(next.at.0, now.0),
+                next.role,
+                next.node
+            )
+        },
+    );
+    let mut fields = vec![
+        field("Cluster", cluster.name.clone()),
+        vec!["Health".into(), Cell::Health(cluster.health)],
+        field("Members", members),
+        field("Database", database),
+        field("Next expiry", expiry),
+    ];
+    for backup in &cluster.backups {
+        let age = backup
+            .verified_at
+            .map_or_else(|| "none yet".to_owned(), |at| ago(at.0, now.0));
+        let value = format!("{age} (schedule {}, {})", backup.schedule, backup.location);
+        fields.push(field("Last backup", value));
+    }
+    if cluster.backups.is_empty() {
+        fields.push(field("Last backup", "none (no backup schedule)".to_owned()));
+    }
+    let mut sections = vec![
+        grid(&fields, style),
+        table(tables::members(cluster, now), style),
+    ];
+    sections.extend(problems(&cluster.problems, style));
+    sections.join("\n")
+}
+
+/// The findings of `doctor`, each followed by its commands. `cli` is `tofu` or `terraform`.
+pub fn diagnosis(cluster: &str, findings: &[Finding], cli: &str, style: Style) -> String {
+    if findings.is_empty() {
+        return format!(
+            "No problems found in cluster {cluster}. Checked members, disks, clocks, certificates, ports and backups.\n"
+        );
+    }
+    let mut rows = Vec::new();
+    for Finding { problem, action } in findings {
+        rows.push(problem_row(problem));
+        let lines = action.iter().flat_map(|action| instructions(action, cli));
+        rows.extend(lines.map(|line| vec!["".into(), format!("  {line}").into()]));
+    }
+    grid(&rows, style)
+}
+
+fn instructions(action: &Action, cli: &str) -> Vec<String> {
+    match action {
+        Action::PlanAndApply => vec![format!("{cli} plan"), format!("{cli} apply")],
+        Action::RecoverQuorum => vec![QUORUM_LOSS_GUIDE.to_owned()],
+        Action::CheckSsh(host) => vec![format!("ssh {host} uptime")],
+        Action::Inspect { host, command } => vec![format!("ssh {host} sudo {command}")],
+        Action::OpenCaPort(port) => vec![format!(
+            "allow this host to reach TCP port {port} of the CA"
+        )],
+    }
+}
+
+fn table(Table { columns, mut rows }: Table, style: Style) -> String {
+    let header = columns.iter().map(|column| column.to_uppercase().into());
+    rows.insert(0, header.collect());
+    grid(&rows, style)
+}
+
+fn problems(problems: &[Problem], style: Style) -> Option<String> {
+    let rows: Vec<_> = problems.iter().map(problem_row).collect();
+    (!rows.is_empty()).then(|| grid(&rows, style))
+}
+
+fn problem_row(problem: &Problem) -> Vec<Cell> {
+    vec![
+        Cell::Health(problem.health),
+        problem.sentence.as_str().into(),
+    ]
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests;

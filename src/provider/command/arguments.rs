@@ -1,0 +1,124 @@
+//! The commands and flags of the CLI. Help texts, shell completions and `docs/guides/cli.md` are generated from this file.
+
+use clap::{Args, Parser, Subcommand, ValueEnum};
+
+/// Deploys and operates etcd clusters on your own hosts.
+///
+/// OpenTofu and Terraform start this binary as a provider. The commands below are for running it directly.
+#[derive(Debug, Parser)]
+#[command(
+    name = super::BINARY,
+    bin_name = super::BINARY,
+    version,
+    args_override_self = true
+)]
+pub(super) struct Arguments {
+    #[command(subcommand)]
+    pub(super) command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum Command {
+    /// Show the health of clusters and CAs
+    Status(StatusArguments),
+    /// Diagnose a cluster and suggest a command for each problem
+    Doctor(DoctorArguments),
+    /// Find clusters and CAs on hosts and print the configuration that imports them
+    Discover(DiscoverArguments),
+    /// Install this binary into the user plugin directory of OpenTofu and Terraform
+    Install,
+    /// Download the release archives that hosts need, for an air-gapped network
+    Mirror(MirrorArguments),
+    /// Print a shell completion script
+    Completion {
+        /// The shell to generate the script for
+        shell: Shell,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct StatusArguments {
+    /// Show only these clusters. With exactly one, also list its members
+    #[arg(value_name = "CLUSTER")]
+    pub(super) clusters: Vec<String>,
+    #[command(flatten)]
+    pub(super) sources: SourceArguments,
+    /// Print the report as JSON
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Print the report as a self-contained HTML page
+    #[arg(long)]
+    pub(super) html: bool,
+    /// Refresh every two seconds and show recent operations, until interrupted
+    #[arg(long)]
+    pub(super) watch: bool,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct DoctorArguments {
+    /// The name of the cluster
+    pub(super) cluster: String,
+    #[command(flatten)]
+    pub(super) sources: SourceArguments,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct DiscoverArguments {
+    /// Hostnames or IP addresses. The other hosts of each cluster are found automatically
+    #[arg(value_name = "HOST", required = true, value_delimiter = ',')]
+    pub(super) hosts: Vec<String>,
+    #[command(flatten)]
+    pub(super) login: LoginArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct MirrorArguments {
+    /// The mirror directory. It is created if necessary, and other files in it are kept
+    pub(super) directory: String,
+    /// The etcd versions to download (default: the provider's default version)
+    #[arg(value_name = "VERSION")]
+    pub(super) versions: Vec<String>,
+}
+
+/// Where `status` and `doctor` find the clusters.
+#[derive(Debug, Args)]
+pub(super) struct SourceArguments {
+    /// A state file, a directory to search for state files, or - for standard input (default: ./terraform.tfstate)
+    #[arg(long = "state", value_name = "PATH", value_delimiter = ',')]
+    pub(super) states: Vec<String>,
+    /// Inspect the resources that the provider manages on this host. No state is needed
+    #[arg(long = "host", value_name = "HOST", value_delimiter = ',')]
+    pub(super) hosts: Vec<String>,
+}
+
+/// How a command connects to hosts.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "SSH options")]
+pub(super) struct LoginArguments {
+    /// The SSH user (default: from the state or the SSH configuration, otherwise root)
+    #[arg(long)]
+    pub(super) user: Option<String>,
+    /// The private key (default: from the SSH configuration, the SSH agent, or the standard key files)
+    #[arg(long, value_name = "FILE")]
+    pub(super) identity: Option<String>,
+    /// The known hosts file (default: ~/.ssh/known_hosts)
+    #[arg(long, value_name = "FILE")]
+    pub(super) known_hosts: Option<String>,
+    /// The OpenSSH client configuration, or none (default: ~/.ssh/config)
+    #[arg(long, value_name = "FILE")]
+    pub(super) ssh_config: Option<String>,
+    /// The connection timeout for each host
+    #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) timeout: u32,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(super) enum Shell {
+    Bash,
+    Zsh,
+    Fish,
+}

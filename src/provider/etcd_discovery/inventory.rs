@@ -1,0 +1,209 @@
+//! Collects the managed and unmanaged etcd members and CAs on hosts.
+
+use std::collections::BTreeSet;
+
+use futures::future::join_all;
+use host::{
+    Target,
+    proto::{EtcdQuery, ObserveRequest, ObserveResponse},
+};
+use planner::{
+    etcd_cluster::Manifest,
+    etcd_discovery::{UnmanagedMember, clusters, undiscovered_hosts},
+    etcd_status::Problem,
+    facts::EtcdFact,
+    node::NodeConfig,
+};
+
+use super::{configuration, takeover};
+use crate::{etcd_status::HostAccess, facts, recorded::Recorded};
+
+/// Everything that discovery found.
+#[derive(Default)]
+pub(crate) struct Inventory {
+    /// The resources in the ledgers, each after the resources that it refers to.
+    pub(super) managed: Vec<Recorded>,
+    /// Each with its host.
+    pub(super) unmanaged_members: Vec<(String, UnmanagedMember)>,
+    /// One description for each CA.
+    pub(super) unmanaged_cas: BTreeSet<String>,
+    /// The etcd jobs of other tools, such as backups, each prefixed with its host.
+    unmanaged_jobs: BTreeSet<String>,
+    /// The unreachable hosts.
+    pub(crate) problems: Vec<Problem>,
+}
+
+/// A node that uses the default SSH settings.
+pub(crate) fn node_for_host(host: String) -> NodeConfig {
+    NodeConfig {
+        host,
+        ..NodeConfig::default()
+    }
+}
+
+impl Inventory {
+    /// Inspects `hosts`, and then every other host that a discovered resource or cluster runs on.
+    pub(crate) async fn discover(access: &HostAccess, hosts: &[NodeConfig]) -> Self {
+        let mut inspected: BTreeSet<String> = hosts.iter().map(|node| node.host.clone()).collect();
+        let mut inventory = Self::default();
+        inventory.inspect(access, hosts).await;
+        loop {
+            let others = inventory.managed.iter().flat_map(Recorded::neighbours);
+            let others = others.chain(undiscovered_hosts(&inventory.unmanaged_members));
+            let others: BTreeSet<String> =
+                others.filter(|host| !inspected.contains(host)).collect();
+            if others.is_empty() {
+                break;
+            }
+            inspected.extend(others.iter().cloned());
+            let node = |host| NodeConfig {
+                ssh_profile: hosts.first().and_then(|first| first.ssh_profile.clone()),
+                ..node_for_host(host)
+            };
+            let others: Vec<NodeConfig> = others.into_iter().map(node).collect();
+            inventory.inspect(access, &others).await;
+        }
+        let sort_key = |resource: &Recorded| {
+            let rank = match resource.kind.as_str() {
+                "etcd_step_ca" => 0,
+                "etcd_cluster" => 1,
+                _ => 2,
+            };
+            (
+                rank,
+                resource.kind.clone(),
+                resource.name.clone(),
+                resource.id.clone(),
+            )
+        };
+        inventory.managed.sort_by_key(sort_key);
+        inventory
+            .managed
+            .dedup_by_key(|resource| sort_key(resource));
+        inventory
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.managed.is_empty()
+            && self.unmanaged_members.is_empty()
+            && self.unmanaged_cas.is_empty()
+    }
+
+    /// Resource and import blocks, preceded by comments on unreachable hosts and on everything unmanaged.
+    pub(crate) fn configuration(&self) -> String {
+        let problems = self.problems.iter();
+        let mut comments: Vec<String> = problems.map(|problem| problem.sentence.clone()).collect();
+        for (host, member) in &self.unmanaged_members {
+            comments.push(member.describe(host));
+            match &member.status {
+                Some(status) if status.reachable => {}
+                Some(status) => comments.push(format!(
+                    "Querying it with its own server certificate failed: {}",
+                    status.error
+                )),
+                None => comments.extend(member.migration_advice()),
+            }
+        }
+        comments.extend(self.unmanaged_cas.iter().cloned());
+        let mut resources = self.managed.clone();
+        for cluster in clusters(&self.unmanaged_members) {
+            match cluster.config() {
+                Ok(config) => takeover::add_resources(&config, &mut resources),
+                Err(reason) => comments.push(reason),
+            }
+        }
+        comments.extend(
+            self.unmanaged_jobs
+                .iter()
+                .map(|job| format!("unmanaged job on {job}")),
+        );
+        // Any user of a host can choose the arguments of a process. A line break in one must not end the comment.
+        let comment = |line: &String| format!("# {}\n", line.replace(char::is_control, " "));
+        let comments: String = comments.iter().map(comment).collect();
+        let resources = configuration::resources(&resources);
+        let gap = if comments.is_empty() || resources.is_empty() {
+            ""
+        } else {
+            "\n"
+        };
+        format!("{comments}{gap}{resources}")
+    }
+
+    async fn inspect(&mut self, access: &HostAccess, hosts: &[NodeConfig]) {
+        let request = ObserveRequest {
+            whole_ledger: true,
+            strangers: true,
+            ..ObserveRequest::default()
+        };
+        let ledgers = access.observe_all(hosts.iter(), &request).await;
+        let mut queries = Vec::new();
+        for (target, response) in &ledgers {
+            let Ok(response) = response else { continue };
+            let (host, managed) = (&target.host, managed_units(response));
+            self.managed
+                .extend(response.owners.iter().filter_map(Recorded::read));
+            self.unmanaged_jobs
+                .extend(response.jobs.iter().map(|job| format!("{host}: {job}")));
+            let cas = response
+                .ca_units
+                .iter()
+                .filter(|unit| !managed.contains(*unit));
+            self.unmanaged_cas.extend(
+                cas.map(|unit| {
+                    format!("step-ca on {host} ({unit}) is not managed by this provider")
+                }),
+            );
+            let members = response.processes.iter().chain(&response.stopped);
+            for process in members.filter(|process| !managed.contains(&process.unit)) {
+                let mut member = UnmanagedMember::new(&facts::process(process.clone()));
+                member.is_stopped = process.pid == 0;
+                let roots = member.tls.iter();
+                self.unmanaged_cas.extend(roots.map(|[root, ..]| {
+                    format!(
+                        "etcd member {} on {host} trusts the CA in {root}",
+                        member.name
+                    )
+                }));
+                queries.push(async move {
+                    member.status = query(access, target, &member).await;
+                    (host.clone(), member)
+                });
+            }
+        }
+        self.unmanaged_members.extend(join_all(queries).await);
+        self.unmanaged_members
+            .sort_by(|one, other| (&one.0, &one.1.name).cmp(&(&other.0, &other.1.name)));
+        self.problems.extend(access.unreachable(hosts, &ledgers));
+    }
+}
+
+/// The units that this provider created or took over.
+fn managed_units(host: &ObserveResponse) -> BTreeSet<String> {
+    let created = host.owners.iter().flat_map(|owner| owner.units.clone());
+    let adopted = host
+        .owners
+        .iter()
+        .filter_map(|owner| Some(Manifest::parse(&owner.manifest)?.origin?.unit));
+    created.chain(adopted).collect()
+}
+
+/// Queries a member from its own host, with the member's server certificate as the client certificate.
+async fn query(access: &HostAccess, target: &Target, member: &UnmanagedMember) -> Option<EtcdFact> {
+    let endpoint = member.client_url()?.to_owned();
+    let [ca_path, certificate_path, key_path] = member.tls.clone()?;
+    let request = facts::file_request(&ca_path, false);
+    let file = access.observe(target, request).await.ok()?.files.pop()?;
+    let ca_path = facts::link_destination(&ca_path, &file).unwrap_or(ca_path);
+    let etcd = vec![EtcdQuery {
+        endpoint,
+        ca_path,
+        certificate_path,
+        key_path,
+        ..EtcdQuery::default()
+    }];
+    let request = ObserveRequest {
+        etcd,
+        ..ObserveRequest::default()
+    };
+    facts::from_response(access.observe(target, request).await.ok()?, "").etcd
+}

@@ -1,0 +1,107 @@
+//! Sends read-only `Observe` calls to hosts, without taking locks.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::future::join_all;
+use host::{
+    Pool, Target,
+    proto::{ObserveRequest, ObserveResponse},
+};
+use planner::{
+    etcd_status::{Cause, Health, Problem},
+    node::NodeConfig,
+};
+
+use crate::{
+    context::{BadTarget, Context},
+    report::chain,
+};
+
+/// The time limit for observing one host from a data source.
+const DATA_SOURCE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Resolves the SSH settings of a node.
+type Route = dyn Fn(&NodeConfig) -> Result<Target, BadTarget> + Send + Sync;
+
+/// The response of a host, or the reason why it is unreachable.
+pub(super) type HostResult = Result<ObserveResponse, String>;
+
+pub(super) type HostResults = HashMap<Target, HostResult>;
+
+/// Connections to hosts, with the SSH settings of either the provider block or the CLI.
+pub(crate) struct HostAccess {
+    pub(crate) pool: Pool,
+    pub(crate) route: Box<Route>,
+    /// The time limit for connecting to one host and observing it.
+    pub(crate) timeout: Duration,
+}
+
+impl HostAccess {
+    /// Uses the settings and connections of the provider block.
+    pub(crate) fn from_context(context: &Arc<Context>) -> Self {
+        let context = Arc::clone(context);
+        Self {
+            pool: context.pool.clone(),
+            route: Box::new(move |node| context.target(node)),
+            timeout: DATA_SOURCE_TIMEOUT,
+        }
+    }
+
+    /// One problem for each of `hosts` that failed in `results`.
+    pub(crate) fn unreachable(&self, hosts: &[NodeConfig], results: &HostResults) -> Vec<Problem> {
+        let problem = |node: &NodeConfig| {
+            let reason = self.reachable_target(node, results).err()?;
+            let sentence = format!("{} is unreachable: {reason}", node.host);
+            Some(Problem::new(
+                Health::Unknown,
+                Cause::HostsUnreachable,
+                sentence,
+            ))
+        };
+        hosts.iter().filter_map(problem).collect()
+    }
+
+    /// The target of a node, unless its settings are invalid or it failed in `results`.
+    pub(super) fn reachable_target(
+        &self,
+        node: &NodeConfig,
+        results: &HostResults,
+    ) -> Result<Target, String> {
+        let target = (self.route)(node).map_err(|bad| bad.why)?;
+        match results.get(&target) {
+            Some(Err(reason)) => Err(reason.clone()),
+            _ => Ok(target),
+        }
+    }
+
+    /// Sends the same request to each distinct host, concurrently.
+    pub(crate) async fn observe_all<'a>(
+        &self,
+        nodes: impl Iterator<Item = &'a NodeConfig>,
+        request: &ObserveRequest,
+    ) -> HostResults {
+        let targets: HashSet<Target> = nodes.filter_map(|node| (self.route)(node).ok()).collect();
+        let calls = targets.into_iter().map(|target| async move {
+            let result = self.observe(&target, request.clone()).await;
+            (target, result)
+        });
+        join_all(calls).await.into_iter().collect()
+    }
+
+    pub(crate) async fn observe(&self, target: &Target, request: ObserveRequest) -> HostResult {
+        let call = async {
+            let node = self.pool.node(target).await;
+            let node = node.map_err(|error| chain(&error))?;
+            let response = node.call_within(self.timeout, "Observe", |mut client| async move {
+                client.observe(request).await
+            });
+            response.await.map_err(|error| error.to_string())
+        };
+        let result = tokio::time::timeout(self.timeout, call).await;
+        result.unwrap_or_else(|_| Err(format!("no response within {} s", self.timeout.as_secs())))
+    }
+}

@@ -1,0 +1,150 @@
+//! Combines the requests of all resources on a host into one call, and splits the response.
+
+use host::proto::{ObserveRequest, ObserveResponse};
+use planner::name::NodeKey;
+
+use super::access::HostResult;
+
+/// The request of one resource for one of its nodes.
+pub(super) struct Part {
+    /// The index of the resource in the survey.
+    pub(super) resource: usize,
+    pub(super) key: NodeKey,
+    pub(super) request: ObserveRequest,
+}
+
+/// Merges the requests. An item that several resources need is requested once.
+pub(super) fn merge(parts: &[Part]) -> ObserveRequest {
+    let mut merged = ObserveRequest::default();
+    for ObserveRequest {
+        files,
+        units,
+        certificates,
+        etcd,
+        cas,
+        ports,
+        users,
+        owners,
+        space,
+        peers,
+        issuers,
+        dials,
+        reasons,
+        listeners,
+        names,
+        ..
+    } in parts.iter().map(|part| part.request.clone())
+    {
+        for file in files {
+            match merged
+                .files
+                .iter_mut()
+                .find(|other| other.path == file.path)
+            {
+                Some(other) => other.content |= file.content,
+                None => merged.files.push(file),
+            }
+        }
+        let is_new = |one: &_| !merged.certificates.contains(one);
+        let certificates: Vec<_> = certificates.into_iter().filter(is_new).collect();
+        merged.certificates.extend(certificates);
+        merged.etcd.extend(etcd);
+        merged.cas.extend(cas);
+        extend_unique(&mut merged.units, units);
+        extend_unique(&mut merged.ports, ports);
+        extend_unique(&mut merged.users, users);
+        extend_unique(&mut merged.owners, owners);
+        extend_unique(&mut merged.space, space);
+        extend_unique(&mut merged.peers, peers);
+        extend_unique(&mut merged.issuers, issuers);
+        extend_unique(&mut merged.dials, dials);
+        extend_unique(&mut merged.reasons, reasons);
+        extend_unique(&mut merged.listeners, listeners);
+        extend_unique(&mut merged.names, names);
+    }
+    merged
+}
+
+fn extend_unique<T: PartialEq>(merged: &mut Vec<T>, more: Vec<T>) {
+    for one in more {
+        if !merged.contains(&one) {
+            merged.push(one);
+        }
+    }
+}
+
+/// Returns the response for each part. Members and CAs are matched by their order in the request, and all other facts
+/// by name.
+pub(super) fn split(parts: Vec<Part>, mut result: HostResult) -> Vec<(Part, HostResult)> {
+    let (mut etcd, mut cas) = match &mut result {
+        Ok(response) => (
+            std::mem::take(&mut response.etcd).into_iter(),
+            std::mem::take(&mut response.cas).into_iter(),
+        ),
+        Err(_) => Default::default(),
+    };
+    if let Ok(response) = &mut result {
+        // With several source addresses, it is unknown which one each cluster uses.
+        if response.sources.len() > 1 && parts.len() > 1 {
+            response.sources.clear();
+        }
+    }
+    let for_part = |part: Part| {
+        let result = result.clone().map(|response| ObserveResponse {
+            etcd: etcd.by_ref().take(part.request.etcd.len()).collect(),
+            cas: cas.by_ref().take(part.request.cas.len()).collect(),
+            ..response
+        });
+        (part, result)
+    };
+    parts.into_iter().map(for_part).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use host::proto::{EtcdFact, EtcdQuery, FileQuery};
+
+    use super::*;
+
+    fn part(resource: usize, path: &str, content: bool, members: usize) -> Part {
+        let path = path.to_owned();
+        Part {
+            resource,
+            key: NodeKey::parse("1").expect("a key"),
+            request: ObserveRequest {
+                files: vec![FileQuery { path, content }],
+                etcd: vec![EtcdQuery::default(); members],
+                ..ObserveRequest::default()
+            },
+        }
+    }
+
+    #[test]
+    fn merges_requests_and_returns_each_resource_its_own_members() {
+        let parts = vec![
+            part(0, "/a", false, 1),
+            part(1, "/a", true, 0),
+            part(2, "/b", false, 2),
+        ];
+        let merged = merge(&parts);
+        assert_eq!(merged.files.len(), 2);
+        assert!(merged.files[0].content, "one request needs the content");
+        let fact = |id| EtcdFact {
+            member_id: id,
+            ..EtcdFact::default()
+        };
+        let response = ObserveResponse {
+            etcd: vec![fact(1), fact(2), fact(3)],
+            ..ObserveResponse::default()
+        };
+        let ids = |result: HostResult| {
+            let etcd = result.expect("a response").etcd.into_iter();
+            etcd.map(|fact| fact.member_id).collect::<Vec<_>>()
+        };
+        let results = split(parts, Ok(response)).into_iter();
+        let results: Vec<_> = results
+            .map(|(part, result)| (part.resource, ids(result)))
+            .collect();
+        assert_eq!(results, [(0, vec![1]), (1, vec![]), (2, vec![2, 3])]);
+    }
+}

@@ -1,0 +1,121 @@
+//! A resource to observe, read from a state file or from the ledger of a host.
+
+use std::collections::BTreeMap;
+
+use host::proto::ObserveRequest;
+use planner::{
+    archives::Archives, check::Stage, etcd_backup_schedule, etcd_client_certificate, etcd_cluster,
+    etcd_status::Dependent, etcd_step_ca, name::NodeKey, node::NodeConfig, observed::Observed,
+    on_hosts::OnHosts,
+};
+use tf_plugin::{Diagnostics, Value};
+
+use crate::{
+    etcd_backup_schedule::EtcdBackupSchedule, etcd_client_certificate::EtcdClientCertificate,
+    etcd_cluster::EtcdCluster, etcd_step_ca::EtcdStepCa, on_hosts::Kind,
+};
+
+/// How many facts are collected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Depth {
+    /// The facts that a refresh collects.
+    Status,
+    /// Also the facts that `doctor` needs.
+    Diagnosis,
+}
+
+#[derive(Clone)]
+pub(crate) struct Resource {
+    pub(crate) desired: Desired,
+    pub(crate) nodes: BTreeMap<String, NodeConfig>,
+}
+
+#[derive(Clone)]
+pub(crate) enum Desired {
+    Cluster(Box<etcd_cluster::Desired>),
+    Authority(Box<etcd_step_ca::Desired>),
+    Schedule(Box<etcd_backup_schedule::Desired>),
+    Client(Box<etcd_client_certificate::Desired>),
+}
+
+fn read_as<K: Kind>(values: &Value, wrap: fn(Box<K::Desired>) -> Desired) -> Option<Resource> {
+    // The provider block's checksums are not in the state, so binaries are not compared with them here.
+    let read = K::read(values, &Archives::default(), &mut Diagnostics::new());
+    Some(Resource {
+        desired: wrap(Box::new(read.desired?)),
+        nodes: read.nodes.entries,
+    })
+}
+
+impl Resource {
+    /// Returns `None` if the resource type has no status or the values are invalid.
+    pub(crate) fn read(kind: &str, values: &Value) -> Option<Self> {
+        match kind {
+            etcd_cluster::Desired::KIND => read_as::<EtcdCluster>(values, Desired::Cluster),
+            etcd_step_ca::Desired::KIND => read_as::<EtcdStepCa>(values, Desired::Authority),
+            etcd_backup_schedule::Desired::KIND => {
+                read_as::<EtcdBackupSchedule>(values, Desired::Schedule)
+            }
+            etcd_client_certificate::Desired::KIND => {
+                read_as::<EtcdClientCertificate>(values, Desired::Client)
+            }
+            _ => None,
+        }
+    }
+
+    /// The owner name in the ledger, and the resource ID.
+    pub(crate) fn identity(&self) -> (String, String) {
+        fn of<D: OnHosts>(desired: &D) -> (String, String) {
+            (desired.owner(), desired.id().to_owned())
+        }
+        match &self.desired {
+            Desired::Cluster(desired) => of(&**desired),
+            Desired::Authority(desired) => of(&**desired),
+            Desired::Schedule(desired) => of(&**desired),
+            Desired::Client(desired) => of(&**desired),
+        }
+    }
+
+    /// The ID of this cluster, or of the cluster that this resource belongs to. `None` for a CA.
+    pub(crate) fn cluster_id(&self) -> Option<&str> {
+        match &self.desired {
+            Desired::Cluster(desired) => Some(&desired.id),
+            Desired::Authority(_) => None,
+            Desired::Schedule(desired) => Some(&desired.cluster.id),
+            Desired::Client(desired) => Some(&desired.cluster.id),
+        }
+    }
+
+    pub(super) fn request(&self, key: &NodeKey, depth: Depth) -> ObserveRequest {
+        match &self.desired {
+            Desired::Cluster(desired) if depth == Depth::Diagnosis => {
+                diagnosis_request(desired, key)
+            }
+            Desired::Cluster(desired) => EtcdCluster::request(desired, key, Stage::Read),
+            Desired::Authority(desired) => EtcdStepCa::request(desired, key, Stage::Read),
+            Desired::Schedule(desired) => EtcdBackupSchedule::request(desired, key, Stage::Read),
+            Desired::Client(desired) => EtcdClientCertificate::request(desired, key, Stage::Read),
+        }
+    }
+
+    /// The status of a backup schedule or a client certificate.
+    pub(super) fn dependent(&self, observed: &Observed) -> Option<Dependent> {
+        match &self.desired {
+            Desired::Cluster(_) | Desired::Authority(_) => None,
+            Desired::Schedule(desired) => Some(Dependent::backup_schedule(desired, observed)),
+            Desired::Client(desired) => Some(Dependent::client_certificate(desired, observed)),
+        }
+    }
+}
+
+/// Adds connectivity to the peers and the CA, the log of a failed unit, and disk latency.
+fn diagnosis_request(desired: &etcd_cluster::Desired, key: &NodeKey) -> ObserveRequest {
+    let mut request = EtcdCluster::request(desired, key, Stage::Read);
+    request.dials = etcd_cluster::peer_ports(desired, key);
+    request.issuers = vec![desired.issuer.file_path()];
+    request.reasons = vec![etcd_cluster::names::unit(&desired.name, key)];
+    for member in &mut request.etcd {
+        member.disk = true;
+    }
+    request
+}

@@ -1,0 +1,230 @@
+//! Observes all resources in scope with two calls per host: one lists its resources, and one collects their facts.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use futures::future::join_all;
+use host::{
+    Target,
+    proto::{ObserveRequest, OwnerFact},
+};
+use planner::{
+    etcd_status::{
+        Authority, Cause, Cluster, Dependent, Finding, Fleet, Health, Problem, Timestamp, diagnose,
+    },
+    facts::{Fact, HostFacts},
+    name::NodeKey,
+    node::NodeConfig,
+    observed::Observed,
+};
+
+use super::{
+    access::{HostAccess, HostResults},
+    batch::{self, Part},
+    resource::{Depth, Desired, Resource},
+};
+use crate::{common::now_ms, facts, recorded::Recorded};
+
+/// The number of recent operations that `status --watch` shows.
+const RECENT_OPERATIONS: u32 = 8;
+
+/// What to observe.
+#[derive(Default)]
+pub(crate) struct Scope {
+    /// Resources from state files.
+    pub(crate) resources: Vec<Resource>,
+    /// Hosts whose managed resources are all included.
+    pub(crate) hosts: Vec<NodeConfig>,
+}
+
+/// The result of observing a [`Scope`].
+pub(crate) struct Survey {
+    resources: Vec<(Resource, Observed)>,
+    unreachable_hosts: Vec<Problem>,
+    /// The latest lines of the hosts' operation logs, oldest first.
+    pub(crate) recent_operations: Vec<String>,
+}
+
+impl Survey {
+    /// Observes all hosts concurrently.
+    pub(crate) async fn run(access: &HostAccess, scope: &Scope, depth: Depth) -> Self {
+        let nodes = scope
+            .resources
+            .iter()
+            .flat_map(|resource| resource.nodes.values());
+        let request = ObserveRequest {
+            whole_ledger: true,
+            log_lines: RECENT_OPERATIONS,
+            ..ObserveRequest::default()
+        };
+        let ledgers = access
+            .observe_all(nodes.chain(&scope.hosts), &request)
+            .await;
+        let mut resources = scope.resources.clone();
+        resources.extend(additional_resources(scope, &ledgers));
+        let observed = observe(access, &resources, &ledgers, depth).await;
+        Self {
+            resources: resources.into_iter().zip(observed).collect(),
+            unreachable_hosts: access.unreachable(&scope.hosts, &ledgers),
+            recent_operations: recent_operations(&ledgers),
+        }
+    }
+
+    /// Builds the status report.
+    pub(crate) fn fleet(&self) -> Fleet {
+        let (mut clusters, mut authorities) = (Vec::new(), Vec::new());
+        for (resource, observed) in &self.resources {
+            match &resource.desired {
+                Desired::Cluster(desired) => {
+                    clusters.push(Cluster::new(
+                        desired,
+                        observed,
+                        &self.dependents(&desired.id),
+                    ));
+                }
+                Desired::Authority(desired) => authorities.push(Authority::new(desired, observed)),
+                Desired::Schedule(_) | Desired::Client(_) => {}
+            }
+        }
+        let mut problems = self.unreachable_hosts.clone();
+        // Dependents whose cluster is out of scope have no row to appear in.
+        for (resource, observed) in &self.resources {
+            if clusters
+                .iter()
+                .all(|cluster| resource.cluster_id() != Some(&cluster.id))
+            {
+                let dependent = resource.dependent(observed).into_iter();
+                problems.extend(dependent.flat_map(|dependent| dependent.problems));
+            }
+        }
+        // Wiped hosts or the wrong directory must not pass a health check.
+        if self.resources.is_empty() && problems.is_empty() {
+            problems.push(Problem::new(
+                Health::Unknown,
+                Cause::Resource,
+                "no cluster or CA was found",
+            ));
+        }
+        Fleet::new(Timestamp(now_ms()), clusters, authorities, problems)
+    }
+
+    /// The findings of all clusters with this name, or `None` if there is no such cluster.
+    pub(crate) fn diagnose(&self, name: &str) -> Option<Vec<Finding>> {
+        let mut all = None;
+        for (resource, observed) in &self.resources {
+            if let Desired::Cluster(desired) = &resource.desired
+                && desired.name.as_str() == name
+            {
+                let findings = diagnose(desired, observed, &self.dependents(&desired.id));
+                all.get_or_insert_with(Vec::new).extend(findings);
+            }
+        }
+        all
+    }
+
+    fn dependents(&self, cluster_id: &str) -> Vec<Dependent> {
+        self.resources
+            .iter()
+            .filter(|(resource, _)| resource.cluster_id() == Some(cluster_id))
+            .filter_map(|(resource, observed)| resource.dependent(observed))
+            .collect()
+    }
+}
+
+/// Resources that are in the ledgers but not in the given states. If hosts were named, all of them are returned.
+/// Otherwise only the dependents of the states' clusters are, which may be managed in another state.
+fn additional_resources(scope: &Scope, ledgers: &HostResults) -> Vec<Resource> {
+    let mut known: BTreeSet<_> = scope.resources.iter().map(Resource::identity).collect();
+    let clusters: BTreeSet<&str> = scope
+        .resources
+        .iter()
+        .filter_map(Resource::cluster_id)
+        .collect();
+    let mut owners: Vec<&OwnerFact> = ledgers
+        .values()
+        .flatten()
+        .flat_map(|host| &host.owners)
+        .collect();
+    owners.sort_by(|one, other| (&one.owner, &one.id).cmp(&(&other.owner, &other.id)));
+    let mut additional = Vec::new();
+    for owner in owners {
+        let identity = (owner.owner.clone(), owner.id.clone());
+        if known.contains(&identity) {
+            continue;
+        }
+        let recorded = Recorded::read(owner);
+        let Some(resource) = recorded.and_then(|one| Resource::read(&one.kind, &one.values)) else {
+            continue;
+        };
+        let is_dependent = resource
+            .cluster_id()
+            .is_some_and(|id| clusters.contains(id));
+        if !scope.hosts.is_empty() || is_dependent {
+            known.insert(identity);
+            additional.push(resource);
+        }
+    }
+    additional
+}
+
+/// Returns the facts of each resource. A host that failed in `ledgers` is not tried again.
+async fn observe(
+    access: &HostAccess,
+    resources: &[Resource],
+    ledgers: &HostResults,
+    depth: Depth,
+) -> Vec<Observed> {
+    let mut facts: Vec<BTreeMap<NodeKey, Fact<HostFacts>>> = vec![BTreeMap::new(); resources.len()];
+    let mut parts: HashMap<Target, Vec<Part>> = HashMap::new();
+    for (index, resource) in resources.iter().enumerate() {
+        for (key, node) in &resource.nodes {
+            let Ok(key) = NodeKey::parse(key) else {
+                continue;
+            };
+            match access.reachable_target(node, ledgers) {
+                Ok(target) => parts.entry(target).or_default().push(Part {
+                    resource: index,
+                    request: resource.request(&key, depth),
+                    key,
+                }),
+                Err(reason) => {
+                    facts[index].insert(key, Fact::Unknown(reason));
+                }
+            }
+        }
+    }
+    let calls = parts.into_iter().map(|(target, parts)| async move {
+        let result = access.observe(&target, batch::merge(&parts)).await;
+        batch::split(parts, result)
+    });
+    for (part, result) in join_all(calls).await.into_iter().flatten() {
+        let (owner, _) = resources[part.resource].identity();
+        let fact = match result {
+            Ok(response) => Fact::Known(facts::from_response(response, &owner)),
+            Err(reason) => Fact::Unknown(reason),
+        };
+        facts[part.resource].insert(part.key, fact);
+    }
+    facts.into_iter().map(Observed::of).collect()
+}
+
+fn recent_operations(ledgers: &HostResults) -> Vec<String> {
+    // Each line starts with its timestamp, so the set is in chronological order.
+    let mut lines = BTreeSet::new();
+    for (target, result) in ledgers {
+        for line in result.iter().flat_map(|host| &host.log) {
+            let line: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
+            let field = |name: &str| line[name].as_str().map(host::shown).unwrap_or_default();
+            lines.insert(format!(
+                "{}  {}  {}: {} {}, {}",
+                field("time"),
+                target.host,
+                field("owner"),
+                field("call"),
+                field("subject"),
+                field("outcome")
+            ));
+        }
+    }
+    let surplus = lines.len().saturating_sub(RECENT_OPERATIONS as usize);
+    lines.into_iter().skip(surplus).collect()
+}
