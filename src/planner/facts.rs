@@ -318,6 +318,13 @@ pub struct CertificateFact {
 }
 
 impl CertificateFact {
+    /// Whether the file is a certificate that has expired or is not valid yet.
+    pub(crate) fn is_outside_validity(&self, now_ms: i64) -> bool {
+        self.present
+            && self.error.is_empty()
+            && !(self.not_before_ms..self.ends_ms()).contains(&now_ms)
+    }
+
     /// When it stops being valid: it ends with the first certificate that it was signed through.
     pub fn ends_ms(&self) -> i64 {
         match self.chain_not_after_ms {

@@ -197,4 +197,16 @@ mod tests {
             ]
         );
     }
+
+    #[test]
+    fn an_expired_certificate_is_critical_in_the_status() {
+        use crate::etcd_status::{Dependent, Health};
+
+        let desired = desired();
+        let mut host = host(&desired);
+        let certificate = host.certificates.get_mut(&desired.certificate_file);
+        certificate.expect("a certificate").not_after_ms = host.now_ms - 1;
+        let problems = Dependent::client_certificate(&desired, &seen(host)).problems;
+        assert_eq!(problems[0].health, Health::Critical, "{problems:?}");
+    }
 }

@@ -1,42 +1,112 @@
-//! Drift in sentences.
+//! Drift: the differences between the configuration and the observed hosts.
 
 use super::{
-    desired::Desired, findings, impasse::split, names, observed::Observed, place,
-    reach::port_conflict, role::Role, takeover,
+    desired::Desired,
+    findings::{self, Remedy},
+    impasse::split,
+    names,
+    observed::Observed,
+    place,
+    reach::port_conflict,
+    role::Role,
+    takeover,
 };
-use crate::renewal::unrenewable;
+use crate::{name::NodeKey, renewal::unrenewable};
 
-/// What differs on hosts that were seen: one fact each, beginning with node key and host, sorted,
-/// with nothing in it that changes by itself. Empty while the cluster is still being made.
+/// One difference. Code decides by `node` and `kind`, never by the sentence.
+pub(crate) struct Drift {
+    /// `None` if it concerns the cluster as a whole.
+    pub(crate) node: Option<NodeKey>,
+    pub(crate) kind: DriftKind,
+    pub(crate) sentence: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DriftKind {
+    SplitBrain,
+    /// Another service listens on the port of a member.
+    PortTaken,
+    /// A certificate has expired or is not valid yet.
+    InvalidCertificate,
+    Other,
+}
+
+/// The `drift` attribute: sorted, and free of values that change by themselves.
 pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
-    if !observed.bootstrapped() {
-        return Vec::new();
-    }
-    // On another machine everything is missing; none of it was ever there.
-    let mut sentences = place::wrong_machine(desired, observed, &Observed::default());
-    // Nor does the member list of one side say anything about the other.
-    sentences.extend(split(desired, observed));
-    if !sentences.is_empty() {
-        sentences.sort();
-        return sentences;
-    }
-    sentences.extend(port_conflict::drift(desired, observed));
-    for (key, found) in findings::all(desired, observed) {
-        let found = found.into_iter().map(|finding| finding.sentence);
-        let unrenewable = observed.host(key).into_iter().flat_map(|host| {
-            Role::ALL.into_iter().filter_map(|role| {
-                let stem = names::certificate_stem(&desired.name, key, role.as_str());
-                let fact = host.certificates.get(&format!("{stem}.crt"))?;
-                unrenewable(&format!("the {role} certificate"), fact, host.now_ms)
-            })
-        });
-        let found = found
-            .chain(unrenewable)
-            .chain(takeover::stale_copies(desired, observed, key));
-        let found = found.filter(|sentence| !sentence.is_empty());
-        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
-    }
+    let entries = drift_entries(desired, observed).into_iter();
+    let mut sentences: Vec<String> = entries.map(|entry| entry.sentence).collect();
     sentences.sort();
     sentences.dedup();
     sentences
+}
+
+/// Empty until the cluster is bootstrapped.
+pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift> {
+    if !observed.bootstrapped() {
+        return Vec::new();
+    }
+    let of_cluster = |kind, sentence| Drift {
+        node: None,
+        kind,
+        sentence,
+    };
+    // On the wrong machine everything would appear to be missing.
+    let machines = place::wrong_machine(desired, observed, &Observed::default()).into_iter();
+    let mut entries: Vec<Drift> = machines
+        .map(|sentence| of_cluster(DriftKind::Other, sentence))
+        .collect();
+    // In a split brain, the member list of one side says nothing about the other.
+    entries.extend(
+        split(desired, observed).map(|sentence| of_cluster(DriftKind::SplitBrain, sentence)),
+    );
+    if !entries.is_empty() {
+        return entries;
+    }
+    let mut add = |key: &NodeKey, kind, sentence: String| {
+        entries.push(Drift {
+            node: Some(key.clone()),
+            kind,
+            sentence: format!("{}: {sentence}", desired.called(key)),
+        });
+    };
+    for (key, found) in findings::all(desired, observed) {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        let certificate = |role: Role| {
+            let stem = names::certificate_stem(&desired.name, key, role.as_str());
+            host.certificates.get(&format!("{stem}.crt"))
+        };
+        let is_invalid =
+            |role| certificate(role).is_some_and(|fact| fact.is_outside_validity(host.now_ms));
+        for conflict in observed.port_conflicts(key) {
+            let kind = if conflict.held_address.is_some() {
+                DriftKind::PortTaken
+            } else {
+                DriftKind::Other
+            };
+            add(key, kind, port_conflict::describe(desired, key, conflict));
+        }
+        for finding in found
+            .into_iter()
+            .filter(|finding| !finding.sentence.is_empty())
+        {
+            let kind = match finding.remedy {
+                Remedy::Issue(role) if is_invalid(role) => DriftKind::InvalidCertificate,
+                _ => DriftKind::Other,
+            };
+            add(key, kind, finding.sentence);
+        }
+        let renewals = Role::ALL.into_iter().filter_map(|role| {
+            unrenewable(
+                &format!("the {role} certificate"),
+                certificate(role)?,
+                host.now_ms,
+            )
+        });
+        for sentence in renewals.chain(takeover::stale_copies(desired, observed, key)) {
+            add(key, DriftKind::Other, sentence);
+        }
+    }
+    entries
 }

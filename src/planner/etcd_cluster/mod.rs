@@ -79,6 +79,7 @@ pub use checks::View;
 pub use defragmentation::units as defragmentation_units;
 pub use desired::{Config, Desired};
 pub use disks::{Disks, Paths};
+pub(crate) use drift::{DriftKind, drift_entries};
 pub use earlier::{Leftover, Reach, leftovers};
 pub use former::{Former, FormerPlace};
 pub use from_kept::{kept_before, stages_to_issuer};

@@ -55,9 +55,7 @@ impl Dependent {
     ) -> Self {
         let is_invalid = |host: &HostFacts| {
             let certificate = host.certificates.get(&desired.certificate_file);
-            certificate.is_some_and(|certificate| {
-                super::problems::is_outside_validity(certificate, host.now_ms)
-            })
+            certificate.is_some_and(|certificate| certificate.is_outside_validity(host.now_ms))
         };
         let mut drift = Vec::new();
         for (key, facts) in &observed.hosts {

@@ -6,12 +6,11 @@ use super::{
 };
 use crate::{
     etcd_cluster::{
-        Desired, called_member, quorum, raised, raiser, unknown_members, warn_of_kept_certificates,
-        why_not_healthy,
+        Desired, DriftKind, called_member, drift_entries, quorum, raised, raiser, unknown_members,
+        warn_of_kept_certificates, why_not_healthy,
     },
-    facts::{CertificateFact, EtcdFact},
+    facts::EtcdFact,
     observed::Observed,
-    on_hosts::OnHosts as _,
     problem::Problems,
 };
 
@@ -49,48 +48,32 @@ pub(super) fn percent(part: u64, whole: u64) -> u64 {
     part * 100 / whole.max(1)
 }
 
-pub(super) fn is_outside_validity(certificate: &CertificateFact, now_ms: i64) -> bool {
-    certificate.present
-        && certificate.error.is_empty()
-        && !(certificate.not_before_ms..certificate.ends_ms()).contains(&now_ms)
-}
-
 /// Drift, and unhealthy members that no drift explains.
 fn nodes(desired: &Desired, observed: &Observed) -> Vec<Problem> {
-    let drift = desired.drift(observed);
-    let (mut problems, mut displaced) = (Vec::new(), Vec::new());
+    let drift = drift_entries(desired, observed);
+    let mut problems = Vec::new();
     for key in desired.nodes.keys() {
-        let (cause, reason) = (
-            Cause::Node(key.clone()),
-            why_not_healthy(desired, observed, key),
-        );
-        let called = desired.called(key);
-        if observed.port_holder(key).is_some() {
+        let has_drift = drift.iter().any(|entry| entry.node.as_ref() == Some(key));
+        let health = if observed.port_holder(key).is_some() {
             // Clients of this node reach another database.
-            problems.push(Problem::new(Health::Critical, cause, &reason));
-            displaced.push(reason);
-        } else if !observed.is_healthy(key)
-            && !drift.iter().any(|sentence| sentence.starts_with(&called))
-        {
-            problems.push(Problem::new(Health::Warning, cause, reason));
-        }
-    }
-    let critical = [
-        "certificate has expired",
-        "certificate is not valid yet",
-        "as a separate cluster",
-    ];
-    for sentence in drift
-        .iter()
-        .filter(|sentence| !displaced.contains(sentence))
-    {
-        let is_critical = critical.iter().any(|words| sentence.contains(words));
-        let health = if is_critical {
             Health::Critical
-        } else {
+        } else if !observed.is_healthy(key) && !has_drift {
             Health::Warning
+        } else {
+            continue;
         };
-        problems.push(Problem::new(health, Cause::Resource, sentence));
+        let reason = why_not_healthy(desired, observed, key);
+        problems.push(Problem::new(health, Cause::Node(key.clone()), reason));
+    }
+    for entry in drift {
+        let health = match entry.kind {
+            // Reported above.
+            DriftKind::PortTaken => continue,
+            DriftKind::SplitBrain | DriftKind::InvalidCertificate => Health::Critical,
+            DriftKind::Other => Health::Warning,
+        };
+        let cause = entry.node.map_or(Cause::Resource, Cause::Node);
+        problems.push(Problem::new(health, cause, entry.sentence));
     }
     problems
 }
