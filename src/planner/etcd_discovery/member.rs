@@ -201,9 +201,9 @@ mod tests {
         check(
             &process,
             &expect![[r#"
-            etcd cp1 on 10.0.1.21 was made by kubeadm, not by this provider
-            The kubelet runs it from /etc/kubernetes/manifests/etcd.yaml, and would start it again beside any other: it stays with kubeadm.
-            To leave it, make a cluster here and let the API servers use it: guide "API servers"."#]],
+            unmanaged etcd member cp1 on 10.0.1.21 was deployed by kubeadm
+            A static pod cannot be taken over: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.
+            To migrate, create a new cluster and point the API servers at it. See the guide "API servers"."#]],
         );
     }
 
@@ -232,11 +232,11 @@ mod tests {
         check(
             &process,
             &expect![[r#"
-                etcd etcd1 on 10.0.1.21 (etcd.service) was made by Kubespray, not by this provider
-                Take it over in place, with its data: an etcd_cluster with all its hosts as nodes and take_over = true. If that is refused, take its data over into a new cluster.
-                For that, stop its writers, save its data as root there:
+                unmanaged etcd member etcd1 on 10.0.1.21 (etcd.service) was deployed by Kubespray
+                To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. If the plan rejects that, migrate its data to a new cluster.
+                To migrate the data, stop all writers and take a snapshot as root on that host:
                   ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-node1.pem --key /etc/ssl/etcd/ssl/member-node1-key.pem snapshot save snapshot.db
-                and give the new cluster restore { from = "./snapshot.db" }."#]],
+                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
         );
     }
 
@@ -256,11 +256,11 @@ mod tests {
         check(
             &process,
             &expect![[r#"
-                etcd etcd-k8s-1 on 10.0.1.21 (etcd-k8s-1.service) was made by etcd-ansible, not by this provider
-                Take it over in place, with its data: an etcd_cluster with all its hosts as nodes and take_over = true. If that is refused, take its data over into a new cluster.
-                For that, stop its writers, save its data as root there:
+                unmanaged etcd member etcd-k8s-1 on 10.0.1.21 (etcd-k8s-1.service) was deployed by etcd-ansible
+                To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. If the plan rejects that, migrate its data to a new cluster.
+                To migrate the data, stop all writers and take a snapshot as root on that host:
                   ETCDCTL_API=3 etcdctl --endpoints https://10.0.1.21:2379 --cacert /etc/etcd/ssl/client-ca.crt --cert /etc/etcd/ssl/etcd-k8s-server.crt --key /etc/etcd/ssl/etcd-k8s-server.key snapshot save snapshot.db
-                and give the new cluster restore { from = "./snapshot.db" }."#]],
+                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
         );
     }
 
@@ -273,11 +273,11 @@ mod tests {
         check(
             &process,
             &expect![[r#"
-                etcd default on 10.0.1.21 was made by hand or an unknown tool, not by this provider
-                Take its data over into a new cluster, because it speaks without TLS.
-                For that, stop its writers, save its data as root there:
+                unmanaged etcd member default on 10.0.1.21 was deployed by an unknown tool
+                It does not use TLS, so it cannot be taken over in place. Migrate its data to a new cluster.
+                To migrate the data, stop all writers and take a snapshot as root on that host:
                   ETCDCTL_API=3 etcdctl --endpoints http://127.0.0.1:12379 snapshot save snapshot.db
-                and give the new cluster restore { from = "./snapshot.db" }."#]],
+                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
         );
         assert_eq!(shell_quote("a'; reboot"), r"'a'\''; reboot'");
         let debian = Process {

@@ -25,12 +25,40 @@ fn summary_lists_problems_below_the_tables_by_severity() {
         ..Cluster::default()
     };
     let fleet = fleet(vec![healthy("k8s"), degraded("events"), full, unreachable]);
-    expect![[r#""#]].assert_eq(&summary(&fleet, Style::Plain));
+    expect![[r#"
+        HEALTH    CLUSTER  MEMBERS  LEADER  VERSION  DATABASE      ALARMS   CERTS EXPIRE  LAST BACKUP  DRIFT
+        warning   events   2 of 3   1       3.5.35   21 MiB (1%)   none     729 days      25 min ago   1
+        critical  full     3 of 3   1       3.5.35   2 GiB (100%)  NOSPACE  729 days      25 min ago   none
+        ready     k8s      3 of 3   1       3.5.35   21 MiB (1%)   none     729 days      25 min ago   none
+        unknown   remote   0 of 3   none    unknown  unknown       none     unknown       none         none
+
+        HEALTH  CA    HOST       CONSUMERS  EXPIRES
+        ready   main  10.0.1.10  1          3650 days
+
+        critical  full: the database is full
+        unknown   remote: no host is reachable
+        warning   events: member 2 is stopped
+    "#]].assert_eq(&summary(&fleet, Style::Plain));
 }
 
 #[test]
 fn a_single_cluster_lists_its_members() {
-    expect![[r#""#]].assert_eq(&cluster(&degraded("k8s"), NOW, Style::Plain));
+    expect![[r#"
+        Cluster      k8s
+        Health       warning
+        Members      2 of 3 healthy; fault tolerance 0
+        Database     21 MiB of 2 GiB
+        Next expiry  729 days (client certificate of node 1)
+        Last backup  25 min ago (schedule k8s, s3://acme-backups/k8s/)
+
+        NODE  HOST       ROLE      VERSION  DATABASE  UPTIME  CLIENT URL
+        1     10.0.1.11  leader    3.5.35   21 MiB    59 min  https://10.0.1.11:2379
+        2     10.0.1.12  down                                 https://10.0.1.12:2379
+        3     10.0.1.13  follower  3.5.35   21 MiB    59 min  https://10.0.1.13:2379
+
+        warning  member 2 is stopped
+    "#]]
+    .assert_eq(&cluster(&degraded("k8s"), NOW, Style::Plain));
 }
 
 #[test]
@@ -95,6 +123,19 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
         problem: problem(health, sentence),
         action,
     });
-    expect![[r#""#]].assert_eq(&diagnosis("k8s", &findings, "terraform", Style::Plain));
+    expect![[r#"
+        critical  quorum is lost
+                    https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#a-majority-is-lost
+        warning   a unit is stopped
+                    terraform plan
+                    terraform apply
+        warning   a host is down
+                    ssh 10.0.1.13 uptime
+        warning   a disk is slow
+                    ssh 10.0.1.11 sudo iostat -x 5 2
+        warning   renewal fails
+                    allow this host to reach TCP port 9000 of the CA
+        warning   no backups
+    "#]].assert_eq(&diagnosis("k8s", &findings, "terraform", Style::Plain));
     assert!(diagnosis("k8s", &[], "tofu", Style::Plain).starts_with("No problems found"));
 }

@@ -91,7 +91,7 @@ fn a_certificate_that_could_not_be_renewed_is_told_on_the_day_its_port_closes() 
         sentences(&desired, &seen)
     };
     assert_eq!(told(1), Vec::<String>::new());
-    expect!["2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21 15:13 UTC: https://10.0.1.10:9000: connection refused"].assert_eq(&told(2).join("\n"));
+    expect!["2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21T15:13:20Z: https://10.0.1.10:9000: connection refused"].assert_eq(&told(2).join("\n"));
 }
 
 #[test]
