@@ -8,7 +8,7 @@ mod cluster;
 
 use tests::random;
 
-use std::{num::NonZero, str::FromStr, thread};
+use std::{fs, num::NonZero, path::Path, str::FromStr, thread};
 
 fn number<T: FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.parse().ok()
@@ -49,13 +49,17 @@ fn a_cluster_survives_whatever_happens() {
     all(50, cluster::live);
 }
 
-/// Each of these seeds exposed a bug in the provider.
+/// Each file in `regressions` holds the events of a run that exposed a bug in the provider.
 #[test]
-fn lives_that_once_failed_end_well() {
-    for seed in [
-        516, 562, 814, 1237, 1545, 1574, 2174, 2367, 2644, 2769, 1107, 4707, 5119, 5456, 5909, 9926,
-    ] {
-        cluster::live(seed).unwrap_or_else(|why| panic!("{why}"));
+fn recorded_regressions_pass() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("simulation/regressions");
+    let files = fs::read_dir(directory).expect("the directory of the regressions");
+    let mut paths: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
+    paths.sort();
+    assert!(!paths.is_empty());
+    for path in paths {
+        let text = fs::read_to_string(&path).expect("a scenario");
+        cluster::replay(&text).unwrap_or_else(|report| panic!("{}: {report}", path.display()));
     }
 }
 

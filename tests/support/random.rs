@@ -10,6 +10,11 @@ impl Random {
         Self(seed)
     }
 
+    /// The seed that continues this sequence.
+    pub fn state(&self) -> u64 {
+        self.0
+    }
+
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;

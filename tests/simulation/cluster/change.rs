@@ -18,7 +18,7 @@ impl World {
         if self.desired.nodes.len() == 2 || self.has_other_places() {
             return "the same version";
         }
-        self.desired.version = self.random.pick(&VERSIONS);
+        self.desired.version = self.choose(&VERSIONS);
         "perhaps another version"
     }
 
@@ -38,9 +38,9 @@ impl World {
         let exchanges = self.applied.as_ref().is_some_and(|applied| {
             !applied.leaving(&self.desired).is_empty() && !self.desired.joining(applied).is_empty()
         });
-        let what = match self.random.below(4) {
-            2 | 3 if exchanges => return "a node is being exchanged already",
-            0 => {
+        let what = match self.choose(&["add", "remove", "replace-host", "exchange"]) {
+            "replace-host" | "exchange" if exchanges => return "a node is being exchanged already",
+            "add" => {
                 // Never two members: what is pending could not be done any more.
                 let count = if keys.len() == 1 { 2 } else { 1 };
                 for _ in 0..count {
@@ -48,21 +48,21 @@ impl World {
                 }
                 "nodes more"
             }
-            1 if keys.len() > 3 || keys.len() == 2 => {
-                let key = self.random.pick(&keys);
+            "remove" if keys.len() > 3 || keys.len() == 2 => {
+                let key = self.choose(&keys);
                 self.desired.nodes.remove(&key);
                 "a node less"
             }
-            2 => {
-                let key = self.random.pick(&keys);
+            "replace-host" => {
+                let key = self.choose(&keys);
                 if !self.throw_away(&key) {
                     return "nobody can be spared for another machine";
                 }
                 "another machine"
             }
-            3 if keys.len() > 2 => {
+            "exchange" if keys.len() > 2 => {
                 self.add_node();
-                let key = self.random.pick(&keys);
+                let key = self.choose(&keys);
                 self.desired.nodes.remove(&key);
                 "one node for another"
             }
@@ -102,9 +102,10 @@ impl World {
         if !is_alone || self.desired.nodes.len() == 2 {
             return "the same ports";
         }
-        self.desired.client_port = self.random.pick(&[2379, 2479]);
-        self.desired.peer_port = self.random.pick(&[2380, 2480]);
-        let which = self.random.below(2);
+        self.desired.client_port = self.choose(&[2379, 2479]);
+        self.desired.peer_port = self.choose(&[2380, 2480]);
+        let which =
+            usize::from(self.choose(&["first-address", "second-address"]) == "second-address");
         for node in self.desired.nodes.values_mut() {
             let address = addresses(node)[which].clone();
             node.address = address.parse().expect("an address");
@@ -124,10 +125,11 @@ impl World {
         if !is_alone || self.desired.nodes.len() < 3 {
             return "the same disks";
         }
-        self.random
-            .pick(&["/var/lib/etcd", "/srv/data"])
+        self.choose(&["/var/lib/etcd", "/srv/data"])
             .clone_into(&mut self.desired.disks.data);
-        self.desired.disks.wal = self.random.once_in(2).then(|| "/srv/wal".to_owned());
+        self.desired.disks.wal = (self.choose(&["separate-wal", "no-separate-wal"])
+            == "separate-wal")
+            .then(|| "/srv/wal".to_owned());
         "perhaps other disks"
     }
 

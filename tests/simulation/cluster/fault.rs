@@ -1,5 +1,7 @@
 //! What goes wrong: hosts, people, disks.
 
+use std::fmt::Display;
+
 use planner::{
     etcd_cluster::{Role, names},
     name::NodeKey,
@@ -7,10 +9,104 @@ use planner::{
 
 use tokio::sync::watch;
 
-use super::world::{Host, Kind, NOWHERE, Process, World, quorum};
+use super::{
+    event::{Action, Event},
+    world::{Host, Kind, NOWHERE, Process, World, quorum},
+};
 
-/// Things that can be undone by an apply at any time.
-const SMALL: usize = 12;
+macro_rules! faults {
+    ($($variant:ident = $name:literal,)*) => {
+        /// Something that happens to a host, to the cluster or to its configuration.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub(crate) enum Fault {
+            $($variant,)*
+        }
+
+        impl Fault {
+            /// Its name in scenario files.
+            pub(crate) fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $name,)*
+                }
+            }
+
+            pub(crate) fn named(name: &str) -> Option<Self> {
+                match name {
+                    $($name => Some(Self::$variant),)*
+                    _ => None,
+                }
+            }
+        }
+    };
+}
+
+faults! {
+    StopUnit = "stop-unit",
+    DisableUnit = "disable-unit",
+    Crash = "crash",
+    Reboot = "reboot",
+    RemoveFile = "remove-file",
+    EditFile = "edit-file",
+    DamageCertificate = "damage-certificate",
+    LoosenMode = "loosen-mode",
+    BlockSsh = "block-ssh",
+    PowerOff = "power-off",
+    ClientWrite = "client-write",
+    BlockCa = "block-ca",
+    EditHeartbeat = "edit-heartbeat",
+    EditPeerUrl = "edit-peer-url",
+    LoseData = "lose-data",
+    WipeHost = "wipe-host",
+    RemoveMember = "remove-member",
+    DeleteUser = "delete-user",
+    DenyMemberList = "deny-member-list",
+    ChangeVersion = "change-version",
+    ChangeNodes = "change-nodes",
+    RestoreBackup = "restore-backup",
+    LoseQuorum = "lose-quorum",
+    ChangeAddresses = "change-addresses",
+    ChangeDisks = "change-disks",
+    ChangeOptions = "change-options",
+    ChangeSnapshotCount = "change-snapshot-count",
+}
+
+/// Faults that an apply can repair at any time, also while it creates the cluster.
+pub(super) const MINOR: &[Fault] = &[
+    Fault::StopUnit,
+    Fault::DisableUnit,
+    Fault::Crash,
+    Fault::Reboot,
+    Fault::RemoveFile,
+    Fault::EditFile,
+    Fault::DamageCertificate,
+    Fault::LoosenMode,
+    Fault::BlockSsh,
+    Fault::PowerOff,
+    Fault::ClientWrite,
+    Fault::BlockCa,
+];
+
+/// Faults that need an existing cluster.
+pub(super) const MAJOR: &[Fault] = &[
+    Fault::EditHeartbeat,
+    Fault::EditPeerUrl,
+    Fault::LoseData,
+    Fault::WipeHost,
+    Fault::RemoveMember,
+    Fault::DeleteUser,
+    Fault::DenyMemberList,
+];
+
+/// Changes of the configuration of an existing cluster.
+pub(super) const CHANGES: &[Fault] = &[
+    Fault::ChangeVersion,
+    Fault::ChangeNodes,
+    Fault::RestoreBackup,
+    Fault::LoseQuorum,
+    Fault::ChangeAddresses,
+    Fault::ChangeDisks,
+    Fault::ChangeOptions,
+];
 
 impl World {
     /// Voters that may still be lost for good without the loss of the cluster.
@@ -40,63 +136,107 @@ impl World {
         says || runs
     }
 
-    /// One thing that goes wrong on one host. A cluster that is being made holds nothing yet, and what
-    /// only a person could mend is left out for it.
-    pub(crate) fn fault(&mut self, is_made: bool) {
+    /// Injects one of `faults` on a random host.
+    pub(crate) fn inject_random(&mut self, faults: &[Fault]) {
         let keys = self.keys();
         let key = self.random.pick(&keys);
-        let kind = self.random.below(if is_made { SMALL + 14 } else { SMALL });
-        if self.disrupted.as_ref() == Some(&key) {
+        let fault = self.random.pick(faults);
+        self.inject(fault, &key, &[]);
+    }
+
+    /// Injects and records a fault. It makes the given choices first, and random ones after them.
+    pub(crate) fn inject(&mut self, fault: Fault, key: &NodeKey, choices: &[String]) {
+        if !self.hosts.contains_key(key) {
+            return self.note(format!(
+                "{} has no effect: there is no host {key}",
+                fault.name()
+            ));
+        }
+        let random_state = Some(self.random.state());
+        self.choices.clear();
+        self.replayed_choices = choices.iter().cloned().collect();
+        if self.disrupted.as_ref() == Some(key) {
             self.disrupted = None;
         }
-        let what = match kind {
-            0 => self.stop_unit(&key),
-            1 => self.disable(&key),
-            2 => self.crash(&key),
-            3 => self.reboot(&key),
-            4 => self.remove_file(&key),
-            5 => self.edit_file(&key),
-            6 => self.spoil_certificate(&key),
-            7 => self.open_up(&key),
-            8 => {
-                self.host(&key).is_reachable = false;
+        let what = match fault {
+            Fault::StopUnit => self.stop_unit(key),
+            Fault::DisableUnit => self.disable(key),
+            Fault::Crash => self.crash(key),
+            Fault::Reboot => self.reboot(key),
+            Fault::RemoveFile => self.remove_file(key),
+            Fault::EditFile => self.edit_file(key),
+            Fault::DamageCertificate => self.spoil_certificate(key),
+            Fault::LoosenMode => self.open_up(key),
+            Fault::BlockSsh => {
+                self.host(key).is_reachable = false;
                 "ssh is away"
             }
-            9 => {
-                self.host(&key).is_powered = false;
-                self.host(&key).lock = None;
-                self.unit(&key).process = None;
+            Fault::PowerOff => {
+                self.host(key).is_powered = false;
+                self.host(key).lock = None;
+                self.unit(key).process = None;
                 "powered off"
             }
-            10 => {
+            Fault::ClientWrite => {
                 self.commit();
                 "a client writes"
             }
-            11 => {
+            Fault::BlockCa => {
                 self.ca.is_reachable = false;
                 self.ca.line.send_replace(false);
                 "the CA is away"
             }
-            12 => self.edit_options(&key, false),
-            13 => self.edit_options(&key, true),
-            14 => self.lose_data(&key),
-            15 => self.wipe(&key),
-            16 => self.remove_by_hand(&key),
-            17 => self.forget_user(&key),
-            18 => self.mute(),
-            19 => self.another_version(),
-            20 => self.other_nodes(),
-            21 => self.ask_for_backup(),
-            22 => self.lose_quorum(),
-            23 => self.other_places(),
-            24 => self.other_disks(),
-            _ => self.retune(),
+            Fault::EditHeartbeat => self.edit_options(key, false),
+            Fault::EditPeerUrl => self.edit_options(key, true),
+            Fault::LoseData => self.lose_data(key),
+            Fault::WipeHost => self.wipe(key),
+            Fault::RemoveMember => self.remove_by_hand(key),
+            Fault::DeleteUser => self.forget_user(key),
+            Fault::DenyMemberList => self.mute(),
+            Fault::ChangeVersion => self.another_version(),
+            Fault::ChangeNodes => self.other_nodes(),
+            Fault::RestoreBackup => self.ask_for_backup(),
+            Fault::LoseQuorum => self.lose_quorum(),
+            Fault::ChangeAddresses => self.other_places(),
+            Fault::ChangeDisks => self.other_disks(),
+            Fault::ChangeOptions => self.retune(),
+            Fault::ChangeSnapshotCount => self.change_snapshot_count(),
         };
-        self.host(&key).rewire();
+        self.host(key).rewire();
         for host in self.hosts.values_mut() {
             host.is_news = true;
         }
         self.note(format!("fault on {key}: {what}"));
+        let action = Action::Inject(fault, key.clone(), std::mem::take(&mut self.choices));
+        self.scenario.events.push(Event {
+            action,
+            random_state,
+        });
+    }
+
+    /// Picks one of `options` for the current fault: the recorded one if it is among them, otherwise a random one.
+    pub(super) fn choose<T: Clone + Display>(&mut self, options: &[T]) -> T {
+        let mut chosen = self.random.pick(options);
+        if let Some(recorded) = self.replayed_choices.pop_front() {
+            match options.iter().find(|option| option.to_string() == recorded) {
+                Some(option) => chosen = option.clone(),
+                None => self.note(format!("{recorded} is not available, using {chosen}")),
+            }
+        }
+        self.choices.push(chosen.to_string());
+        chosen
+    }
+
+    /// An unfinished creation must be resumed even if its options have changed.
+    fn change_snapshot_count(&mut self) -> &'static str {
+        if self.desired.nodes.len() == 2 {
+            return "two members cannot restart for an option";
+        }
+        // The count is given, because drawing it would shift the sequence of every seed.
+        let count = self.replayed_choices.pop_front().expect("a snapshot count");
+        self.choices.push(count.clone());
+        self.desired.options.set("snapshot-count", count);
+        "snapshot_count is changed"
     }
 
     /// Everything can be reached again, as far as it exists.
@@ -131,7 +271,7 @@ impl World {
         if units.is_empty() {
             return "nothing to stop";
         }
-        let name = self.random.pick(&units);
+        let name = self.choose(&units);
         let unit = self.host(key).units.get_mut(&name).expect("a unit");
         unit.is_up = false;
         unit.process = None;
@@ -143,7 +283,7 @@ impl World {
         if units.is_empty() {
             return "nothing to disable";
         }
-        let name = self.random.pick(&units);
+        let name = self.choose(&units);
         self.host(key)
             .units
             .get_mut(&name)
@@ -176,7 +316,7 @@ impl World {
         let files = self.hosts[key].files.iter();
         let files = files.filter(|(path, file)| file.kind == Kind::File && !is_spared(path));
         let files: Vec<String> = files.map(|(path, _)| path.clone()).collect();
-        (!files.is_empty()).then(|| self.random.pick(&files))
+        (!files.is_empty()).then(|| self.choose(&files))
     }
 
     fn remove_file(&mut self, key: &NodeKey) -> &'static str {
@@ -202,15 +342,16 @@ impl World {
     }
 
     fn spoil_certificate(&mut self, key: &NodeKey) -> &'static str {
-        let role = self.random.pick(&Role::ALL);
+        let role = self.choose(&Role::ALL);
         let stem = names::certificate_stem(&self.desired.name, key, role.as_str());
-        let (kind, now_ms) = (self.random.below(5), self.now_ms);
+        let kind = self.choose(&["missing", "wrong-key", "not-pem", "readable-key", "overdue"]);
+        let now_ms = self.now_ms;
         if let Some(fact) = self.host(key).certificates.get_mut(&format!("{stem}.crt")) {
             match kind {
-                0 => fact.present = false,
-                1 => fact.key_matches = false,
-                2 => "not PEM".clone_into(&mut fact.error),
-                3 => fact.key_mode = 0o644,
+                "missing" => fact.present = false,
+                "wrong-key" => fact.key_matches = false,
+                "not-pem" => "not PEM".clone_into(&mut fact.error),
+                "readable-key" => fact.key_mode = 0o644,
                 _ => {
                     let life = fact.not_after_ms - fact.not_before_ms;
                     fact.not_before_ms = now_ms - life / 10 * 9;
@@ -222,7 +363,7 @@ impl World {
     }
 
     fn open_up(&mut self, key: &NodeKey) -> &'static str {
-        if self.random.once_in(2) {
+        if self.choose(&["directories", "file"]) == "directories" {
             for mode in self.host(key).directories.values_mut() {
                 *mode = 0o755;
             }
@@ -261,7 +402,7 @@ impl World {
         };
         file.content = file.content.replace(&from, &to);
         file.modified_ms = now_ms;
-        if self.random.once_in(2) {
+        if self.choose(&["restart", "no-restart"]) == "restart" {
             self.crash(key);
             return "an option is edited and loaded";
         }
@@ -277,7 +418,7 @@ impl World {
         }
         self.host(key).data = None;
         self.unit(key).process = None;
-        if self.random.once_in(3) {
+        if self.choose(&["directories", "contents", "contents"]) == "directories" {
             self.host(key).directories.clear();
         }
         "the data is lost"
@@ -331,9 +472,9 @@ impl World {
         for host in self.hosts.values_mut() {
             host.is_mute = true;
         }
-        if self.random.once_in(2) {
+        if self.choose(&["all-but", "all"]) == "all-but" {
             let keys = self.keys();
-            let key = self.random.pick(&keys);
+            let key = self.choose(&keys);
             self.host(&key).is_mute = false;
         }
         "the member list is not told"
@@ -343,15 +484,15 @@ impl World {
     fn retune(&mut self) -> &'static str {
         // Two members can never be restarted.
         if self.desired.nodes.len() != 2 {
-            let count = 10_000 + self.random.below(3);
+            let count = self.choose(&[10_000_u32, 10_001, 10_002]);
             self.desired
                 .options
                 .set("snapshot-count", count.to_string());
             let user = &self.desired.user;
             let has_user = self.hosts.values().all(|host| host.users.contains(user));
-            if has_user && self.random.once_in(2) {
+            if has_user && self.choose(&["user", "same-user"]) == "user" {
                 let users = ["etcd".to_owned(), names::user(&self.desired.name)];
-                self.desired.user = self.random.pick(&users);
+                self.desired.user = self.choose(&users);
                 self.chooses_user = true;
             }
         }

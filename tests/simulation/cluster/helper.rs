@@ -54,7 +54,7 @@ impl World {
     /// How long the next call to a host takes: no chance of the world's, so that hosts that are called side by side
     /// do the same in every run.
     fn latency(&mut self, place: &Place) -> Duration {
-        let seed = self.seed;
+        let seed = self.scenario.setup.latency_seed;
         let (calls, name) = match place {
             Place::Member(key) => (&mut self.host(key).calls, key.to_string()),
             Place::Ca => (&mut self.ca.calls, "ca".to_owned()),

@@ -6,6 +6,8 @@ use tokio::time::sleep;
 
 use super::{
     core::{Core, Ended},
+    event::Action,
+    fault::{CHANGES, Fault, MAJOR, MINOR},
     world::{World, held},
 };
 
@@ -18,28 +20,29 @@ const NEEDS_FORMER: &str = "give nodes as they were and apply first";
 /// One life of a cluster; an error is a rule that was broken.
 pub(crate) async fn live(core: &mut Core) -> Result<(), String> {
     create(core).await?;
-    let rounds = 1 + draw(core, 4);
-    for _ in 0..rounds {
-        let is_healed = draw(core, 2) == 0;
-        let faults = 1 + draw(core, 3);
-        for _ in 0..faults {
-            with(core, |world| {
-                if is_healed {
-                    world.heal();
-                }
-                world.fault(true);
-            });
-            sleep(Duration::from_secs(draw(core, 3) as u64)).await;
-        }
-        let life = (draw(core, 3) == 0).then(|| Duration::from_secs(draw(core, 90) as u64));
-        let ended = troubled(core, true, life).await;
-        with(core, |world| {
-            world.disrupted = None;
-            world.note(format!("the apply ends: {ended:?}"));
-        });
-        is_whole(core)?;
+    let faults = [MINOR, MAJOR, CHANGES].concat();
+    for _ in 0..=draw(core, 4) {
+        round(core, &faults).await?;
     }
+    record(core, Action::Verify);
     end(core).await
+}
+
+/// Up to three faults, then an apply during which more occur.
+async fn round(core: &mut Core, faults: &[Fault]) -> Result<(), String> {
+    let is_healed = draw(core, 2) == 0;
+    for _ in 0..=draw(core, 3) {
+        if is_healed {
+            record(core, Action::Heal);
+            with(core, World::heal);
+        }
+        with(core, |world| world.inject_random(faults));
+        let seconds = draw(core, 3) as u64;
+        record(core, Action::Wait(seconds));
+        sleep(Duration::from_secs(seconds)).await;
+    }
+    let kill_after = (draw(core, 3) == 0).then(|| draw(core, 90) as u64);
+    troubled(core, faults, kill_after).await
 }
 
 /// All kinds of changes, one after the other. Each apply is killed some seconds later than the one before.
@@ -142,45 +145,68 @@ fn is_whole(core: &Core) -> Result<(), String> {
     with(core, |world| world.broken.clone()).map_or(Ok(()), Err)
 }
 
-/// An apply while things go wrong.
-async fn troubled(core: &mut Core, is_made: bool, life: Option<Duration>) -> Result<(), Ended> {
+fn record(core: &Core, action: Action) {
+    with(core, |world| world.record(action));
+}
+
+/// An apply during which random faults occur. It may fail, but it must not violate an invariant.
+async fn troubled(
+    core: &mut Core,
+    faults: &[Fault],
+    kill_after: Option<u64>,
+) -> Result<(), String> {
+    record(core, Action::StartApply(kill_after));
     let world = core.world.clone();
-    let mut apply = pin!(core.apply(life));
-    loop {
-        let pause = held(&world).random.below(120);
-        tokio::select! {
-            biased;
-            ended = &mut apply => return ended,
-            () = sleep(Duration::from_secs(10 + pause as u64)) => held(&world).fault(is_made),
+    let result = {
+        let mut apply = pin!(core.apply(kill_after.map(Duration::from_secs)));
+        loop {
+            let seconds = 10 + held(&world).random.below(120) as u64;
+            held(&world).record(Action::Wait(seconds));
+            tokio::select! {
+                biased;
+                result = &mut apply => break result,
+                () = sleep(Duration::from_secs(seconds)) => held(&world).inject_random(faults),
+            }
         }
-    }
+    };
+    record(core, Action::AwaitApply);
+    after_apply(core, &result)
+}
+
+/// Logs the result of an apply, and fails if the apply violated an invariant.
+pub(super) fn after_apply(core: &Core, result: &Result<(), Ended>) -> Result<(), String> {
+    with(core, |world| {
+        world.disrupted = None;
+        world.note(format!("the apply ends: {result:?}"));
+    });
+    is_whole(core)
 }
 
 /// A creation, killed and repeated until it succeeds.
 async fn create(core: &mut Core) -> Result<(), String> {
-    let attempts = draw(core, 4);
-    for attempt in 0..attempts {
-        let faults = draw(core, 3);
-        for _ in 0..faults {
-            with(core, |world| world.fault(false));
+    for attempt in 0..draw(core, 4) {
+        for _ in 0..draw(core, 3) {
+            with(core, |world| world.inject_random(MINOR));
         }
-        let life = Duration::from_secs(draw(core, 120) as u64);
-        let ended = troubled(core, false, Some(life)).await;
-        with(core, |world| {
-            world.disrupted = None;
-            world.note(format!("creation, attempt {attempt}: {ended:?}"));
-        });
-        is_whole(core)?;
+        let kill_after = draw(core, 120) as u64;
+        troubled(core, MINOR, Some(kill_after)).await?;
         if !core.state.is_null() {
-            return Ok(());
+            break;
         }
-        // It is the same creation whatever its settings are.
-        if draw(core, 3) == 0 && with(core, |world| world.desired.nodes.len()) != 2 {
-            let count = (20_000 + attempt).to_string();
+        if draw(core, 3) == 0 {
             with(core, |world| {
-                world.desired.options.set("snapshot-count", count);
+                let (key, count) = (world.keys().remove(0), (20_000 + attempt).to_string());
+                world.inject(Fault::ChangeSnapshotCount, &key, &[count]);
             });
         }
+    }
+    record(core, Action::Create);
+    ensure_created(core).await
+}
+
+pub(super) async fn ensure_created(core: &mut Core) -> Result<(), String> {
+    if !core.state.is_null() {
+        return Ok(());
     }
     with(core, World::heal);
     let ended = core.apply(None).await;
@@ -189,7 +215,7 @@ async fn create(core: &mut Core) -> Result<(), String> {
 }
 
 /// When all hosts are there again and nothing more goes wrong, one apply mends everything.
-async fn end(core: &mut Core) -> Result<(), String> {
+pub(super) async fn end(core: &mut Core) -> Result<(), String> {
     with(core, |world| {
         world.heal();
         world.note("the end");

@@ -23,7 +23,7 @@ impl World {
         key: &NodeKey,
         mut answer: ObserveResponse,
     ) -> ObserveResponse {
-        if self.seed % 4 != 3 {
+        if !self.scenario.setup.clock_skew {
             return answer;
         }
         let number: usize = self.nodes[key].host.bytes().map(usize::from).sum();
@@ -273,7 +273,7 @@ impl World {
             process.since_ms != 0 && (listens.contains(endpoint) || is_written || is_former)
         });
         // In some lives every answer takes a second.
-        let is_too_slow = self.seed % 32 == 31 && (1..1000).contains(&query.timeout_ms);
+        let is_too_slow = self.scenario.setup.slow_etcd && (1..1000).contains(&query.timeout_ms);
         let Some(process) = process.filter(|_| asks && !is_too_slow) else {
             return EtcdFact {
                 endpoint: endpoint.to_owned(),

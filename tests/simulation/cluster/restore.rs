@@ -55,9 +55,7 @@ impl World {
         if self.gets_other_data() || self.acknowledged == 0 || !is_steady {
             return "no backup is wanted";
         }
-        let index = 1 + self
-            .random
-            .below(usize::try_from(self.acknowledged).unwrap_or(1)) as u64;
+        let index = self.choose(&(1..=self.acknowledged).collect::<Vec<_>>());
         self.want(backup(index));
         "a backup is wanted"
     }
@@ -97,7 +95,7 @@ impl World {
         if self.gets_other_data() || voters.len() < 3 || !is_steady || self.has_other_places() {
             return "the quorum is not lost";
         }
-        let survivor = self.random.pick(&voters);
+        let survivor = self.choose(&voters);
         for key in voters.iter().filter(|key| **key != survivor) {
             self.clear(key);
         }

@@ -1,7 +1,7 @@
 //! A model of hosts and of the cluster on them: as much as the helper's calls and faults touch.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -18,7 +18,10 @@ use planner::{
 use semver::Version;
 use tokio::{sync::watch, time::Instant};
 
-use super::restore::backup;
+use super::{
+    event::{Action, Event, Scenario, Setup},
+    restore::backup,
+};
 use crate::random::Random;
 
 /// Host of the CA.
@@ -231,7 +234,11 @@ pub(crate) struct Ca {
 /// Everything.
 #[derive(Debug)]
 pub(crate) struct World {
-    pub(crate) seed: u64,
+    /// The setup and the events so far.
+    pub(crate) scenario: Scenario,
+    /// The choices that the current fault has made, and the recorded ones that it has yet to make.
+    pub(crate) choices: Vec<String>,
+    pub(crate) replayed_choices: VecDeque<String>,
     pub(crate) random: Random,
     pub(crate) now_ms: i64,
     /// What the clock said when this was last looked at.
@@ -323,9 +330,7 @@ pub(crate) fn addresses(node: &Node) -> [String; 2] {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64) -> Self {
-        let mut random = Random::new(seed);
-        let members = random.pick(&[1, 1, 2, 3, 3, 3, 3, 4, 5, 5, 5, 7]);
+    pub(crate) fn new(setup: Setup, random: Random) -> Self {
         let node = |index: usize| NodeConfig {
             host: format!("10.0.1.{}", 10 + index),
             ..NodeConfig::default()
@@ -333,8 +338,8 @@ impl World {
         let name = Name::parse("k8s").expect("a name");
         let config = Config {
             name: name.to_string(),
-            version: Some(random.pick(&["3.5.35", "3.6.16", "3.7.3"]).to_owned()),
-            nodes: (1..=members)
+            version: Some(setup.version.clone()),
+            nodes: (1..=setup.members)
                 .map(|index| (index.to_string(), node(index)))
                 .collect(),
             user: Some(names::user(&name)),
@@ -350,7 +355,7 @@ impl World {
         let mut problems = Problems::default();
         let desired = Desired::read(&config, issuer, &mut problems);
         let mut desired = desired.expect("the config is good");
-        if random.once_in(6) {
+        if setup.from_backup {
             desired.restore = Some(Restore {
                 from: backup(100),
                 ..Restore::default()
@@ -358,7 +363,12 @@ impl World {
         }
         let hosts = desired.nodes.keys().map(|key| (key.clone(), Host::bare()));
         Self {
-            seed,
+            scenario: Scenario {
+                setup,
+                events: Vec::new(),
+            },
+            choices: Vec::new(),
+            replayed_choices: VecDeque::new(),
             random,
             now_ms: 1_790_000_000_000,
             looked: Instant::now(),
@@ -450,6 +460,14 @@ impl World {
             || self.desired.peer_url(node),
             |member| member.peer_url.clone(),
         )
+    }
+
+    pub(crate) fn record(&mut self, action: Action) {
+        let random_state = Some(self.random.state());
+        self.scenario.events.push(Event {
+            action,
+            random_state,
+        });
     }
 
     pub(crate) fn note(&mut self, text: impl Into<String>) {
