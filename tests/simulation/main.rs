@@ -8,7 +8,13 @@ mod cluster;
 
 use tests::random;
 
-use std::{fs, num::NonZero, path::Path, str::FromStr, thread};
+use std::{
+    fs,
+    num::NonZero,
+    path::{Path, PathBuf},
+    str::FromStr,
+    thread,
+};
 
 fn number<T: FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.parse().ok()
@@ -49,23 +55,78 @@ fn a_cluster_survives_whatever_happens() {
     all(50, cluster::live);
 }
 
-/// Each file in `regressions` holds the events of a run that exposed a bug in the provider.
-#[test]
-fn recorded_regressions_pass() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("simulation/regressions");
-    let files = fs::read_dir(directory).expect("the directory of the regressions");
+/// The names and contents of the scenario files in a directory.
+fn scenarios(directory: &str) -> Vec<(String, String)> {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("simulation")
+        .join(directory);
+    let files = fs::read_dir(directory).expect("a directory of scenarios");
     let mut paths: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
     paths.sort();
     assert!(!paths.is_empty());
-    for path in paths {
-        let text = fs::read_to_string(&path).expect("a scenario");
-        cluster::replay(&text).unwrap_or_else(|report| panic!("{}: {report}", path.display()));
+    let read = |path: &PathBuf| {
+        (
+            path.display().to_string(),
+            fs::read_to_string(path).expect("a scenario"),
+        )
+    };
+    paths.iter().map(read).collect()
+}
+
+/// Each file in `regressions` holds the events of a run that exposed a bug in the provider.
+#[test]
+fn recorded_regressions_pass() {
+    for (name, text) in scenarios("regressions") {
+        cluster::replay(&text).unwrap_or_else(|report| panic!("{name}: {report}"));
+    }
+}
+
+/// Each file in `known_defects` describes a bug that is not fixed yet. The random tests hit these bugs with higher seeds.
+#[test]
+fn known_defects_still_fail() {
+    for (name, text) in scenarios("known_defects") {
+        let expected = text
+            .lines()
+            .find_map(|comment| comment.strip_prefix("# fails with: "));
+        let expected = expected.expect("the expected failure");
+        let Err(report) = cluster::replay(&text) else {
+            panic!("{name} passes. If its bug is fixed, move the file to the regressions.");
+        };
+        let summary = report.lines().next().unwrap_or_default();
+        assert!(summary.contains(expected), "{name}: {report}");
     }
 }
 
 #[test]
+fn replaying_the_events_of_a_run_repeats_it() {
+    let [generated, replayed] =
+        cluster::generate_and_replay(3).unwrap_or_else(|why| panic!("{why}"));
+    assert_eq!(generated, replayed);
+}
+
+#[test]
+fn ca_rotation_survives_random_faults() {
+    all(8, cluster::rotate_ca);
+}
+
+#[test]
+fn interrupted_ca_rotation_is_resumed() {
+    all(2, cluster::interrupt_rotation);
+}
+
+#[test]
+fn takeover_survives_random_faults() {
+    all(8, cluster::take_over);
+}
+
+#[test]
+fn interrupted_takeover_is_resumed() {
+    all(2, cluster::interrupt_takeover);
+}
+
+#[test]
 fn changes_are_completed_wherever_they_were_cut_off() {
-    all(10, cluster::live_cut_off);
+    all(4, cluster::live_cut_off);
 }
 
 #[test]
@@ -85,5 +146,10 @@ mod soak {
     #[test]
     fn clusters_survive_ten_thousand_lives() {
         all(10_000, cluster::live);
+    }
+
+    #[test]
+    fn more_interrupted_changes_are_resumed() {
+        all(10, cluster::live_cut_off);
     }
 }

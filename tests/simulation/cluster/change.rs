@@ -1,9 +1,12 @@
 //! What people change in a configuration of a cluster that runs: its version, its nodes, and where they listen.
 
-use planner::{etcd_cluster::Desired, name::NodeKey, on_hosts::OnHosts as _};
+use formats::name::NodeKey;
 use semver::Version;
 
-use super::world::{Host, World, addresses};
+use super::{
+    config::{Config, Node},
+    world::{Host, World},
+};
 
 /// Versions that a cluster goes to.
 const VERSIONS: [Version; 3] = [
@@ -36,7 +39,8 @@ impl World {
         let keys: Vec<NodeKey> = self.desired.nodes.keys().cloned().collect();
         // The nodes may have been changed while the last apply ran, and the plan refuses two exchanges at once.
         let exchanges = self.applied.as_ref().is_some_and(|applied| {
-            !applied.leaving(&self.desired).is_empty() && !self.desired.joining(applied).is_empty()
+            applied.has_node_missing_from(&self.desired)
+                && self.desired.has_node_missing_from(applied)
         });
         let what = match self.choose(&["add", "remove", "replace-host", "exchange"]) {
             "replace-host" | "exchange" if exchanges => return "a node is being exchanged already",
@@ -88,7 +92,7 @@ impl World {
     /// Other ports, or other addresses of the same machines.
     pub(super) fn other_places(&mut self) -> &'static str {
         let is_alone = self.applied.as_ref().is_some_and(|applied| {
-            let hosts = |desired: &Desired| {
+            let hosts = |desired: &Config| {
                 let nodes = desired.nodes.iter();
                 let hosts = nodes.map(|(key, node)| (key.clone(), node.host.clone()));
                 hosts.collect::<Vec<_>>()
@@ -107,9 +111,8 @@ impl World {
         let which =
             usize::from(self.choose(&["first-address", "second-address"]) == "second-address");
         for node in self.desired.nodes.values_mut() {
-            let address = addresses(node)[which].clone();
-            node.address = address.parse().expect("an address");
-            node.advertise = address;
+            let addresses = node.addresses();
+            node.address.clone_from(&addresses[which]);
         }
         self.nodes.extend(self.desired.nodes.clone());
         "perhaps other ports and addresses"
@@ -150,12 +153,8 @@ impl World {
     fn give_machine(&mut self, key: &NodeKey) {
         self.machines += 1;
         let address = format!("10.0.2.{}", self.machines);
-        let mut node = self.nodes.values().next().expect("a node").clone();
-        node.address = address.parse().expect("an address");
-        node.advertise.clone_from(&address);
-        node.host = address;
-        self.nodes.insert(key.clone(), node);
-        self.hosts.insert(key.clone(), Host::bare());
+        self.nodes.insert(key.clone(), Node::at(address));
+        self.hosts.insert(key.clone(), Host::bare(key));
     }
 
     /// Loses the machine of a node for good, and gives it another one; `false` if the cluster would not survive it.

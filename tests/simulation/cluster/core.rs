@@ -23,7 +23,7 @@ use tokio::time::timeout;
 
 use super::{
     network::Network,
-    world::{CA_HOST, Shared, World, held},
+    world::{Shared, held},
 };
 
 /// Why a run did not do what was wanted.
@@ -86,86 +86,6 @@ fn errors(diagnostics: &Diagnostics) -> Result<(), Ended> {
     } else {
         Err(Ended::Refused(errors.join("\n")))
     }
-}
-
-/// What a person wrote.
-fn configuration(world: &World, resource: &dyn Resource) -> Value {
-    let desired = &world.desired;
-    let node = |node: &planner::node::Node| {
-        Value::object([
-            ("host", Value::string(&node.host)),
-            ("address", Value::string(node.address.to_string())),
-        ])
-    };
-    let nodes = desired.nodes.iter();
-    let issuer = &desired.issuer;
-    let ca = Value::object([
-        ("key", Value::string("1")),
-        ("host", Value::string(CA_HOST)),
-        ("port", Value::Null),
-        ("user", Value::Null),
-        ("ssh_profile", Value::Null),
-        ("host_key", Value::Null),
-    ]);
-    let snapshots = i64::try_from(desired.options.number("snapshot-count")).unwrap_or_default();
-    let restore = desired.restore.as_ref().map_or(Value::Null, |restore| {
-        let named = ["gone_nodes", "cluster", "identity", "kms_endpoint", "s3"];
-        let mut block = Value::object(named.map(|name| (name, Value::Null)));
-        block.set("from", Value::string(&restore.from));
-        block.set(
-            "trigger",
-            Value::optional_string(restore.trigger.as_deref()),
-        );
-        block
-    });
-    let given = [
-        ("name", Value::string(desired.name.as_str())),
-        ("version", Value::string(desired.version.to_string())),
-        (
-            "nodes",
-            Value::object(nodes.map(|(key, wanted)| (key.as_str(), node(wanted)))),
-        ),
-        (
-            "issuer",
-            Value::object([
-                ("name", Value::string(issuer.name.as_str())),
-                ("provisioner", Value::string("etcd-provisioner")),
-                ("directory", Value::string(&issuer.directory)),
-                ("port", Value::integer(issuer.port)),
-                (
-                    "root_fingerprint",
-                    Value::optional_string(issuer.fingerprint.as_deref()),
-                ),
-                ("urls", Value::strings(issuer.urls.clone())),
-                ("nodes", Value::List(vec![ca])),
-            ]),
-        ),
-        ("client_port", Value::integer(desired.client_port)),
-        ("peer_port", Value::integer(desired.peer_port)),
-        ("snapshot_count", Value::integer(snapshots)),
-        ("restore", restore),
-        ("data_dir", Value::string(&desired.disks.data)),
-        (
-            "wal_dir",
-            Value::optional_string(desired.disks.wal.as_deref()),
-        ),
-        (
-            "user",
-            if world.chooses_user {
-                Value::string(&desired.user)
-            } else {
-                Value::Null
-            },
-        ),
-    ];
-    let block = resource.schema().block;
-    let attributes = block.attributes.iter().map(|attribute| attribute.name);
-    let blocks = block.blocks.iter().map(|nested| nested.name);
-    let mut config = Value::object(attributes.chain(blocks).map(|name| (name, Value::Null)));
-    for (name, value) in given {
-        config.set(name, value);
-    }
-    config
 }
 
 /// What Core proposes: the configuration, and prior values of computed attributes that it leaves open.
@@ -233,7 +153,7 @@ impl Core {
         let config = {
             let mut world = held(&self.world);
             world.planned = Some(world.desired.clone());
-            configuration(&world, resource)
+            world.desired.to_value(resource)
         };
         let change = Change {
             prior: self.state.clone(),
@@ -297,11 +217,6 @@ impl Core {
         let mut world = held(&self.world);
         world.has_applied_nodes = true;
         world.applied = world.planned.take();
-        if let Some(id) = self.state.get("id").as_str() {
-            id.clone_into(&mut world.desired.id);
-        }
-        let scope = self.state.get("certificate_scope").as_str();
-        world.desired.certificate_scope = scope.map(str::to_owned);
         Ok(())
     }
 }

@@ -1,9 +1,12 @@
 //! What the calls of a helper do to a host and to the cluster.
 
-use node::proto::{Outcome, control_unit_request::Verb, failure::Kind, item::Item};
-use planner::name::NodeKey;
+use formats::name::NodeKey;
+use node::proto::{EtcdQuery, Outcome, control_unit_request::Verb, failure::Kind, item::Item};
 
-use super::world::{self, Data, Done, File, Host, Member, World, broken, failed, quorum};
+use super::{
+    names,
+    world::{self, Data, Done, File, Host, Member, World, broken, failed, quorum},
+};
 
 pub(super) fn outcome(is_changed: bool) -> i32 {
     if is_changed {
@@ -71,19 +74,25 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> Done<
         // systemd takes a link for its word that the unit starts at boot.
         Item::Link(link) if link.path.contains(".wants/") => {
             let unit = link.path.rsplit('/').next().unwrap_or_default();
-            let unit = host.units.entry(unit.to_owned()).or_default();
+            world.must_be_only_unit(key, unit)?;
+            let unit = world.host(key).units.entry(unit.to_owned()).or_default();
             !std::mem::replace(&mut unit.is_enabled, true)
         }
         Item::Link(link) => host.write(&link.path, leading(link.target)),
         Item::TimerHelper(_) => !std::mem::replace(&mut host.has_timer_helper, true),
         Item::Reload(_) => false,
-        Item::Absent(absent) => host.files.remove(&absent.path).is_some(),
+        Item::Absent(absent) => {
+            // A certificate and its key are one entry here, and the provider removes both.
+            host.files.remove(&absent.path).is_some()
+                || host.certificates.remove(&absent.path).is_some()
+        }
         Item::Owned(owned) => {
             needs(host, &owned.user)?;
             let (stem, end) = owned.path.rsplit_once('.').unwrap_or_default();
-            let Some(fact) = host.certificates.get_mut(&format!("{stem}.crt")) else {
+            let Some(certificate) = host.certificates.get_mut(&format!("{stem}.crt")) else {
                 return Ok(false);
             };
+            let fact = &mut certificate.fact;
             if end == "key" {
                 fact.key_user.clone_from(&owned.user);
                 fact.key_mode = owned.mode;
@@ -120,10 +129,26 @@ impl World {
         if !votes || self.is_excused() || self.gets_other_data() {
             return Ok(());
         }
-        if self.voters() > 1 && !self.can_spare(key) {
+        if self.is_rotating_ca() && !self.serves(key) {
+            // Without quorum, a rotation restarts all members at once. That interrupts nothing.
+            return Ok(());
+        }
+        // Two members cannot rotate their CA without an outage, and the plan warns of it.
+        let accepts_outage = self.voters() == 1 || (self.is_rotating_ca() && self.voters() == 2);
+        if !accepts_outage && !self.can_spare(key) {
             return broken(format!("{what} {key}: the others are no quorum"));
         }
         self.must_be_alone(key, what)
+    }
+
+    /// Checks that the member may be stopped now, and remembers that the provider has stopped it.
+    pub(super) fn disrupt(&mut self, key: &NodeKey, what: &str) -> Done {
+        self.must_spare(key, what)?;
+        let process = self.process(key).map(|process| process.member_id);
+        if process.is_some_and(|id| self.votes(id)) {
+            self.disrupted = Some(key.clone());
+        }
+        Ok(())
     }
 
     /// Nobody else may be away because of what was done a moment ago.
@@ -152,24 +177,16 @@ impl World {
         request: &node::proto::ControlUnitRequest,
     ) -> Done<bool> {
         let (name, verb) = (&request.unit, request.verb());
-        let path = format!("/etc/systemd/system/{name}");
+        let path = names::unit_file(name);
         let is_member = *name == self.unit_name(key);
         if !self.hosts[key].files.contains_key(&path) && verb != Verb::Stop {
             return failed(Kind::NotFound, format!("there is no unit {name}"));
         }
-        if is_member && matches!(verb, Verb::Stop | Verb::Restart) {
-            self.must_spare(
-                key,
-                if verb == Verb::Stop {
-                    "stop"
-                } else {
-                    "restart"
-                },
-            )?;
-            let process = self.process(key).map(|process| process.member_id);
-            if process.is_some_and(|id| self.votes(id)) {
-                self.disrupted = Some(key.clone());
-            }
+        match verb {
+            Verb::Stop if is_member => self.disrupt(key, "stop")?,
+            Verb::Restart if is_member => self.disrupt(key, "restart")?,
+            Verb::Start | Verb::Restart | Verb::Enable => self.must_be_only_unit(key, name)?,
+            _ => {}
         }
         let unit = self.host(key).units.entry(name.clone()).or_default();
         let before = (unit.is_up, unit.is_enabled);
@@ -209,6 +226,18 @@ impl World {
             Ok(())
         } else {
             failed(Kind::NotYet, "etcdserver: no leader")
+        }
+    }
+
+    /// The helper must get through the TLS handshake with its local member.
+    pub(super) fn must_connect(&self, key: &NodeKey, query: Option<&EtcdQuery>) -> Done {
+        let (host, query) = (
+            &self.hosts[key],
+            query.expect("a query for the local member"),
+        );
+        match self.process(key) {
+            Some(process) if host.can_handshake(query, host, process) => Ok(()),
+            _ => failed(Kind::NotYet, "transport error"),
         }
     }
 
@@ -366,7 +395,7 @@ impl World {
             line,
             calls,
             lock,
-            ..Host::bare()
+            ..Host::bare(key)
         };
         if member_id.is_some_and(|id| self.votes(id)) && self.acknowledged > 0 {
             return broken(format!(

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use planner::{
-    etcd_cluster::{Phase, Role, files, names},
-    name::NodeKey,
-    rendered::sha256,
-};
-
+use formats::name::NodeKey;
+use planner::rendered::sha256;
 use semver::Version;
 
 use super::{
+    config::Takeover,
+    names,
+    pki::Tls,
     restore::FORGETS_OTHERS,
     world::{Data, Done, Member, NOWHERE, OtherData, Process, World, broken, quorum},
 };
@@ -70,18 +69,77 @@ impl World {
         )
     }
 
-    /// Options of a running member that are not those that its node should have now.
-    pub(crate) fn runs_otherwise(&self, key: &NodeKey) -> bool {
-        let node = &self.desired.nodes[key];
-        let version = &self.desired.version;
-        let configuration = names::configuration(&self.desired.name, key);
-        let mut wanted = files(&self.desired, key, node, Phase::Existing).into_iter();
-        let wanted = wanted.find(|file| file.path == configuration);
-        self.process(key).is_some_and(|process| {
-            let runs = lasting(process.options.clone());
-            process.version != *version
-                || wanted.is_some_and(|file| runs != lasting(parse(&file.content)))
-        })
+    /// Checks that the member of a node runs as configured.
+    pub(crate) fn check_member(&self, key: &NodeKey) -> Result<(), String> {
+        let (config, host) = (&self.desired, &self.hosts[key]);
+        let process = self
+            .process(key)
+            .ok_or_else(|| format!("{key} does not run"))?;
+        self.check_takeover(key)?;
+        self.check_trust(key, process)?;
+        // An adopted member keeps its options, and two members cannot be restarted for them.
+        if config.takeover == Takeover::Adopt || config.nodes.len() == 2 {
+            return Ok(());
+        }
+        let file = host.files.get(&names::configuration(key));
+        if file.is_none_or(|file| lasting(parse(&file.content)) != lasting(process.options.clone()))
+        {
+            return Err(format!(
+                "{key} runs with other options than its configuration file has"
+            ));
+        }
+        let node = &config.nodes[key];
+        let option = |name: &str| {
+            process
+                .options
+                .get(name)
+                .map_or("", |value| value.trim_matches('"'))
+                .to_owned()
+        };
+        let member = names::member(key);
+        let data = format!("{}/{member}", config.disks.data);
+        let wal = config
+            .disks
+            .wal
+            .as_ref()
+            .map(|wal| format!("{wal}/{member}.wal/wal"));
+        for (what, actual, expected) in [
+            (
+                "version",
+                process.version.to_string(),
+                config.version.to_string(),
+            ),
+            ("user", process.user.clone(), config.user().to_owned()),
+            (
+                "snapshot count",
+                option("snapshot-count"),
+                config.snapshot_count.to_string(),
+            ),
+            (
+                "heartbeat interval",
+                option("heartbeat-interval"),
+                "250".to_owned(),
+            ),
+            (
+                "peer URL",
+                option("listen-peer-urls"),
+                config.peer_url(node),
+            ),
+            (
+                "client URL",
+                option("advertise-client-urls"),
+                config.client_url(node),
+            ),
+            ("data directory", option("data-dir"), data),
+            ("WAL directory", option("wal-dir"), wal.unwrap_or_default()),
+        ] {
+            if actual != expected {
+                return Err(format!(
+                    "{key} runs with the {what} {actual:?}, expected {expected:?}"
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Whether the running member has read what somebody edited.
@@ -121,20 +179,25 @@ impl World {
                     .is_some_and(|member| process.is_held || member.peer_url == process.peer_url());
                 // No other has to find the only one.
                 let is_alone = member.is_some() && self.list.len() == 1;
-                process.delay == 0
-                    && (is_alone || is_found && self.is_named(key, process.peer_url()))
+                process.delay == 0 && (is_alone || is_found && self.is_named(key, process))
             })
         };
-        self.hosts.keys().filter(is_connected).cloned().collect()
+        self.largest_trusting_group(self.hosts.keys().filter(is_connected).cloned().collect())
     }
 
     /// Whether the peer certificate of a member is for the address at which the others find it.
-    fn is_named(&self, key: &NodeKey, url: &str) -> bool {
-        let stem = names::certificate_stem(&self.desired.name, key, Role::Peer.as_str());
-        let certificate = self.hosts[key].certificates.get(&format!("{stem}.crt"));
-        certificate.is_some_and(|fact| {
-            let mut addresses = fact.ip_addresses.iter();
-            addresses.any(|address| url.contains(&format!("//{address}:")))
+    fn is_named(&self, key: &NodeKey, process: &Process) -> bool {
+        let authority = process.peer_url().trim_start_matches("https://");
+        let (host, _) = authority.rsplit_once(':').unwrap_or_default();
+        let certificate = self.hosts[key]
+            .certificates
+            .get(&process.peer_tls.certificate_path);
+        certificate.is_some_and(|certificate| {
+            certificate
+                .fact
+                .ip_addresses
+                .iter()
+                .any(|address| address == host)
         })
     }
 
@@ -172,7 +235,19 @@ impl World {
 
     /// Whether the member answers and sees a quorum.
     pub(crate) fn serves(&self, key: &NodeKey) -> bool {
-        self.has_quorum() && self.connected().contains(key)
+        self.serving().contains(key)
+    }
+
+    fn serving(&self) -> Vec<NodeKey> {
+        let connected = self.connected();
+        let voters = connected
+            .iter()
+            .filter(|key| self.votes(self.member_id(key)));
+        if voters.count() >= quorum(self.voters()) {
+            connected
+        } else {
+            Vec::new()
+        }
     }
 
     /// Lets members start, elect, replicate: what happens while nobody looks.
@@ -186,11 +261,15 @@ impl World {
         self.must_be_one_cluster()?;
         self.agree_on_version();
         let now_ms = self.now_ms;
+        let mut serving = self.serving();
         for key in self.keys() {
-            if let Some(process) = &mut self.unit(&key).process {
-                process.delay = process.delay.saturating_sub(1);
+            if let Some(process) = &mut self.unit(&key).process
+                && process.delay > 0
+            {
+                process.delay -= 1;
+                serving = self.serving();
             }
-            let serves = self.serves(&key);
+            let serves = serving.contains(&key);
             if serves && self.disrupted.as_ref() == Some(&key) {
                 self.disrupted = None;
             }
@@ -201,7 +280,7 @@ impl World {
                 if process.since_ms == 0 {
                     process.since_ms = now_ms;
                 }
-                let name = names::member(&self.desired.name, &key);
+                let name = process.options["name"].trim_matches('"').to_owned();
                 if let Some(member) = self.list.iter_mut().find(|member| member.id == id) {
                     member.name = name;
                 }
@@ -308,7 +387,7 @@ impl World {
         let is_powered = self.hosts[key].is_powered;
         let removed = self.process(key).is_some_and(|process| {
             let is_of_now = self.is_of_now(key);
-            is_of_now && self.has_quorum() && !self.is_listed(process.member_id)
+            is_of_now && !self.is_listed(process.member_id) && self.has_quorum()
         });
         if !is_powered || removed {
             self.unit(key).process = None;
@@ -324,14 +403,13 @@ impl World {
 
     /// One start of a member, as its files on the disk say.
     fn start(&mut self, key: &NodeKey) -> Done {
-        let name = self.desired.name.clone();
         let host = &self.hosts[key];
-        let unit_path = format!("/etc/systemd/system/{}", names::unit(&name, key));
+        let unit_path = names::unit_file(&host.member_unit);
         let Some(unit) = host.files.get(&unit_path) else {
             return Ok(());
         };
         let asserts = unit.content.contains("AssertPathExists=");
-        let joins = host.files.contains_key(&names::joining(&name, key));
+        let joins = host.files.contains_key(&names::joining(key));
         if asserts && host.data.is_none() && !joins {
             // systemd does not try again.
             self.unit(key).is_up = false;
@@ -344,21 +422,29 @@ impl World {
         let command = value("ExecStart=").unwrap_or_default();
         let link = command.split_whitespace().next().unwrap_or_default();
         let program = host.files.get(link).map_or("", |link| &link.content);
-        let version = link.strip_prefix("/opt/bin/etcd-").unwrap_or_default();
+        let version = link.rsplit_once("/etcd-").unwrap_or_default().1;
+        let configuration_path = command
+            .split_once("--config-file=")
+            .unwrap_or_default()
+            .1
+            .to_owned();
         let version = Version::parse(version).expect("a version in the name of the program");
         let user = value("User=");
         let user = user.unwrap_or_default().to_owned();
-        let is_its_own =
-            host.users.contains(&user) && host.data_user == user && self.has_keys(key, &user);
-        let (Some(program), Some(configuration), true, true) = (
+        let can_read_data = host.users.contains(&user) && host.data_user == user;
+        let (Some(program), Some(configuration), true) = (
             host.files.get(program),
-            host.files.get(&names::configuration(&name, key)),
-            self.has_certificates(key, &[Role::Peer, Role::Server]),
-            is_its_own,
+            host.files.get(&configuration_path),
+            can_read_data,
         ) else {
             return Ok(());
         };
         let options = parse(&configuration.content);
+        let [Some(peer_tls), Some(client_tls)] =
+            ["peer", "client"].map(|side| host.load_tls(&options, side, &user))
+        else {
+            return Ok(());
+        };
         let place = data_place(&options);
         if host.data.is_some() && host.data_place != place {
             return broken(format!(
@@ -393,6 +479,9 @@ impl World {
             delay,
             member_id,
             options,
+            configuration_path,
+            peer_tls,
+            client_tls,
             program,
             version,
             user,
@@ -453,43 +542,30 @@ impl World {
         Ok(Some(id))
     }
 
-    /// Whether a user can read the keys of a member.
-    fn has_keys(&self, key: &NodeKey, user: &str) -> bool {
-        let stem = |role: Role| names::certificate_stem(&self.desired.name, key, role.as_str());
-        [Role::Peer, Role::Server].into_iter().all(|role| {
-            let certificates = &self.hosts[key].certificates;
-            let fact = certificates.get(&format!("{}.crt", stem(role)));
-            fact.is_some_and(|fact| fact.key_user == user)
-        })
-    }
-
     /// A member whose data or keys were given to somebody else while it runs: it ends at once.
     pub(crate) fn robbed(&self) -> Option<&NodeKey> {
         self.hosts.keys().find(|key| {
             let robbed = |process: &Process| {
-                self.hosts[*key].data_user != process.user || !self.has_keys(key, &process.user)
+                let host = &self.hosts[*key];
+                let has_key = |tls: &Tls| {
+                    let certificate = host.certificates.get(&tls.certificate_path);
+                    certificate.is_some_and(|certificate| certificate.fact.key_user == process.user)
+                };
+                host.data_user != process.user
+                    || !has_key(&process.peer_tls)
+                    || !has_key(&process.client_tls)
             };
             self.process(key).is_some_and(robbed)
         })
     }
 
-    pub(crate) fn has_certificates(&self, key: &NodeKey, roles: &[Role]) -> bool {
-        let host = &self.hosts[key];
-        let has = |role: &Role| {
-            let stem = names::certificate_stem(&self.desired.name, key, role.as_str());
-            let fact = host.certificates.get(&format!("{stem}.crt"));
-            fact.is_some_and(|fact| fact.present && fact.key_matches && fact.error.is_empty())
-        };
-        roles.iter().all(has) && host.files.contains_key(&self.desired.issuer.root_path())
-    }
-
     /// A leader whose log is as new as those of a quorum; what it does not have is lost.
     fn elect(&mut self) -> Done {
-        if !self.has_quorum() {
+        let voting = self.voting();
+        if voting.len() < quorum(self.voters()) {
             self.leader = None;
             return Ok(());
         }
-        let voting = self.voting();
         let current = self.leader;
         if voting
             .iter()

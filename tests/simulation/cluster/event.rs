@@ -12,6 +12,7 @@ use super::fault::Fault;
 
 /// The cluster that a run starts with.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Setup {
     pub(crate) members: usize,
     pub(crate) version: String,
@@ -22,6 +23,8 @@ pub(crate) struct Setup {
     pub(crate) clock_skew: bool,
     /// etcd takes a second to answer a query.
     pub(crate) slow_etcd: bool,
+    /// Another tool has created the cluster, and the configuration takes it over.
+    pub(crate) unmanaged: bool,
 }
 
 impl Setup {
@@ -33,6 +36,18 @@ impl Setup {
             from_backup: random.once_in(6),
             clock_skew: seed % 4 == 3,
             slow_etcd: seed % 32 == 31,
+            unmanaged: false,
+        }
+    }
+
+    /// The same for a cluster that can be taken over.
+    pub(crate) fn generate_unmanaged(seed: u64, random: &mut Random) -> Self {
+        let setup = Self::generate(seed, random);
+        Self {
+            members: if setup.members == 2 { 3 } else { setup.members },
+            from_backup: false,
+            unmanaged: true,
+            ..setup
         }
     }
 }
@@ -51,6 +66,8 @@ pub(crate) enum Action {
     /// Heals and applies unless the cluster is in the state already. The apply must succeed.
     Create,
     /// Heals and applies. The cluster must then be healthy, and the plan empty.
+    Repair,
+    /// The same, and then checks that an unreachable host causes no drift. This is the last event.
     Verify,
 }
 
@@ -79,6 +96,7 @@ impl fmt::Display for Scenario {
             (" from-backup", setup.from_backup),
             (" clock-skew", setup.clock_skew),
             (" slow-etcd", setup.slow_etcd),
+            (" unmanaged", setup.unmanaged),
         ];
         for (flag, _) in flags.iter().filter(|(_, is_set)| *is_set) {
             out.write_str(flag)?;
@@ -96,10 +114,11 @@ impl fmt::Display for Scenario {
                 Action::Wait(seconds) => write!(out, "wait {seconds}")?,
                 Action::StartApply(None) => out.write_str("start-apply")?,
                 Action::StartApply(Some(seconds)) => {
-                    write!(out, "start-apply kill-after {seconds}")?
+                    write!(out, "start-apply kill-after {seconds}")?;
                 }
                 Action::AwaitApply => out.write_str("await-apply")?,
                 Action::Create => out.write_str("create")?,
+                Action::Repair => out.write_str("repair")?,
                 Action::Verify => out.write_str("verify")?,
             }
             if let Some(state) = event.random_state {
@@ -134,8 +153,8 @@ fn parse_setup(line: &str) -> Option<Setup> {
     let ["cluster", members, version, seed, flags @ ..] = &words[..] else {
         return None;
     };
-    let known = ["from-backup", "clock-skew", "slow-etcd"];
-    let [from_backup, clock_skew, slow_etcd] = known.map(|flag| flags.contains(&flag));
+    let known = ["from-backup", "clock-skew", "slow-etcd", "unmanaged"];
+    let [from_backup, clock_skew, slow_etcd, unmanaged] = known.map(|flag| flags.contains(&flag));
     flags
         .iter()
         .all(|flag| known.contains(flag))
@@ -146,6 +165,7 @@ fn parse_setup(line: &str) -> Option<Setup> {
             from_backup,
             clock_skew,
             slow_etcd,
+            unmanaged,
         })
 }
 
@@ -162,6 +182,7 @@ fn parse_event(line: &str) -> Option<Event> {
         ["start-apply", "kill-after", seconds] => Action::StartApply(Some(seconds.parse().ok()?)),
         ["await-apply"] => Action::AwaitApply,
         ["create"] => Action::Create,
+        ["repair"] => Action::Repair,
         ["verify"] => Action::Verify,
         [fault, key, choices @ ..] => Action::Inject(
             Fault::named(fault)?,

@@ -2,15 +2,12 @@
 
 use std::fmt::Display;
 
-use planner::{
-    etcd_cluster::{Role, names},
-    name::NodeKey,
-};
-
+use formats::{name::NodeKey, role::Role};
 use tokio::sync::watch;
 
 use super::{
     event::{Action, Event},
+    names,
     world::{Host, Kind, NOWHERE, Process, World, quorum},
 };
 
@@ -68,6 +65,13 @@ faults! {
     ChangeDisks = "change-disks",
     ChangeOptions = "change-options",
     ChangeSnapshotCount = "change-snapshot-count",
+    RotateCa = "rotate-ca",
+    MoveCa = "move-ca",
+    Converge = "converge",
+    EndTakeover = "end-takeover",
+    RetireJob = "retire-job",
+    RenewUnmanagedCertificates = "renew-unmanaged-certificates",
+    RemoveKeptCertificate = "remove-kept-certificate",
 }
 
 /// Faults that an apply can repair at any time, also while it creates the cluster.
@@ -108,6 +112,13 @@ pub(super) const CHANGES: &[Fault] = &[
     Fault::ChangeOptions,
 ];
 
+/// What can happen only while `take_over` is set.
+pub(super) const TAKEOVER: &[Fault] = &[
+    Fault::RetireJob,
+    Fault::RenewUnmanagedCertificates,
+    Fault::RemoveKeptCertificate,
+];
+
 impl World {
     /// Voters that may still be lost for good without the loss of the cluster.
     pub(super) fn spare(&self) -> usize {
@@ -128,7 +139,7 @@ impl World {
 
     /// Whether a restart would leave the member alone with its file, or it is alone by now.
     fn is_isolated(&self, key: &NodeKey) -> bool {
-        let path = names::configuration(&self.desired.name, key);
+        let path = names::configuration(key);
         let file = self.hosts[key].files.get(&path);
         let says = file.is_some_and(|file| file.content.contains(NOWHERE));
         let process = self.process(key);
@@ -182,8 +193,9 @@ impl World {
                 "a client writes"
             }
             Fault::BlockCa => {
-                self.ca.is_reachable = false;
-                self.ca.line.send_replace(false);
+                for ca in self.cas.values_mut() {
+                    ca.disconnect();
+                }
                 "the CA is away"
             }
             Fault::EditHeartbeat => self.edit_options(key, false),
@@ -201,6 +213,13 @@ impl World {
             Fault::ChangeDisks => self.other_disks(),
             Fault::ChangeOptions => self.retune(),
             Fault::ChangeSnapshotCount => self.change_snapshot_count(),
+            Fault::RotateCa => self.rotate_ca(),
+            Fault::MoveCa => self.move_ca(),
+            Fault::Converge => self.converge(),
+            Fault::EndTakeover => self.end_takeover(),
+            Fault::RetireJob => self.retire_job(key),
+            Fault::RenewUnmanagedCertificates => self.renew_unmanaged_certificates(key),
+            Fault::RemoveKeptCertificate => self.remove_kept_certificate(key),
         };
         self.host(key).rewire();
         for host in self.hosts.values_mut() {
@@ -234,15 +253,17 @@ impl World {
         }
         // The count is given, because drawing it would shift the sequence of every seed.
         let count = self.replayed_choices.pop_front().expect("a snapshot count");
-        self.choices.push(count.clone());
-        self.desired.options.set("snapshot-count", count);
+        self.desired.snapshot_count = count.parse().expect("a snapshot count");
+        self.choices.push(count);
         "snapshot_count is changed"
     }
 
     /// Everything can be reached again, as far as it exists.
     pub(crate) fn heal(&mut self) {
-        self.ca.is_reachable = true;
-        self.ca.line = watch::Sender::new(true);
+        for ca in self.cas.values_mut().filter(|ca| !ca.is_lost) {
+            ca.is_reachable = true;
+            ca.line = watch::Sender::new(true);
+        }
         for key in self.keys() {
             let host = self.host(&key);
             host.is_reachable = true;
@@ -250,6 +271,11 @@ impl World {
             if !host.is_powered {
                 host.is_powered = true;
                 self.boot(&key);
+            }
+            if self.is_unmanaged(&key) {
+                // The provider does not repair the previous tool's unit, so its operator does.
+                let unit = self.unit(&key);
+                (unit.is_up, unit.is_enabled) = (true, true);
             }
             self.host(&key).rewire();
         }
@@ -263,7 +289,7 @@ impl World {
         }
         let files = self.hosts[key].files.clone();
         let units = &mut self.host(key).units;
-        units.retain(|name, _| files.contains_key(&format!("/etc/systemd/system/{name}")));
+        units.retain(|name, _| files.contains_key(&names::unit_file(name)));
     }
 
     fn stop_unit(&mut self, key: &NodeKey) -> &'static str {
@@ -308,12 +334,18 @@ impl World {
     /// it runs with then could not be told by anybody.
     fn some_file(&mut self, key: &NodeKey) -> Option<String> {
         let spared = [
-            Some(names::joining(&self.desired.name, key)),
+            Some(names::joining(key)),
+            self.has_last_old_root(key),
             self.has_read_an_edit(key)
-                .then(|| names::configuration(&self.desired.name, key)),
+                .then(|| names::configuration(key)),
         ];
         let is_spared = |path: &&String| spared.iter().flatten().any(|spared| spared == *path);
-        let files = self.hosts[key].files.iter();
+        let host = &self.hosts[key];
+        // The provider repairs only the files in its ledger.
+        let files = host
+            .files
+            .iter()
+            .filter(|(path, _)| host.recorded.contains_key(*path));
         let files = files.filter(|(path, file)| file.kind == Kind::File && !is_spared(path));
         let files: Vec<String> = files.map(|(path, _)| path.clone()).collect();
         (!files.is_empty()).then(|| self.choose(&files))
@@ -343,10 +375,11 @@ impl World {
 
     fn spoil_certificate(&mut self, key: &NodeKey) -> &'static str {
         let role = self.choose(&Role::ALL);
-        let stem = names::certificate_stem(&self.desired.name, key, role.as_str());
+        let path = names::certificate(key, role);
         let kind = self.choose(&["missing", "wrong-key", "not-pem", "readable-key", "overdue"]);
         let now_ms = self.now_ms;
-        if let Some(fact) = self.host(key).certificates.get_mut(&format!("{stem}.crt")) {
+        if let Some(certificate) = self.host(key).certificates.get_mut(&path) {
+            let fact = &mut certificate.fact;
             match kind {
                 "missing" => fact.present = false,
                 "wrong-key" => fact.key_matches = false,
@@ -380,7 +413,7 @@ impl World {
         }
         self.now_ms += 1000;
         let now_ms = self.now_ms;
-        let path = names::configuration(&self.desired.name, key);
+        let path = names::configuration(key);
         if self.has_read_an_edit(key) {
             return "an edit was read already";
         }
@@ -430,7 +463,10 @@ impl World {
             .is_none_or(|data| !self.votes(data.member_id));
         // The last host that knows the cluster is the cluster.
         let owners = self.hosts.values().filter(|host| host.owner.is_some());
-        if (!is_spare && self.spare() == 0) || owners.count() < 2 {
+        if (!is_spare && self.spare() == 0)
+            || owners.count() < 2
+            || self.has_last_old_root(key).is_some()
+        {
             return "nobody can be spared";
         }
         self.clear(key);
@@ -442,7 +478,7 @@ impl World {
         let host = self.host(key);
         host.line.send_replace(false);
         let calls = host.calls;
-        *host = Host::bare();
+        *host = Host::bare(key);
         host.calls = calls;
     }
 
@@ -458,11 +494,11 @@ impl World {
 
     fn forget_user(&mut self, key: &NodeKey) -> &'static str {
         // Two users are one too many for this model.
-        let moves = |process: &Process| process.user != self.desired.user;
+        let moves = |process: &Process| process.user != self.desired.user();
         if self.process(key).is_some_and(moves) {
             return "the user is on its way";
         }
-        let user = self.desired.user.clone();
+        let user = self.desired.user().to_owned();
         self.host(key).users.remove(&user);
         "the user is gone"
     }
@@ -485,15 +521,11 @@ impl World {
         // Two members can never be restarted.
         if self.desired.nodes.len() != 2 {
             let count = self.choose(&[10_000_u32, 10_001, 10_002]);
-            self.desired
-                .options
-                .set("snapshot-count", count.to_string());
-            let user = &self.desired.user;
+            self.desired.snapshot_count = count;
+            let user = self.desired.user();
             let has_user = self.hosts.values().all(|host| host.users.contains(user));
             if has_user && self.choose(&["user", "same-user"]) == "user" {
-                let users = ["etcd".to_owned(), names::user(&self.desired.name)];
-                self.desired.user = self.choose(&users);
-                self.chooses_user = true;
+                self.desired.user = Some(self.choose(&["etcd", names::USER]).to_owned());
             }
         }
         "another config"

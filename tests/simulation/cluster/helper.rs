@@ -2,17 +2,20 @@
 
 use std::time::Duration;
 
+use formats::name::NodeKey;
 use node::proto::{
     self as wire, Outcome, control_unit_request::Verb, failure::Kind, maintain_request::Work,
     node_server::Node,
 };
-use planner::{etcd_cluster::names, name::NodeKey, rendered::sha256};
+use planner::rendered::sha256;
 use prost::Message;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{
     effects::{ensure_item, leading, outcome, owner},
+    names,
+    pki::{Authority, Ca, Certificate},
     world::{self, Done, File, Lock, Shared, Stop, World, broken, failed, held},
 };
 
@@ -22,7 +25,7 @@ type Answer<T> = Result<Response<T>, Status>;
 #[derive(Clone, Debug)]
 pub(crate) enum Place {
     Member(NodeKey),
-    Ca,
+    Ca(Authority),
 }
 
 /// One connection's view of a host.
@@ -57,7 +60,7 @@ impl World {
         let seed = self.scenario.setup.latency_seed;
         let (calls, name) = match place {
             Place::Member(key) => (&mut self.host(key).calls, key.to_string()),
-            Place::Ca => (&mut self.ca.calls, "ca".to_owned()),
+            Place::Ca(authority) => (&mut self.ca(*authority).calls, "ca".to_owned()),
         };
         *calls += 1;
         let drawn = sha256(format!("{seed} {name} {calls}").as_bytes());
@@ -68,7 +71,7 @@ impl World {
     fn answers(&self, place: &Place) -> Done {
         let answers = match place {
             Place::Member(key) => self.hosts[key].answers(),
-            Place::Ca => self.ca.is_reachable,
+            Place::Ca(authority) => self.cas[authority].is_reachable,
         };
         if answers { Ok(()) } else { Err(Stop::Gone) }
     }
@@ -120,9 +123,29 @@ impl Helper {
         work: impl FnOnce(&mut World, &NodeKey) -> Done<T> + Send + 'static,
     ) -> Answer<T> {
         let Place::Member(key) = self.place.clone() else {
-            return Err(Status::unimplemented("there is no member here"));
+            return self.unexpected("a member's call on the host of a CA");
         };
         self.perform(move |world| work(world, &key)).await
+    }
+
+    /// The same on the host of a CA.
+    async fn on_ca<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Ca, Authority) -> Done<T> + Send + 'static,
+    ) -> Answer<T> {
+        let Place::Ca(authority) = self.place else {
+            return self.unexpected("a CA's call on the host of a member");
+        };
+        self.perform(move |world| work(world.ca(authority), authority))
+            .await
+    }
+
+    /// Fails the run: creating or updating a cluster has no reason to make this call.
+    fn unexpected<T>(&self, call: &str) -> Answer<T> {
+        Err(status(
+            &self.world,
+            Stop::Broken(format!("unexpected call: {call}")),
+        ))
     }
 }
 
@@ -140,7 +163,7 @@ impl Node for Helper {
                     let answer = world.observe(&key, &request);
                     world.with_own_clock(&key, answer)
                 }
-                Place::Ca => world.observe_ca(&request),
+                Place::Ca(authority) => world.observe_ca(authority, &request),
             })
         })
         .await
@@ -333,8 +356,7 @@ impl Node for Helper {
         let request = request.into_inner();
         self.on_member(move |world, key| {
             let now_ms = world.now_ms;
-            let host = world.host(key);
-            owner(host, &request.id)?;
+            owner(world.host(key), &request.id)?;
             let lines: Vec<Vec<String>> = request
                 .chain_pem
                 .lines()
@@ -353,6 +375,7 @@ impl Node for Helper {
                 ip_addresses: names(2),
                 not_before_ms: now_ms,
                 not_after_ms: now_ms + life_s * 1000,
+                fingerprint: world.next_fingerprint(),
                 key_present: true,
                 key_matches: true,
                 key_mode: 0o400,
@@ -361,8 +384,8 @@ impl Node for Helper {
                 user: request.user,
                 ..wire::CertificateFact::default()
             };
-            host.certificates.insert(request.path, fact);
-            world.must_be_whole()?;
+            let issuer = Authority::named(&lines[4][0]).expect("the name of a CA");
+            world.install_certificate(key, Certificate { issuer, fact })?;
             Ok(wire::InstallCertificateResponse {
                 outcome: Outcome::Updated.into(),
                 certificate: None,
@@ -373,41 +396,44 @@ impl Node for Helper {
 
     async fn sign(&self, request: Request<wire::SignRequest>) -> Answer<wire::SignResponse> {
         let request = request.into_inner();
-        self.perform(move |world| {
-            let consumer = request.consumer.unwrap_or_default();
-            let known = world
-                .ca
-                .consumers
-                .entry(consumer.name)
-                .or_insert_with(|| consumer.id.clone());
-            if *known != consumer.id {
-                return failed(Kind::NamesRefused, "another cluster has that name");
-            }
+        self.on_ca(move |ca, authority| {
+            ca.register(request.consumer.unwrap_or_default())?;
             Ok(wire::SignResponse {
-                chain_pem: format!("{}\n{}", request.csr_pem, request.lifetime_seconds),
-                root_pem: world::ROOT.to_owned(),
+                chain_pem: format!(
+                    "{}\n{}\n{}",
+                    request.csr_pem,
+                    request.lifetime_seconds,
+                    authority.name()
+                ),
+                root_pem: authority.root_pem(),
             })
         })
         .await
     }
 
     async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
-        Err(Status::unimplemented("the CA has one host"))
+        self.unexpected("OfferKey")
     }
 
     async fn seal_ca(&self, _: Request<wire::SealCaRequest>) -> Answer<wire::SealCaResponse> {
-        Err(Status::unimplemented("the CA has one host"))
+        self.unexpected("SealCa")
     }
 
     async fn place_ca(&self, _: Request<wire::PlaceCaRequest>) -> Answer<wire::PlaceCaResponse> {
-        Err(Status::unimplemented("the CA has one host"))
+        self.unexpected("PlaceCa")
     }
 
     async fn enter_consumer(
         &self,
-        _: Request<wire::EnterConsumerRequest>,
+        request: Request<wire::EnterConsumerRequest>,
     ) -> Answer<wire::EnterConsumerResponse> {
-        Err(Status::unimplemented("the CA has one host"))
+        let consumer = request.into_inner().consumer.unwrap_or_default();
+        self.on_ca(move |ca, _| {
+            Ok(wire::EnterConsumerResponse {
+                outcome: outcome(ca.register(consumer)?),
+            })
+        })
+        .await
     }
 
     async fn forget_consumer(
@@ -415,8 +441,8 @@ impl Node for Helper {
         request: Request<wire::ForgetConsumerRequest>,
     ) -> Answer<wire::ForgetConsumerResponse> {
         let consumer = request.into_inner().consumer.unwrap_or_default();
-        self.perform(move |world| {
-            let consumers = &mut world.ca.consumers;
+        self.on_ca(move |ca, _| {
+            let consumers = &mut ca.consumers;
             let is_it = consumers.get(&consumer.name) == Some(&consumer.id);
             if is_it {
                 consumers.remove(&consumer.name);
@@ -466,8 +492,12 @@ impl Node for Helper {
         &self,
         request: Request<wire::AddLearnerRequest>,
     ) -> Answer<wire::AddLearnerResponse> {
-        let urls = request.into_inner().peer_urls;
+        let wire::AddLearnerRequest {
+            peer_urls: urls,
+            etcd,
+        } = request.into_inner();
         self.on_member(move |world, via| {
+            world.must_connect(via, etcd.as_ref())?;
             Ok(wire::AddLearnerResponse {
                 member_id: world.add_learner(via, &urls[0])?,
                 members: Vec::new(),
@@ -480,14 +510,17 @@ impl Node for Helper {
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let id = request.into_inner().member_id;
+        let wire::MemberRequest {
+            member_id: id,
+            etcd,
+            ..
+        } = request.into_inner();
         self.on_member(move |world, via| {
+            world.must_connect(via, etcd.as_ref())?;
             let joining = world.keys().into_iter().find(|key| {
                 let data = world.hosts[key].data;
                 data.is_some_and(|data| data.member_id == id)
-                    && world.hosts[key]
-                        .files
-                        .contains_key(&names::joining(&world.desired.name, key))
+                    && world.hosts[key].files.contains_key(&names::joining(key))
             });
             if let Some(key) = joining {
                 return broken(format!("{key} votes, and could start without its data"));
@@ -503,8 +536,13 @@ impl Node for Helper {
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let id = request.into_inner().member_id;
+        let wire::MemberRequest {
+            member_id: id,
+            etcd,
+            ..
+        } = request.into_inner();
         self.on_member(move |world, via| {
+            world.must_connect(via, etcd.as_ref())?;
             let kept = world.quorum_of_keepers();
             let is_changed = world.remove_member(via, id)?;
             if kept && !world.quorum_of_keepers() && !world.is_excused() {
@@ -521,8 +559,13 @@ impl Node for Helper {
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let id = request.into_inner().member_id;
+        let wire::MemberRequest {
+            member_id: id,
+            etcd,
+            ..
+        } = request.into_inner();
         self.on_member(move |world, from| {
+            world.must_connect(from, etcd.as_ref())?;
             Ok(wire::MemberResponse {
                 outcome: outcome(world.move_leader(from, id)?),
             })
@@ -536,6 +579,7 @@ impl Node for Helper {
     ) -> Answer<wire::MemberResponse> {
         let request = request.into_inner();
         self.on_member(move |world, via| {
+            world.must_connect(via, request.etcd.as_ref())?;
             let is_changed = world.update_member(via, request.member_id, &request.peer_urls[0])?;
             Ok(wire::MemberResponse {
                 outcome: outcome(is_changed),
@@ -566,7 +610,7 @@ impl Node for Helper {
     }
 
     async fn compact(&self, _: Request<wire::CompactRequest>) -> Answer<wire::CompactResponse> {
-        Err(Status::unimplemented("the model has no key history"))
+        self.unexpected("Compact")
     }
 
     async fn find_v2_content(
@@ -590,29 +634,59 @@ impl Node for Helper {
         .await
     }
 
-    async fn take_over(&self, _: Request<wire::TakeOverRequest>) -> Answer<wire::TakeOverResponse> {
-        Err(Status::unimplemented("no other tool runs members"))
+    async fn take_over(
+        &self,
+        request: Request<wire::TakeOverRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        let request = request.into_inner();
+        let (stops, unit, prepared) = (request.stops, request.unit.clone(), request.clone());
+        let is_changed = self
+            .on_member(move |world, key| world.prepare_takeover(key, &prepared))
+            .await?
+            .into_inner();
+        if stops {
+            // The host may lose power between any two of these.
+            let stopped = unit.clone();
+            self.on_member(move |world, key| world.stop_unmanaged_unit(key, &stopped))
+                .await?;
+            self.on_member(move |world, key| {
+                world.retire_unmanaged_unit(key, &unit);
+                Ok(())
+            })
+            .await?;
+            self.on_member(move |world, key| world.move_unmanaged_data(key, &request))
+                .await?;
+        }
+        Ok(Response::new(wire::TakeOverResponse {
+            outcome: outcome(is_changed || stops),
+        }))
     }
 
     async fn retire_job(
         &self,
-        _: Request<wire::RetireJobRequest>,
+        request: Request<wire::RetireJobRequest>,
     ) -> Answer<wire::TakeOverResponse> {
-        Err(Status::unimplemented("no other tool runs jobs"))
+        let job = request.into_inner().job;
+        self.on_member(move |world, key| {
+            Ok(wire::TakeOverResponse {
+                outcome: outcome(world.host(key).jobs.remove(&job)),
+            })
+        })
+        .await
     }
 
     async fn renew_certificate(
         &self,
         _: Request<wire::RenewCertificateRequest>,
     ) -> Answer<wire::RenewCertificateResponse> {
-        Err(Status::unimplemented("timers renew"))
+        self.unexpected("RenewCertificate")
     }
 
     async fn initialise_ca(
         &self,
         _: Request<wire::InitialiseCaRequest>,
     ) -> Answer<wire::InitialiseCaResponse> {
-        Err(Status::unimplemented("the CA is there"))
+        self.unexpected("InitialiseCa")
     }
 
     type ReadSnapshotStream = tokio_stream::Empty<Result<wire::ReadSnapshotResponse, Status>>;
@@ -621,11 +695,11 @@ impl Node for Helper {
         &self,
         _: Request<wire::ReadSnapshotRequest>,
     ) -> Answer<Self::ReadSnapshotStream> {
-        Err(Status::unimplemented("nobody takes backups"))
+        self.unexpected("ReadSnapshot")
     }
 
     async fn back_up(&self, _: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
-        Err(Status::unimplemented("nobody takes backups"))
+        self.unexpected("BackUp")
     }
 
     async fn keep_snapshot(
@@ -695,7 +769,7 @@ impl Node for Helper {
         &self,
         _: Request<wire::ProbeEngineRequest>,
     ) -> Answer<wire::ProbeEngineResponse> {
-        Err(Status::unimplemented("there are no containers"))
+        self.unexpected("ProbeEngine")
     }
 
     type BuildImageStream = tokio_stream::Empty<Result<wire::BuildImageEvent, Status>>;
@@ -704,6 +778,6 @@ impl Node for Helper {
         &self,
         _: Request<wire::BuildImageRequest>,
     ) -> Answer<Self::BuildImageStream> {
-        Err(Status::unimplemented("there are no containers"))
+        self.unexpected("BuildImage")
     }
 }

@@ -2,12 +2,14 @@
 
 use std::{pin::pin, time::Duration};
 
+use formats::name::NodeKey;
 use tokio::time::sleep;
 
 use super::{
+    config::Takeover,
     core::{Core, Ended},
     event::Action,
-    fault::{CHANGES, Fault, MAJOR, MINOR},
+    fault::{CHANGES, Fault, MAJOR, MINOR, TAKEOVER},
     world::{World, held},
 };
 
@@ -19,13 +21,103 @@ const NEEDS_FORMER: &str = "give nodes as they were and apply first";
 
 /// One life of a cluster; an error is a rule that was broken.
 pub(crate) async fn live(core: &mut Core) -> Result<(), String> {
-    create(core).await?;
+    create(core, MINOR).await?;
     let faults = [MINOR, MAJOR, CHANGES].concat();
     for _ in 0..=draw(core, 4) {
         round(core, &faults).await?;
     }
     record(core, Action::Verify);
     end(core).await
+}
+
+/// A cluster moves to another CA while faults occur. The old CA is alive or lost.
+pub(crate) async fn rotate_ca(core: &mut Core) -> Result<(), String> {
+    create(core, &[Fault::ClientWrite]).await?;
+    let faults = [MINOR, MAJOR, &[Fault::MoveCa]].concat();
+    if draw(core, 4) == 0 {
+        round(core, &[&faults[..], CHANGES].concat()).await?;
+        record(core, Action::Repair);
+        repair(core).await?;
+    }
+    change(core, Fault::RotateCa, &[]);
+    for _ in 0..=draw(core, 2) {
+        round(core, &faults).await?;
+    }
+    if draw(core, 6) == 0 {
+        record(core, Action::Repair);
+        repair(core).await?;
+        let next = with(core, |world| {
+            world.random.pick(&[Fault::RotateCa, Fault::MoveCa])
+        });
+        change(core, next, &[]);
+        round(core, &faults).await?;
+    }
+    record(core, Action::Verify);
+    end(core).await
+}
+
+/// An unmanaged cluster is adopted, converged and moved to the issuer's certificates, while faults occur. Some runs converge at
+/// once, and some end at an earlier stage.
+pub(crate) async fn take_over(core: &mut Core) -> Result<(), String> {
+    let faults = [MINOR, TAKEOVER].concat();
+    let converges_at_once = draw(core, 3) == 0;
+    if converges_at_once {
+        change(core, Fault::Converge, &[]);
+    }
+    create(core, &faults).await?;
+    round(core, &faults).await?;
+    if !converges_at_once && draw(core, 8) != 0 {
+        change(core, Fault::Converge, &[]);
+        for _ in 0..=draw(core, 2) {
+            round(core, &faults).await?;
+        }
+    }
+    let converges = with(core, |world| world.desired.takeover == Takeover::Converge);
+    if converges && draw(core, 4) != 0 {
+        record(core, Action::Repair);
+        repair(core).await?;
+        // A reinstalled host cannot get the previous tool's certificates back.
+        let mut faults = [MINOR, MAJOR, TAKEOVER].concat();
+        faults.retain(|fault| *fault != Fault::WipeHost);
+        if draw(core, 3) == 0 {
+            round(core, &faults).await?;
+            record(core, Action::Repair);
+            repair(core).await?;
+        }
+        change(core, Fault::EndTakeover, &[]);
+        round(core, &faults).await?;
+    }
+    record(core, Action::Verify);
+    end(core).await
+}
+
+/// A CA rotation without faults, in which each apply is killed later than the one before.
+pub(crate) async fn interrupt_rotation(core: &mut Core) -> Result<(), String> {
+    record(core, Action::Create);
+    ensure_created(core).await?;
+    change(core, Fault::RotateCa, &[]);
+    apply_cut_off(core).await?;
+    record(core, Action::Verify);
+    end(core).await
+}
+
+/// The same for the three stages of a takeover.
+pub(crate) async fn interrupt_takeover(core: &mut Core) -> Result<(), String> {
+    apply_cut_off(core).await?;
+    for stage in [Fault::Converge, Fault::EndTakeover] {
+        change(core, stage, &[]);
+        apply_cut_off(core).await?;
+    }
+    record(core, Action::Verify);
+    end(core).await
+}
+
+/// Injects a change that concerns no particular host.
+fn change(core: &Core, change: Fault, choices: &[String]) {
+    with(core, |world| {
+        let key = world.keys().remove(0);
+        world.inject(change, &key, choices);
+    });
 }
 
 /// Up to three faults, then an apply during which more occur.
@@ -35,6 +127,14 @@ async fn round(core: &mut Core, faults: &[Fault]) -> Result<(), String> {
         if is_healed {
             record(core, Action::Heal);
             with(core, World::heal);
+            let is_down =
+                |world: &World, key: &NodeKey| world.is_unmanaged(key) && !world.serves(key);
+            if with(core, |world| {
+                world.keys().iter().any(|key| is_down(world, key))
+            }) {
+                // A takeover needs the members to be running again.
+                sleep(Duration::from_secs(30)).await;
+            }
         }
         with(core, |world| world.inject_random(faults));
         let seconds = draw(core, 3) as u64;
@@ -115,7 +215,9 @@ async fn apply_cut_off(core: &mut Core) -> Result<(), String> {
     let mut life = 0;
     loop {
         life += 1 + draw(core, 2 + life / 2);
+        record(core, Action::StartApply(Some(life as u64)));
         let ended = core.apply(Some(Duration::from_secs(life as u64))).await;
+        record(core, Action::AwaitApply);
         with(core, |world| {
             world.disrupted = None;
             world.note(format!("after {life} s: {ended:?}"));
@@ -183,21 +285,22 @@ pub(super) fn after_apply(core: &Core, result: &Result<(), Ended>) -> Result<(),
 }
 
 /// A creation, killed and repeated until it succeeds.
-async fn create(core: &mut Core) -> Result<(), String> {
+async fn create(core: &mut Core, faults: &[Fault]) -> Result<(), String> {
     for attempt in 0..draw(core, 4) {
         for _ in 0..draw(core, 3) {
-            with(core, |world| world.inject_random(MINOR));
+            with(core, |world| world.inject_random(faults));
         }
         let kill_after = draw(core, 120) as u64;
-        troubled(core, MINOR, Some(kill_after)).await?;
+        troubled(core, faults, Some(kill_after)).await?;
         if !core.state.is_null() {
             break;
         }
         if draw(core, 3) == 0 {
-            with(core, |world| {
-                let (key, count) = (world.keys().remove(0), (20_000 + attempt).to_string());
-                world.inject(Fault::ChangeSnapshotCount, &key, &[count]);
-            });
+            change(
+                core,
+                Fault::ChangeSnapshotCount,
+                &[(20_000 + attempt).to_string()],
+            );
         }
     }
     record(core, Action::Create);
@@ -216,6 +319,14 @@ pub(super) async fn ensure_created(core: &mut Core) -> Result<(), String> {
 
 /// When all hosts are there again and nothing more goes wrong, one apply mends everything.
 pub(super) async fn end(core: &mut Core) -> Result<(), String> {
+    if repair(core).await? {
+        alone(core).await?;
+    }
+    is_whole(core)
+}
+
+/// Heals all hosts, applies, and checks the result. Returns false if the provider rightly refuses to restart one of two members.
+pub(super) async fn repair(core: &mut Core) -> Result<bool, String> {
     with(core, |world| {
         world.heal();
         world.note("the end");
@@ -233,7 +344,7 @@ pub(super) async fn end(core: &mut Core) -> Result<(), String> {
     }
     is_whole(core)?;
     match ended {
-        Err(why) if is_pair(&why) => return Ok(()),
+        Err(why) if is_pair(&why) => return Ok(false),
         Err(why) => return Err(format!("the last apply fails: {why:?}")),
         Ok(()) => {}
     }
@@ -248,22 +359,19 @@ pub(super) async fn end(core: &mut Core) -> Result<(), String> {
             "at the end: {status:?}, {drift:?}, and to be done: {changes}"
         ));
     }
-    let otherwise = with(core, |world| {
-        let mut keys = world.desired.nodes.keys();
-        let otherwise = keys.find(|key| members != 2 && world.runs_otherwise(key));
-        otherwise.cloned()
-    });
-    if let Some(key) = otherwise {
-        return Err(format!(
-            "at the end: {key} runs with other options than it should"
-        ));
-    }
+    with(core, |world| {
+        world
+            .desired
+            .nodes
+            .keys()
+            .try_for_each(|key| world.check_member(key))
+    })
+    .map_err(|why| format!("at the end: {why}"))?;
     let listed = with(core, |world| world.list.len());
     if listed != members {
         return Err(format!("at the end: {listed} members are listed"));
     }
-    alone(core).await?;
-    is_whole(core)
+    Ok(true)
 }
 
 async fn apply(core: &mut Core) -> Result<(), Ended> {

@@ -1,6 +1,7 @@
 //! Lives of clusters: the real provider against helpers whose hosts are a model, on a clock that jumps to whatever comes next.
 
 mod change;
+mod config;
 mod core;
 mod effects;
 mod etcd;
@@ -8,10 +9,13 @@ mod event;
 mod fault;
 mod helper;
 mod life;
+mod names;
 mod network;
 mod observe;
+mod pki;
 mod replay;
 mod restore;
+mod takeover;
 mod world;
 
 use std::sync::{Arc, Mutex};
@@ -36,9 +40,40 @@ pub(crate) fn live_taken_back(seed: u64) -> Result<(), String> {
     tell(seed, &async |core| life::live_taken_back(core).await)
 }
 
+pub(crate) fn rotate_ca(seed: u64) -> Result<(), String> {
+    tell(seed, &async |core| life::rotate_ca(core).await)
+}
+
+pub(crate) fn interrupt_rotation(seed: u64) -> Result<(), String> {
+    tell(seed, &async |core| life::interrupt_rotation(core).await)
+}
+
+pub(crate) fn take_over(seed: u64) -> Result<(), String> {
+    simulate_unmanaged(seed, &async |core| life::take_over(core).await)
+}
+
+pub(crate) fn interrupt_takeover(seed: u64) -> Result<(), String> {
+    simulate_unmanaged(seed, &async |core| life::interrupt_takeover(core).await)
+}
+
 /// How many of two new members are listed after an apply in which their data takes `minutes` to arrive.
 pub(crate) fn grow_slowly(minutes: i64) -> Result<usize, String> {
     tell(0, &async |core| life::grow_slowly(core, minutes).await)
+}
+
+/// The log of a generated run, and the log of replaying the text of its events.
+pub(crate) fn generate_and_replay(seed: u64) -> Result<[Vec<String>; 2], String> {
+    let (text, generated) = tell(seed, &async |core| {
+        life::live(core).await?;
+        let world = held(&core.world);
+        Ok((world.scenario.to_string(), world.trail.clone()))
+    })?;
+    let Scenario { setup, events } = text.parse()?;
+    let replayed = simulate(setup, Random::new(0), &async |core| {
+        replay::replay(core, &events).await?;
+        Ok(held(&core.world).trail.clone())
+    })?;
+    Ok([generated, replayed])
 }
 
 /// Replays the text of a scenario file.
@@ -54,6 +89,15 @@ fn tell<T>(seed: u64, live: &impl AsyncFn(&mut Core) -> Result<T, String>) -> Re
     let mut random = Random::new(seed);
     let setup = Setup::generate(seed, &mut random);
     simulate(setup, random, live).map_err(|report| format!("seed {seed}: {report}"))
+}
+
+fn simulate_unmanaged(
+    seed: u64,
+    run: &impl AsyncFn(&mut Core) -> Result<(), String>,
+) -> Result<(), String> {
+    let mut random = Random::new(seed);
+    let setup = Setup::generate_unmanaged(seed, &mut random);
+    simulate(setup, random, run).map_err(|report| format!("seed {seed}: {report}"))
 }
 
 /// An error is a report: the violation, the log, and the events in the format of a scenario file.

@@ -14,7 +14,8 @@ use tonic::transport::Server;
 
 use super::{
     helper::{Helper, Place},
-    world::{CA_HOST, Shared, held},
+    pki::Authority,
+    world::{Shared, held},
 };
 
 /// What fits into a stream before somebody reads it.
@@ -46,9 +47,12 @@ fn silent(target: &Target) -> Error {
 impl Dial for Network {
     fn dial(&self, target: &Target) -> Result<Wire, Error> {
         let world = held(&self.world);
-        let (place, answers, is_up) = if target.host == CA_HOST {
-            let ca = &world.ca;
-            (Place::Ca, ca.is_reachable, ca.line.subscribe())
+        let authority = Authority::ISSUERS
+            .into_iter()
+            .find(|ca| ca.hosts().contains(&target.host.as_str()));
+        let (place, answers, is_up) = if let Some(authority) = authority {
+            let ca = &world.cas[&authority];
+            (Place::Ca(authority), ca.is_reachable, ca.line.subscribe())
         } else {
             let mut nodes = world.nodes.iter();
             let Some((key, _)) = nodes.find(|(_, node)| node.host == target.host) else {

@@ -1,17 +1,17 @@
 //! What a look at a host answers.
 
+use formats::name::NodeKey;
 use node::proto::{
-    CaFact, CertificateFact, CertificateQuery, EtcdFact, EtcdMember, EtcdQuery, FileFact,
-    FileQuery, Host as Machine, IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, PortFact,
-    SpaceFact, UnitFact, UserFact, file_fact,
+    CaFact, EtcdFact, EtcdMember, EtcdQuery, FileFact, FileQuery, Host as Machine, IssuerFact,
+    ObserveRequest, ObserveResponse, OwnerFact, PortFact, SpaceFact, UnitFact, UserFact, file_fact,
 };
-use planner::{
-    etcd_cluster::{Role, names},
-    name::NodeKey,
-    rendered::sha256,
-};
+use planner::rendered::sha256;
 
-use super::world::{Host, Kind, Member, ROOT, World, addresses};
+use super::{
+    names,
+    pki::{Authority, Ca},
+    world::{Host, Kind, Member, World},
+};
 
 /// Who has a number that no user has any more.
 const NOBODY: &str = "998";
@@ -49,7 +49,7 @@ impl World {
             self.host(key).is_news = false;
         }
         let host = &self.hosts[key];
-        let owner = names::owner(&self.desired.name);
+        let owner = names::OWNER.to_owned();
         let node = &self.nodes[key];
         let address = node.host.clone();
         let is_asked = |of: &str| request.owners.iter().any(|owner| owner == of);
@@ -62,7 +62,7 @@ impl World {
                 init: "systemd".to_owned(),
                 systemd_version: 252,
                 now_ms: self.now_ms,
-                addresses: addresses(node).to_vec(),
+                addresses: node.addresses().to_vec(),
                 ..Machine::default()
             }),
             files: request
@@ -74,7 +74,7 @@ impl World {
             certificates: request
                 .certificates
                 .iter()
-                .map(|query| self.certificate(host, query))
+                .map(|query| host.certificate_fact(query))
                 .collect(),
             etcd: request
                 .etcd
@@ -128,15 +128,50 @@ impl World {
                 .iter()
                 .map(|path| IssuerFact {
                     path: path.clone(),
-                    ..IssuerFact::default()
+                    error: self.issuer_error(host, path),
                 })
+                .collect(),
+            shown: request
+                .shown
+                .iter()
+                .filter_map(|address| {
+                    Some((address.clone(), self.presented_fingerprint(key, address)?))
+                })
+                .collect(),
+            processes: request
+                .strangers
+                .then(|| self.etcd_process(key))
+                .flatten()
+                .into_iter()
+                .collect(),
+            jobs: host
+                .jobs
+                .iter()
+                .filter(|_| request.strangers)
+                .cloned()
                 .collect(),
             ..ObserveResponse::default()
         }
     }
 
+    /// Why the CA of the issuer file `path` does not answer a renewal. Empty if it does.
+    fn issuer_error(&self, host: &Host, path: &str) -> String {
+        let is_lost = |(authority, ca): (&Authority, &Ca)| {
+            ca.is_lost && path.ends_with(&format!("/{}.json", authority.name()))
+        };
+        if self.cas.iter().any(is_lost) && host.files.contains_key(path) {
+            "no route to host".to_owned()
+        } else {
+            String::new()
+        }
+    }
+
     /// Answers what is asked of the CA's host.
-    pub(crate) fn observe_ca(&self, request: &ObserveRequest) -> ObserveResponse {
+    pub(crate) fn observe_ca(
+        &self,
+        authority: Authority,
+        request: &ObserveRequest,
+    ) -> ObserveResponse {
         let consumer = |(name, id): (&String, &String)| node::proto::Consumer {
             name: name.clone(),
             id: id.clone(),
@@ -145,10 +180,14 @@ impl World {
         let ca = |query: &node::proto::CaQuery| CaFact {
             directory: query.directory.clone(),
             present: true,
-            root_fingerprint: sha256(b"root"),
-            root_pem: ROOT.to_owned(),
+            root_fingerprint: authority.fingerprint(),
+            root_pem: authority.root_pem(),
             healthy: true,
-            consumers: self.ca.consumers.iter().map(consumer).collect(),
+            consumers: self.cas[&authority]
+                .consumers
+                .iter()
+                .map(consumer)
+                .collect(),
             ..CaFact::default()
         };
         ObserveResponse {
@@ -158,8 +197,7 @@ impl World {
     }
 
     fn file(&self, key: &NodeKey, query: &FileQuery) -> FileFact {
-        let (host, name) = (&self.hosts[key], &self.desired.name);
-        let owner = names::owner(name);
+        let (host, owner) = (&self.hosts[key], names::OWNER.to_owned());
         let user = |user: &str| {
             let is_known = user == "root" || host.users.contains(user);
             if is_known { user } else { NOBODY }.to_owned()
@@ -212,27 +250,9 @@ impl World {
             content,
             recorded_sha256: recorded.cloned().unwrap_or_default(),
             owner: recorded.map(|_| owner).unwrap_or_default(),
-            made: true,
+            made: recorded.is_some(),
             ..FileFact::default()
         }
-    }
-
-    fn certificate(&self, host: &Host, query: &CertificateQuery) -> CertificateFact {
-        if query.path == self.desired.issuer.root_path() {
-            return CertificateFact {
-                path: query.path.clone(),
-                present: host.files.contains_key(&query.path),
-                fingerprint: sha256(b"root"),
-                ..CertificateFact::default()
-            };
-        }
-        let mut fact = host
-            .certificates
-            .get(&query.path)
-            .cloned()
-            .unwrap_or_default();
-        fact.path.clone_from(&query.path);
-        fact
     }
 
     fn port(&self, key: &NodeKey, port: u32) -> PortFact {
@@ -240,7 +260,7 @@ impl World {
         PortFact {
             port,
             claimed_by: if is_ours {
-                names::owner(&self.desired.name)
+                names::OWNER.to_owned()
             } else {
                 String::new()
             },
@@ -262,8 +282,6 @@ impl World {
         };
         let other = self.nodes.keys().find(|key| !is_local && is_there(key));
         let key = other.unwrap_or(from);
-        let asks = self.has_certificates(from, &[Role::Client])
-            && self.has_certificates(key, &[Role::Server]);
         let process = self.process(key).filter(|process| {
             let listens = &process.options["listen-client-urls"];
             let file = self.hosts[key].files.get(&query.configuration_path);
@@ -274,7 +292,9 @@ impl World {
         });
         // In some lives every answer takes a second.
         let is_too_slow = self.scenario.setup.slow_etcd && (1..1000).contains(&query.timeout_ms);
-        let Some(process) = process.filter(|_| asks && !is_too_slow) else {
+        let Some(process) = process.filter(|process| {
+            !is_too_slow && self.hosts[from].can_handshake(query, &self.hosts[key], process)
+        }) else {
             return EtcdFact {
                 endpoint: endpoint.to_owned(),
                 error: "connection refused".to_owned(),
@@ -328,7 +348,7 @@ fn absent(path: &str) -> FileFact {
 }
 
 fn unit(host: &Host, name: &str) -> UnitFact {
-    let file = host.files.get(&format!("/etc/systemd/system/{name}"));
+    let file = host.files.get(&names::unit_file(name));
     let known = host.units.get(name);
     let process = known.and_then(|unit| unit.process.as_ref());
     let known = known.filter(|_| file.is_some() || process.is_some());

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::{
     core::{Core, Ended},
     event::{Action, Event},
-    life::{after_apply, end, ensure_created},
+    life::{after_apply, end, ensure_created, repair},
     world::{Shared, held},
 };
 
@@ -26,6 +26,9 @@ pub(super) async fn replay(core: &mut Core, events: &[Event]) -> Result<(), Stri
             }
             Action::AwaitApply => return Err("await-apply without start-apply".to_owned()),
             Action::Create => ensure_created(core).await?,
+            Action::Repair => {
+                repair(core).await?;
+            }
             Action::Verify => return end(core).await,
         }
     }

@@ -2,15 +2,14 @@
 
 use std::{fs, path::PathBuf};
 
+use formats::name::NodeKey;
 use node::proto::{RestoreDataRequest, failure::Kind};
-use planner::{
-    etcd_cluster::{Restore, names},
-    name::NodeKey,
-    rendered::sha256,
-};
+use planner::rendered::sha256;
 
-use super::world::{
-    Data, Done, File, Former, Host, Member, OtherData, World, broken, failed, quorum,
+use super::{
+    config::Restore,
+    names,
+    world::{Data, Done, File, Former, Host, Member, OtherData, World, broken, failed, quorum},
 };
 
 /// A line of a configuration that lets a member forget all others.
@@ -64,7 +63,6 @@ impl World {
         self.desired.restore = Some(Restore {
             from,
             trigger: Some(self.now_ms.to_string()),
-            ..Restore::default()
         });
         self.other_data = OtherData::Wanted;
     }
@@ -112,7 +110,7 @@ impl World {
         let url = self.peer_url(key);
         self.list = vec![Member {
             id: data.member_id,
-            name: names::member(&self.desired.name, key),
+            name: names::member(key),
             peer_url: url,
             is_learner: false,
         }];

@@ -6,28 +6,19 @@ use std::{
     time::Duration,
 };
 
-use node::proto::{CertificateFact, JournalEntry};
-use planner::{
-    etcd_cluster::{Config, Desired, Restore, names},
-    issuer::Issuer,
-    name::{Name, NodeKey},
-    node::{Node, NodeConfig},
-    problem::Problems,
-    rendered::sha256,
-};
+use formats::name::NodeKey;
+use node::proto::JournalEntry;
+use planner::rendered::sha256;
 use semver::Version;
 use tokio::{sync::watch, time::Instant};
 
 use super::{
+    config::{Config, Node},
     event::{Action, Event, Scenario, Setup},
-    restore::backup,
+    names,
+    pki::{Authority, Ca, Certificate, Tls},
 };
 use crate::random::Random;
-
-/// Host of the CA.
-pub(crate) const CA_HOST: &str = "10.0.1.10";
-/// What its root certificate holds: nobody here looks into it.
-pub(crate) const ROOT: &str = "-----BEGIN CERTIFICATE-----\ncm9vdA==\n-----END CERTIFICATE-----\n";
 
 /// Why a call did not do what it was asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,6 +77,9 @@ pub(crate) struct Process {
     pub(crate) member_id: u64,
     /// The configuration that it read.
     pub(crate) options: BTreeMap<String, String>,
+    pub(crate) configuration_path: String,
+    pub(crate) peer_tls: Tls,
+    pub(crate) client_tls: Tls,
     pub(crate) program: String,
     pub(crate) version: Version,
     /// Seconds until it has begun: it reads its data first.
@@ -147,7 +141,7 @@ pub(crate) struct Host {
     pub(crate) files: BTreeMap<String, File>,
     /// Hashes of our last writes, as the ledger has them.
     pub(crate) recorded: BTreeMap<String, String>,
-    pub(crate) certificates: BTreeMap<String, CertificateFact>,
+    pub(crate) certificates: BTreeMap<String, Certificate>,
     pub(crate) users: BTreeSet<String>,
     /// Directories for data, with their modes.
     pub(crate) directories: BTreeMap<String, u32>,
@@ -157,6 +151,10 @@ pub(crate) struct Host {
     pub(crate) data_user: String,
     pub(crate) data: Option<Data>,
     pub(crate) units: BTreeMap<String, Unit>,
+    /// The unit that runs the member: the provider's, or the previous tool's until the member is taken over.
+    pub(crate) member_unit: String,
+    /// The previous tool's scheduled jobs.
+    pub(crate) jobs: BTreeSet<String>,
     /// Uid and manifest of the cluster in the ledger.
     pub(crate) owner: Option<(String, String)>,
     pub(crate) ports: Vec<u32>,
@@ -166,7 +164,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) fn bare() -> Self {
+    pub(crate) fn bare(key: &NodeKey) -> Self {
         Self {
             is_reachable: true,
             is_powered: true,
@@ -183,6 +181,8 @@ impl Host {
             data_user: String::new(),
             data: None,
             units: BTreeMap::new(),
+            member_unit: names::unit(key),
+            jobs: BTreeSet::new(),
             owner: None,
             ports: Vec::new(),
             has_timer_helper: false,
@@ -221,16 +221,6 @@ impl Host {
     }
 }
 
-/// The CA on its own host.
-#[derive(Debug)]
-pub(crate) struct Ca {
-    pub(crate) is_reachable: bool,
-    pub(crate) line: watch::Sender<bool>,
-    pub(crate) calls: u64,
-    /// Clusters by name, with their uids.
-    pub(crate) consumers: BTreeMap<String, String>,
-}
-
 /// Everything.
 #[derive(Debug)]
 pub(crate) struct World {
@@ -245,7 +235,7 @@ pub(crate) struct World {
     looked: Instant,
     /// Time that has passed and in which nothing has happened yet.
     due: Duration,
-    pub(crate) desired: Desired,
+    pub(crate) desired: Config,
     /// Nodes that have or had a host, as that is now.
     pub(crate) nodes: BTreeMap<NodeKey, Node>,
     /// Machines that were added.
@@ -253,12 +243,11 @@ pub(crate) struct World {
     /// Nodes are changed again only when the last change was applied.
     pub(crate) has_applied_nodes: bool,
     /// The configuration that was planned last, and the one that was applied last.
-    pub(crate) planned: Option<Desired>,
-    pub(crate) applied: Option<Desired>,
-    /// The configuration names the user of the members.
-    pub(crate) chooses_user: bool,
+    pub(crate) planned: Option<Config>,
+    pub(crate) applied: Option<Config>,
     pub(crate) hosts: BTreeMap<NodeKey, Host>,
-    pub(crate) ca: Ca,
+    pub(crate) cas: BTreeMap<Authority, Ca>,
+    pub(crate) issued_certificates: u64,
     /// Connections that are over: what they have begun gets no lock any more.
     pub(crate) ended: BTreeSet<u64>,
     /// The member list that a quorum agrees on; empty before the first start.
@@ -324,45 +313,15 @@ pub(crate) fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// The addresses that the machine of a node has.
-pub(crate) fn addresses(node: &Node) -> [String; 2] {
-    [node.host.clone(), node.host.replacen("10.0.", "10.1.", 1)]
-}
-
 impl World {
     pub(crate) fn new(setup: Setup, random: Random) -> Self {
-        let node = |index: usize| NodeConfig {
-            host: format!("10.0.1.{}", 10 + index),
-            ..NodeConfig::default()
-        };
-        let name = Name::parse("k8s").expect("a name");
-        let config = Config {
-            name: name.to_string(),
-            version: Some(setup.version.clone()),
-            nodes: (1..=setup.members)
-                .map(|index| (index.to_string(), node(index)))
-                .collect(),
-            user: Some(names::user(&name)),
-            ..Config::default()
-        };
-        let issuer = Issuer {
-            name: Name::parse("main").expect("a name"),
-            urls: vec![format!("https://{CA_HOST}:9000")],
-            fingerprint: Some(sha256(b"root")),
-            directory: "/etc/step-ca".to_owned(),
-            port: 9000,
-        };
-        let mut problems = Problems::default();
-        let desired = Desired::read(&config, issuer, &mut problems);
-        let mut desired = desired.expect("the config is good");
-        if setup.from_backup {
-            desired.restore = Some(Restore {
-                from: backup(100),
-                ..Restore::default()
-            });
-        }
-        let hosts = desired.nodes.keys().map(|key| (key.clone(), Host::bare()));
-        Self {
+        let desired = Config::new(&setup);
+        let is_unmanaged = setup.unmanaged;
+        let hosts = desired
+            .nodes
+            .keys()
+            .map(|key| (key.clone(), Host::bare(key)));
+        let mut world = Self {
             scenario: Scenario {
                 setup,
                 events: Vec::new(),
@@ -382,13 +341,8 @@ impl World {
             desired,
             planned: None,
             applied: None,
-            chooses_user: false,
-            ca: Ca {
-                is_reachable: true,
-                line: watch::Sender::new(true),
-                calls: 0,
-                consumers: BTreeMap::new(),
-            },
+            cas: Authority::ISSUERS.map(|ca| (ca, Ca::new())).into(),
+            issued_certificates: 0,
             ended: BTreeSet::new(),
             list: Vec::new(),
             cluster_id: 7,
@@ -402,7 +356,16 @@ impl World {
             disrupted: None,
             broken: None,
             trail: Vec::new(),
+        };
+        if is_unmanaged {
+            world.create_unmanaged_cluster();
         }
+        world
+    }
+
+    /// Whether the last successful apply used the current configuration.
+    pub(crate) fn is_applied(&self) -> bool {
+        self.applied.as_ref() == Some(&self.desired)
     }
 
     /// Lets happen what happens by itself in the time since the last call: members start and elect, clients write.
@@ -433,7 +396,7 @@ impl World {
     }
 
     pub(crate) fn unit_name(&self, key: &NodeKey) -> String {
-        names::unit(&self.desired.name, key)
+        self.hosts[key].member_unit.clone()
     }
 
     /// The member's unit, made when it is first touched.
@@ -444,7 +407,7 @@ impl World {
 
     pub(crate) fn process(&self, key: &NodeKey) -> Option<&Process> {
         let host = &self.hosts[key];
-        let unit = host.units.get(&self.unit_name(key))?;
+        let unit = host.units.get(&host.member_unit)?;
         unit.process.as_ref().filter(|_| host.is_powered)
     }
 
@@ -452,7 +415,7 @@ impl World {
     pub(crate) fn peer_url(&self, key: &NodeKey) -> String {
         let node = &self.nodes[key];
         let is_there = |member: &&Member| {
-            let mut addresses = addresses(node).into_iter();
+            let mut addresses = node.addresses().into_iter();
             addresses.any(|address| member.peer_url.contains(&format!("//{address}:")))
         };
         let listed = self.list.iter().find(is_there);
