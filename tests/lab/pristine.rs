@@ -18,7 +18,7 @@ use crate::repository;
 /// Variables that control tests, and so reach them in the root.
 const PASSED_ON: [&str; 4] = [
     "RUST_BACKTRACE",
-    "SIMULATION_LIVES",
+    "SIMULATION_RUNS",
     "SIMULATION_SEED",
     "UPDATE_EXPECT",
 ];

@@ -1,8 +1,7 @@
-//! Random lives of clusters, on models of hosts: what the planner says is done there, while
-//! hosts vanish, people edit, applies are killed. At every step the plan linter is asked and the
-//! rules of safety hold; at the end one apply mends everything.
+//! Runs the real provider against a model of hosts and etcd, with random faults: hosts fail, operators edit files, and applies
+//! are killed. Invariants are checked at every helper call, and a final apply must repair everything.
 //!
-//! `SIMULATION_SEED=n` lives one life again, `SIMULATION_LIVES=n` that many.
+//! `SIMULATION_SEED=n` repeats one run. `SIMULATION_RUNS=n` sets the number of runs of each test.
 
 mod cluster;
 
@@ -16,43 +15,47 @@ use std::{
     thread,
 };
 
-fn number<T: FromStr>(name: &str) -> Option<T> {
+fn env_number<T: FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.parse().ok()
 }
 
-/// Lives `lives` lives side by side. Each that breaks a rule is named, and the first is told in full.
-fn all(lives: u64, live: fn(u64) -> Result<(), String>) {
-    if let Some(seed) = number("SIMULATION_SEED") {
-        live(seed).unwrap_or_else(|why| panic!("{why}"));
+/// Runs the first `runs` seeds in parallel. Lists every seed that fails, and prints the report of the first.
+fn run_seeds(runs: u64, run: fn(u64) -> Result<(), String>) {
+    if let Some(seed) = env_number("SIMULATION_SEED") {
+        run(seed).unwrap_or_else(|reason| panic!("{reason}"));
         return;
     }
-    let lives = number("SIMULATION_LIVES").unwrap_or(lives);
+    let runs = env_number("SIMULATION_RUNS").unwrap_or(runs);
     let threads = thread::available_parallelism().map_or(1, NonZero::get) as u64;
-    let found = thread::scope(|scope| {
+    let failures = thread::scope(|scope| {
         let lanes: Vec<_> = (0..threads)
             .map(|lane| {
-                let seeds = (lane..lives).step_by(usize::try_from(threads).unwrap_or(1));
-                scope.spawn(move || seeds.map(live).filter_map(Result::err).collect::<Vec<_>>())
+                let seeds = (lane..runs).step_by(usize::try_from(threads).unwrap_or(1));
+                scope.spawn(move || seeds.map(run).filter_map(Result::err).collect::<Vec<_>>())
             })
             .collect();
-        let ended = lanes
-            .into_iter()
-            .flat_map(|lane| lane.join().expect("a life breaks rules without a panic"));
-        ended.collect::<Vec<_>>()
+        let results = lanes.into_iter().flat_map(|lane| {
+            lane.join()
+                .expect("a run reports violations without panicking")
+        });
+        results.collect::<Vec<_>>()
     });
-    if let Some(why) = found.first() {
-        let each: Vec<&str> = found.iter().filter_map(|why| why.lines().next()).collect();
+    if let Some(reason) = failures.first() {
+        let each: Vec<&str> = failures
+            .iter()
+            .filter_map(|reason| reason.lines().next())
+            .collect();
         panic!(
-            "{why}\nSIMULATION_SEED repeats each of these:\n{}",
+            "{reason}\nSIMULATION_SEED repeats each of these:\n{}",
             each.join("\n")
         );
     }
 }
 
-/// A sample that an unoptimised build runs in about a minute. The soak runs these seeds and all up to 10,000.
+/// A sample. The soak runs these seeds and all up to 10,000.
 #[test]
-fn a_cluster_survives_whatever_happens() {
-    all(50, cluster::live);
+fn cluster_survives_random_faults() {
+    run_seeds(50, cluster::random_faults);
 }
 
 /// The names and contents of the scenario files in a directory.
@@ -100,56 +103,56 @@ fn known_defects_still_fail() {
 #[test]
 fn replaying_the_events_of_a_run_repeats_it() {
     let [generated, replayed] =
-        cluster::generate_and_replay(3).unwrap_or_else(|why| panic!("{why}"));
+        cluster::generate_and_replay(3).unwrap_or_else(|reason| panic!("{reason}"));
     assert_eq!(generated, replayed);
 }
 
 #[test]
 fn ca_rotation_survives_random_faults() {
-    all(8, cluster::rotate_ca);
+    run_seeds(8, cluster::rotate_ca);
 }
 
 #[test]
 fn interrupted_ca_rotation_is_resumed() {
-    all(2, cluster::interrupt_rotation);
+    run_seeds(2, cluster::interrupt_rotation);
 }
 
 #[test]
 fn takeover_survives_random_faults() {
-    all(8, cluster::take_over);
+    run_seeds(8, cluster::take_over);
 }
 
 #[test]
 fn interrupted_takeover_is_resumed() {
-    all(2, cluster::interrupt_takeover);
+    run_seeds(2, cluster::interrupt_takeover);
 }
 
 #[test]
-fn changes_are_completed_wherever_they_were_cut_off() {
-    all(4, cluster::live_cut_off);
+fn interrupted_changes_are_resumed() {
+    run_seeds(4, cluster::interrupt_changes);
 }
 
 #[test]
-fn new_nodes_can_be_taken_back_wherever_they_were_cut_off() {
-    all(10, cluster::live_taken_back);
+fn interrupted_scale_up_can_be_reverted() {
+    run_seeds(10, cluster::revert_new_nodes);
 }
 
 #[test]
-fn a_learner_has_the_time_of_the_update_and_no_more() {
+fn learner_must_catch_up_within_the_update_timeout() {
     assert_eq!(cluster::grow_slowly(10), Ok(2));
     assert_eq!(cluster::grow_slowly(40), Ok(0));
 }
 
 mod soak {
-    use super::{all, cluster};
+    use super::{cluster, run_seeds};
 
     #[test]
-    fn clusters_survive_ten_thousand_lives() {
-        all(10_000, cluster::live);
+    fn ten_thousand_runs_pass() {
+        run_seeds(10_000, cluster::random_faults);
     }
 
     #[test]
     fn more_interrupted_changes_are_resumed() {
-        all(10, cluster::live_cut_off);
+        run_seeds(10, cluster::interrupt_changes);
     }
 }

@@ -1,11 +1,11 @@
-//! What the calls of a helper do to a host and to the cluster.
+//! The effects of helper calls on hosts and on the cluster, and the invariants that they must keep.
 
 use formats::name::NodeKey;
 use node::proto::{EtcdQuery, Outcome, control_unit_request::Verb, failure::Kind, item::Item};
 
 use super::{
     names,
-    world::{self, Data, Done, File, Host, Member, World, broken, failed, quorum},
+    world::{self, CallResult, Data, File, Host, Member, World, failed, quorum, violation},
 };
 
 pub(super) fn outcome(is_changed: bool) -> i32 {
@@ -17,19 +17,22 @@ pub(super) fn outcome(is_changed: bool) -> i32 {
     .into()
 }
 
-/// The cluster's own entry in the ledger; one of another uid is in the way.
-pub(super) fn owner<'a>(host: &'a mut Host, id: &str) -> Done<&'a mut String> {
+/// The cluster's manifest in the ledger. An entry with another ID is a conflict.
+pub(super) fn owner<'a>(host: &'a mut Host, id: &str) -> CallResult<&'a mut String> {
     let (known, manifest) = host
         .owner
         .get_or_insert_with(|| (id.to_owned(), String::new()));
     if known == id {
         Ok(manifest)
     } else {
-        failed(Kind::Conflict, format!("it was made under the id {known}"))
+        failed(
+            Kind::Conflict,
+            format!("it was created with the ID {known}"),
+        )
     }
 }
 
-pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> Done<bool> {
+pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> CallResult<bool> {
     let now_ms = world.now_ms;
     let host = world.host(key);
     let needs = |host: &Host, user: &str| {
@@ -71,14 +74,14 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> Done<
             };
             host.write(&file.path, written)
         }
-        // systemd takes a link for its word that the unit starts at boot.
+        // A link in a `.wants` directory enables the unit.
         Item::Link(link) if link.path.contains(".wants/") => {
             let unit = link.path.rsplit('/').next().unwrap_or_default();
-            world.must_be_only_unit(key, unit)?;
+            world.check_single_unit(key, unit)?;
             let unit = world.host(key).units.entry(unit.to_owned()).or_default();
             !std::mem::replace(&mut unit.is_enabled, true)
         }
-        Item::Link(link) => host.write(&link.path, leading(link.target)),
+        Item::Link(link) => host.write(&link.path, link_to(link.target)),
         Item::TimerHelper(_) => !std::mem::replace(&mut host.has_timer_helper, true),
         Item::Reload(_) => false,
         Item::Absent(absent) => {
@@ -105,7 +108,7 @@ pub(super) fn ensure_item(world: &mut World, key: &NodeKey, item: Item) -> Done<
     })
 }
 
-pub(super) fn leading(target: String) -> File {
+pub(super) fn link_to(target: String) -> File {
     File {
         kind: world::Kind::Link,
         content: target,
@@ -117,16 +120,16 @@ pub(super) fn leading(target: String) -> File {
 }
 
 impl World {
-    /// Whether some host has changed since the provider looked there: it could not know better.
+    /// Whether a fault has occurred that the provider has not observed yet. It cannot be blamed for the consequences.
     pub(super) fn is_excused(&self) -> bool {
-        self.hosts.values().any(|host| host.is_news)
+        self.hosts.values().any(|host| host.has_unobserved_fault)
     }
 
-    /// A voter may be disrupted only while the others are a quorum, and one at a time.
-    fn must_spare(&mut self, key: &NodeKey, what: &str) -> Done {
+    /// Only one voter may be disrupted at a time, and only while the others have quorum.
+    fn check_can_disrupt(&mut self, key: &NodeKey, what: &str) -> CallResult {
         let id = self.hosts[key].data.map(|data| data.member_id);
         let votes = id.is_some_and(|id| self.votes(id));
-        if !votes || self.is_excused() || self.gets_other_data() {
+        if !votes || self.is_excused() || self.is_recovering() {
             return Ok(());
         }
         if self.is_rotating_ca() && !self.serves(key) {
@@ -135,15 +138,15 @@ impl World {
         }
         // Two members cannot rotate their CA without an outage, and the plan warns of it.
         let accepts_outage = self.voters() == 1 || (self.is_rotating_ca() && self.voters() == 2);
-        if !accepts_outage && !self.can_spare(key) {
-            return broken(format!("{what} {key}: the others are no quorum"));
+        if !accepts_outage && !self.has_quorum_without(key) {
+            return violation(format!("{what} {key}: the other voters have no quorum"));
         }
-        self.must_be_alone(key, what)
+        self.check_no_other_disruption(key, what)
     }
 
     /// Checks that the member may be stopped now, and remembers that the provider has stopped it.
-    pub(super) fn disrupt(&mut self, key: &NodeKey, what: &str) -> Done {
-        self.must_spare(key, what)?;
+    pub(super) fn disrupt(&mut self, key: &NodeKey, what: &str) -> CallResult {
+        self.check_can_disrupt(key, what)?;
         let process = self.process(key).map(|process| process.member_id);
         if process.is_some_and(|id| self.votes(id)) {
             self.disrupted = Some(key.clone());
@@ -151,21 +154,21 @@ impl World {
         Ok(())
     }
 
-    /// Nobody else may be away because of what was done a moment ago.
-    fn must_be_alone(&self, key: &NodeKey, what: &str) -> Done {
+    /// No other voter may still be down because of the provider.
+    fn check_no_other_disruption(&self, key: &NodeKey, what: &str) -> CallResult {
         match &self.disrupted {
-            Some(other) if other != key && !self.is_excused() => broken(format!(
-                "{what} {key}: {other} was disrupted and does not serve again"
+            Some(other) if other != key && !self.is_excused() => violation(format!(
+                "{what} {key}: {other} was disrupted and has not recovered"
             )),
             _ => Ok(()),
         }
     }
 
-    /// A running member whose data or keys were given to another user ends at once.
-    pub(super) fn must_be_whole(&self) -> Done {
-        match self.robbed() {
-            Some(key) => broken(format!(
-                "{key} runs, and its data or keys are another user's"
+    /// The data and keys of a running member must keep their owner.
+    pub(super) fn check_ownership(&self) -> CallResult {
+        match self.member_without_access() {
+            Some(key) => violation(format!(
+                "{key} runs, but its data or keys belong to another user"
             )),
             None => Ok(()),
         }
@@ -175,7 +178,7 @@ impl World {
         &mut self,
         key: &NodeKey,
         request: &node::proto::ControlUnitRequest,
-    ) -> Done<bool> {
+    ) -> CallResult<bool> {
         let (name, verb) = (&request.unit, request.verb());
         let path = names::unit_file(name);
         let is_member = *name == self.unit_name(key);
@@ -185,7 +188,7 @@ impl World {
         match verb {
             Verb::Stop if is_member => self.disrupt(key, "stop")?,
             Verb::Restart if is_member => self.disrupt(key, "restart")?,
-            Verb::Start | Verb::Restart | Verb::Enable => self.must_be_only_unit(key, name)?,
+            Verb::Start | Verb::Restart | Verb::Enable => self.check_single_unit(key, name)?,
             _ => {}
         }
         let unit = self.host(key).units.entry(name.clone()).or_default();
@@ -210,8 +213,8 @@ impl World {
         Ok(verb == Verb::Restart || before != (unit.is_up, unit.is_enabled))
     }
 
-    /// Whether a member has told systemd that it serves; a failure if it ended or may not start.
-    pub(super) fn has_started(&self, key: &NodeKey) -> Done<bool> {
+    /// Whether the member has notified systemd that it is ready. Fails if it has exited or cannot start.
+    pub(super) fn has_started(&self, key: &NodeKey) -> CallResult<bool> {
         let unit = &self.hosts[key].units[&self.unit_name(key)];
         match &unit.process {
             Some(process) => Ok(process.since_ms != 0),
@@ -220,8 +223,8 @@ impl World {
         }
     }
 
-    /// The member on a host must serve to change the list.
-    pub(super) fn must_serve(&self, key: &NodeKey) -> Done {
+    /// Only a member that is connected to a quorum can change the member list.
+    pub(super) fn require_quorum(&self, key: &NodeKey) -> CallResult {
         if self.serves(key) {
             Ok(())
         } else {
@@ -230,7 +233,11 @@ impl World {
     }
 
     /// The helper must get through the TLS handshake with its local member.
-    pub(super) fn must_connect(&self, key: &NodeKey, query: Option<&EtcdQuery>) -> Done {
+    pub(super) fn require_connection(
+        &self,
+        key: &NodeKey,
+        query: Option<&EtcdQuery>,
+    ) -> CallResult {
         let (host, query) = (
             &self.hosts[key],
             query.expect("a query for the local member"),
@@ -241,89 +248,93 @@ impl World {
         }
     }
 
-    /// A change of the list is an entry that a quorum of the new list confirms.
-    fn change_list(&mut self) -> Done {
+    /// A membership change is an entry that a quorum of the new member list must confirm.
+    fn commit_membership_change(&mut self) -> CallResult {
         if self.commit() || self.is_excused() {
             Ok(())
         } else {
-            broken("a change of the member list cost the quorum")
+            violation("a membership change lost the quorum")
         }
     }
 
-    pub(super) fn remove_member(&mut self, via: &NodeKey, id: u64) -> Done<bool> {
-        self.must_serve(via)?;
+    pub(super) fn remove_member(&mut self, via: &NodeKey, id: u64) -> CallResult<bool> {
+        self.require_quorum(via)?;
         let keys = self.keys();
-        let whose = keys.iter().find(|key| {
+        let owner_key = keys.iter().find(|key| {
             let url = self.peer_url(key);
-            let mut list = self.list.iter();
-            list.any(|member| member.id == id && member.peer_url == url)
+            let mut members = self.member_list.iter();
+            members.any(|member| member.id == id && member.peer_url == url)
         });
-        if let Some(key) = whose
+        if let Some(key) = owner_key
             && self.votes(id)
         {
             let left = self.voting().iter().filter(|other| *other != key).count();
             if left < quorum(self.voters() - 1) && !self.is_excused() {
-                return broken(format!("remove {key}: those who stay are no quorum"));
+                return violation(format!("remove {key}: the remaining voters have no quorum"));
             }
-            self.must_be_alone(key, "remove")?;
+            self.check_no_other_disruption(key, "remove")?;
         }
-        let before = self.list.len();
-        self.list.retain(|member| member.id != id);
-        self.change_list()?;
-        Ok(self.list.len() < before)
+        let before = self.member_list.len();
+        self.member_list.retain(|member| member.id != id);
+        self.commit_membership_change()?;
+        Ok(self.member_list.len() < before)
     }
 
-    pub(super) fn add_learner(&mut self, via: &NodeKey, url: &str) -> Done<u64> {
-        self.must_serve(via)?;
-        if let Some(member) = self.list.iter().find(|member| member.peer_url == url) {
+    pub(super) fn add_learner(&mut self, via: &NodeKey, url: &str) -> CallResult<u64> {
+        self.require_quorum(via)?;
+        if let Some(member) = self
+            .member_list
+            .iter()
+            .find(|member| member.peer_url == url)
+        {
             return Ok(member.id);
         }
-        if self.list.iter().any(|member| member.is_learner) {
+        if self.member_list.iter().any(|member| member.is_learner) {
             return failed(Kind::Etcd, "too many learner members in cluster");
         }
         let id = self.next_id;
         self.next_id += 1;
-        self.list.push(Member {
+        self.member_list.push(Member {
             id,
             name: String::new(),
             peer_url: url.to_owned(),
             is_learner: true,
         });
-        self.change_list()?;
+        self.commit_membership_change()?;
         Ok(id)
     }
 
-    pub(super) fn promote(&mut self, via: &NodeKey, id: u64) -> Done<bool> {
-        self.must_serve(via)?;
+    pub(super) fn promote(&mut self, via: &NodeKey, id: u64) -> CallResult<bool> {
+        self.require_quorum(via)?;
         if self.votes(id) {
             return Ok(false);
         }
         if !self.has_caught_up(id) {
-            let why = "can only promote a learner member which is in sync with leader";
-            return failed(Kind::NotYet, why);
+            let reason = "can only promote a learner member which is in sync with leader";
+            return failed(Kind::NotYet, reason);
         }
-        for member in &mut self.list {
+        for member in &mut self.member_list {
             member.is_learner &= member.id != id;
         }
-        self.change_list()?;
+        self.commit_membership_change()?;
         Ok(true)
     }
 
-    /// Gives a member another peer URL. Whoever is connected to it stays so until it is restarted.
-    pub(super) fn update_member(&mut self, via: &NodeKey, id: u64, url: &str) -> Done<bool> {
-        self.must_serve(via)?;
+    /// Changes a member's peer URL. Existing connections stay open until the member restarts.
+    pub(super) fn update_member(&mut self, via: &NodeKey, id: u64, url: &str) -> CallResult<bool> {
+        self.require_quorum(via)?;
         if self
-            .list
+            .member_list
             .iter()
             .any(|member| member.id != id && member.peer_url == url)
         {
             return failed(Kind::Etcd, "etcdserver: Peer URLs already exists");
         }
-        let Some(member) = self.list.iter_mut().find(|member| member.id == id) else {
+        let Some(member) = self.member_list.iter_mut().find(|member| member.id == id) else {
             return failed(Kind::NotFound, "no member has this id");
         };
         if member.is_learner {
-            return broken("etcd forgets that a member is a learner");
+            return violation("updating a learner makes etcd drop its learner flag");
         }
         if member.peer_url == url {
             return Ok(false);
@@ -331,18 +342,20 @@ impl World {
         let connected = self.voting();
         for key in connected {
             if let Some(process) = &mut self.unit(&key).process {
-                process.is_held |= process.member_id == id;
+                process.keeps_connections |= process.member_id == id;
             }
         }
-        let mut members = self.list.iter_mut();
-        let member = members.find(|member| member.id == id).expect("it is there");
+        let mut members = self.member_list.iter_mut();
+        let member = members
+            .find(|member| member.id == id)
+            .expect("a listed member");
         url.clone_into(&mut member.peer_url);
-        self.change_list()?;
+        self.commit_membership_change()?;
         Ok(true)
     }
 
-    pub(super) fn move_leader(&mut self, from: &NodeKey, id: u64) -> Done<bool> {
-        self.must_serve(from)?;
+    pub(super) fn move_leader(&mut self, from: &NodeKey, id: u64) -> CallResult<bool> {
+        self.require_quorum(from)?;
         let keys = self.keys();
         let to = keys.iter().find(|key| {
             let process = self.process(key);
@@ -355,52 +368,51 @@ impl World {
         Ok(self.leader.replace(id) != Some(id))
     }
 
-    /// Lets the members write their data as the minor version before theirs, or as their own again.
-    pub(super) fn change_format(&mut self, via: &NodeKey, minor: Option<u64>) -> Done<bool> {
-        self.must_serve(via)?;
-        if minor.is_some_and(|minor| minor + 1 != self.settled_minor) && self.downgrades_to != minor
+    /// Enables a downgrade to the minor version `minor`, or cancels it.
+    pub(super) fn set_downgrade(&mut self, via: &NodeKey, minor: Option<u64>) -> CallResult<bool> {
+        self.require_quorum(via)?;
+        if minor.is_some_and(|minor| minor + 1 != self.cluster_minor)
+            && self.downgrade_target != minor
         {
             return failed(Kind::Etcd, "invalid downgrade target version");
         }
-        Ok(std::mem::replace(&mut self.downgrades_to, minor) != minor)
+        Ok(std::mem::replace(&mut self.downgrade_target, minor) != minor)
     }
 
-    pub(super) fn set_aside(&mut self, key: &NodeKey, path: &str) -> Done {
+    pub(super) fn set_aside(&mut self, key: &NodeKey, path: &str) -> CallResult {
         if self.unit(key).is_up {
             return failed(Kind::Conflict, "the unit is not stopped");
         }
         if let Some(Data { member_id, .. }) = self.hosts[key].data
-            && self.list.iter().any(|member| member.id == member_id)
+            && self.member_list.iter().any(|member| member.id == member_id)
             && !self.is_excused()
-            && !self.gets_other_data()
+            && !self.is_recovering()
         {
-            return broken(format!("the data of member {member_id:x} is set aside"));
+            return violation(format!("the data of member {member_id:x} is set aside"));
         }
-        if self.hosts[key].data_place[0] == path {
+        if self.hosts[key].data_paths[0] == path {
             self.host(key).data = None;
         }
         Ok(())
     }
 
-    /// Undoes what was made for the cluster.
-    pub(super) fn remove(&mut self, key: &NodeKey, id: &str) -> Done<bool> {
+    /// Removes everything that the provider created on a host.
+    pub(super) fn remove(&mut self, key: &NodeKey, id: &str) -> CallResult<bool> {
         let host = self.host(key);
         if host.owner.as_ref().is_some_and(|(known, _)| known != id) {
-            return failed(Kind::Conflict, "it was made under another id");
+            return failed(Kind::Conflict, "it was created with another ID");
         }
         let was_there = host.owner.is_some();
         let member_id = host.data.map(|data| data.member_id);
-        let (line, calls, lock) = (host.line.clone(), host.calls, host.lock.clone());
+        let (online, calls, lock) = (host.online.clone(), host.calls, host.lock.clone());
         *host = Host {
-            line,
+            online,
             calls,
             lock,
-            ..Host::bare(key)
+            ..Host::empty(key)
         };
         if member_id.is_some_and(|id| self.votes(id)) && self.acknowledged > 0 {
-            return broken(format!(
-                "{key} is taken off its host while its member votes"
-            ));
+            return violation(format!("{key} is uninstalled while its member is a voter"));
         }
         Ok(was_there)
     }

@@ -1,4 +1,4 @@
-//! How members behave: starts, elections, writes, and what they lose.
+//! The model of etcd: starts, elections, replication and versions.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,13 @@ use super::{
     config::Takeover,
     names,
     pki::Tls,
-    restore::FORGETS_OTHERS,
-    world::{Data, Done, Member, NOWHERE, OtherData, Process, World, broken, quorum},
+    restore::FORCE_NEW_CLUSTER,
+    world::{
+        CallResult, Data, Member, Process, Recovery, WRONG_PEER_URL, World, quorum, violation,
+    },
 };
 
-/// Options of a configuration file, those of blocks with the block's name in front.
+/// Parses a configuration file. A nested option is named `section.option`.
 fn parse(text: &str) -> BTreeMap<String, String> {
     let mut block = String::new();
     let mut options = BTreeMap::new();
@@ -33,8 +35,8 @@ fn parse(text: &str) -> BTreeMap<String, String> {
     options
 }
 
-/// `data-dir` and the log, as options have them.
-fn data_place(options: &BTreeMap<String, String>) -> [String; 2] {
+/// The `data-dir` and the WAL directory.
+fn data_paths(options: &BTreeMap<String, String>) -> [String; 2] {
     let path = |name| {
         options
             .get(name)
@@ -45,15 +47,15 @@ fn data_place(options: &BTreeMap<String, String>) -> [String; 2] {
     [data, wal]
 }
 
-/// Without what only a first start reads.
-fn lasting(mut options: BTreeMap<String, String>) -> BTreeMap<String, String> {
-    options.retain(|name, _| !name.starts_with("initial-cluster") && name != FORGETS_OTHERS);
+/// Drops the options that only affect a member's first start.
+fn without_bootstrap_options(mut options: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    options.retain(|name, _| !name.starts_with("initial-cluster") && name != FORCE_NEW_CLUSTER);
     options
 }
 
 impl World {
-    /// What runs, for who reads a failure.
-    pub(crate) fn members(&self) -> String {
+    /// Describes the members, for the report of a failed run.
+    pub(crate) fn describe_members(&self) -> String {
         let member = |key: &NodeKey| {
             let process = self.process(key);
             let version = process.map(|process| process.version.to_string());
@@ -61,10 +63,10 @@ impl World {
             format!("{key} {} {serves}", version.unwrap_or_default())
         };
         let members: Vec<String> = self.hosts.keys().map(member).collect();
-        let (listed, settled) = (self.list.len(), self.settled_minor);
-        let downgrades_to = self.downgrades_to;
+        let (listed, cluster_version) = (self.member_list.len(), self.cluster_minor);
+        let downgrade_target = self.downgrade_target;
         format!(
-            "{listed} listed, as 3.{settled}, on the way to {downgrades_to:?}: {}",
+            "{listed} listed, cluster version 3.{cluster_version}, downgrade target {downgrade_target:?}: {}",
             members.join("; ")
         )
     }
@@ -82,8 +84,10 @@ impl World {
             return Ok(());
         }
         let file = host.files.get(&names::configuration(key));
-        if file.is_none_or(|file| lasting(parse(&file.content)) != lasting(process.options.clone()))
-        {
+        if file.is_none_or(|file| {
+            without_bootstrap_options(parse(&file.content))
+                != without_bootstrap_options(process.options.clone())
+        }) {
             return Err(format!(
                 "{key} runs with other options than its configuration file has"
             ));
@@ -142,51 +146,56 @@ impl World {
         Ok(())
     }
 
-    /// Whether the running member has read what somebody edited.
-    pub(crate) fn has_read_an_edit(&self, key: &NodeKey) -> bool {
+    /// Whether the running member has loaded an edited configuration.
+    pub(crate) fn has_loaded_edit(&self, key: &NodeKey) -> bool {
         self.process(key).is_some_and(|process| {
-            process.options["heartbeat-interval"] != "250" || process.peer_url() == NOWHERE
+            process.options["heartbeat-interval"] != "250" || process.peer_url() == WRONG_PEER_URL
         })
     }
 
     pub(crate) fn voters(&self) -> usize {
-        self.list.iter().filter(|member| !member.is_learner).count()
+        self.member_list
+            .iter()
+            .filter(|member| !member.is_learner)
+            .count()
     }
 
     pub(crate) fn votes(&self, id: u64) -> bool {
-        self.list
+        self.member_list
             .iter()
             .any(|member| member.id == id && !member.is_learner)
     }
 
-    /// Whether the data of a member is that of the cluster of now.
-    fn is_of_now(&self, key: &NodeKey) -> bool {
+    /// Whether the member's data belongs to the current cluster, not to a replaced one.
+    fn is_in_current_cluster(&self, key: &NodeKey) -> bool {
         let data = self.hosts[key].data;
         data.is_some_and(|data| data.cluster_id == self.cluster_id)
     }
 
     fn is_listed(&self, id: u64) -> bool {
-        self.list.iter().any(|member| member.id == id)
+        self.member_list.iter().any(|member| member.id == id)
     }
 
-    /// Nodes whose members run and can talk to others.
+    /// The nodes whose members run and can reach their peers.
     fn connected(&self) -> Vec<NodeKey> {
         let is_connected = |key: &&NodeKey| {
             self.process(key).is_some_and(|process| {
-                let mut list = self.list.iter();
-                let member = list.find(|member| member.id == process.member_id);
-                let is_found = member
-                    .is_some_and(|member| process.is_held || member.peer_url == process.peer_url());
-                // No other has to find the only one.
-                let is_alone = member.is_some() && self.list.len() == 1;
-                process.delay == 0 && (is_alone || is_found && self.is_named(key, process))
+                let mut members = self.member_list.iter();
+                let member = members.find(|member| member.id == process.member_id);
+                let is_found = member.is_some_and(|member| {
+                    process.keeps_connections || member.peer_url == process.peer_url()
+                });
+                // A single member needs no peer connection.
+                let is_alone = member.is_some() && self.member_list.len() == 1;
+                process.delay == 0
+                    && (is_alone || is_found && self.has_matching_peer_certificate(key, process))
             })
         };
         self.largest_trusting_group(self.hosts.keys().filter(is_connected).cloned().collect())
     }
 
-    /// Whether the peer certificate of a member is for the address at which the others find it.
-    fn is_named(&self, key: &NodeKey, process: &Process) -> bool {
+    /// Whether the member's peer certificate is valid for the address on which it listens.
+    fn has_matching_peer_certificate(&self, key: &NodeKey, process: &Process) -> bool {
         let authority = process.peer_url().trim_start_matches("https://");
         let (host, _) = authority.rsplit_once(':').unwrap_or_default();
         let certificate = self.hosts[key]
@@ -205,7 +214,7 @@ impl World {
         self.process(key).map_or(0, |process| process.member_id)
     }
 
-    /// Nodes whose members run, vote and can talk to others.
+    /// The connected nodes whose members are voters.
     pub(crate) fn voting(&self) -> Vec<NodeKey> {
         let mut keys = self.connected();
         keys.retain(|key| self.votes(self.member_id(key)));
@@ -213,27 +222,27 @@ impl World {
     }
 
     pub(crate) fn has_quorum(&self) -> bool {
-        !self.list.is_empty() && self.voting().len() >= quorum(self.voters())
+        !self.member_list.is_empty() && self.voting().len() >= quorum(self.voters())
     }
 
-    /// Whether the others would be a quorum without this node.
-    pub(crate) fn can_spare(&self, key: &NodeKey) -> bool {
+    /// Whether the other voters have quorum without this node.
+    pub(crate) fn has_quorum_without(&self, key: &NodeKey) -> bool {
         let others = self.voting().iter().filter(|other| *other != key).count();
         others >= quorum(self.voters())
     }
 
-    /// Voters that have their data, running or not.
-    pub(crate) fn keepers(&self) -> usize {
-        let keeps =
+    /// The number of voters that have their data, running or not.
+    pub(crate) fn voters_with_data(&self) -> usize {
+        let has_data =
             |host: &super::world::Host| host.data.is_some_and(|data| self.votes(data.member_id));
-        self.hosts.values().filter(|host| keeps(host)).count()
+        self.hosts.values().filter(|host| has_data(host)).count()
     }
 
-    pub(crate) fn quorum_of_keepers(&self) -> bool {
-        self.list.is_empty() || self.keepers() >= quorum(self.voters())
+    pub(crate) fn has_quorum_of_data(&self) -> bool {
+        self.member_list.is_empty() || self.voters_with_data() >= quorum(self.voters())
     }
 
-    /// Whether the member answers and sees a quorum.
+    /// Whether the member is connected to a quorum.
     pub(crate) fn serves(&self, key: &NodeKey) -> bool {
         self.serving().contains(key)
     }
@@ -250,15 +259,15 @@ impl World {
         }
     }
 
-    /// Lets members start, elect, replicate: what happens while nobody looks.
-    pub(crate) fn settle(&mut self) -> Done {
+    /// One tick: members start, elect a leader and replicate.
+    pub(crate) fn tick(&mut self) -> CallResult {
         for _ in 0..3 {
             for key in self.keys() {
-                self.keep_up(&key)?;
+                self.supervise(&key)?;
             }
             self.elect()?;
         }
-        self.must_be_one_cluster()?;
+        self.check_single_cluster()?;
         self.agree_on_version();
         let now_ms = self.now_ms;
         let mut serving = self.serving();
@@ -281,7 +290,7 @@ impl World {
                     process.since_ms = now_ms;
                 }
                 let name = process.options["name"].trim_matches('"').to_owned();
-                if let Some(member) = self.list.iter_mut().find(|member| member.id == id) {
+                if let Some(member) = self.member_list.iter_mut().find(|member| member.id == id) {
                     member.name = name;
                 }
             }
@@ -292,38 +301,36 @@ impl World {
         Ok(())
     }
 
-    /// A member reads what others of its cluster have written, or ends: the data must be of its own minor version or the
-    /// one before.
-    fn must_read(&mut self, key: &NodeKey, version: &Version) -> Done {
-        let settled = self.settled_minor;
-        if version.minor < settled || version.minor > settled + 1 {
-            return broken(format!(
-                "{key} runs etcd {version} in a cluster of 3.{settled}"
+    /// A member can read only data of its own minor version or of the one before.
+    fn check_data_version(&mut self, key: &NodeKey, version: &Version) -> CallResult {
+        let cluster_version = self.cluster_minor;
+        if version.minor < cluster_version || version.minor > cluster_version + 1 {
+            return violation(format!(
+                "{key} runs etcd {version} in a cluster of 3.{cluster_version}"
             ));
         }
         let data = self.host(key).data.as_mut().expect("a member has data");
         if version.minor == 7 && data.log_minor < 6 {
-            return broken(format!(
-                "{key} finds entries of 3.5 in its log, and ends with a panic"
-            ));
+            return violation(format!("{key} panics on entries of 3.5 in its log"));
         }
         data.log_minor = data.log_minor.min(version.minor);
         Ok(())
     }
 
-    /// Members that take a snapshot with every entry have no older ones in their logs.
-    fn write_logs_anew(&mut self) {
+    /// With `snapshot-count: 1`, a member's log keeps no entries of older versions.
+    fn compact_logs(&mut self) {
         for key in self.connected() {
-            let process = self.process(&key).expect("it is connected");
+            let process = self.process(&key).expect("a connected member");
             let minor = process.version.minor;
-            let is_at_once = process.options.get("snapshot-count").map(String::as_str) == Some("1");
-            if is_at_once && let Some(data) = &mut self.host(&key).data {
+            let snapshots_every_entry =
+                process.options.get("snapshot-count").map(String::as_str) == Some("1");
+            if snapshots_every_entry && let Some(data) = &mut self.host(&key).data {
                 data.log_minor = minor;
             }
         }
     }
 
-    /// The leader raises the version of the cluster when it has heard from all members.
+    /// The leader changes the cluster version once all members are connected.
     fn agree_on_version(&mut self) {
         let connected = self.connected();
         let versions = connected.iter().filter_map(|key| self.process(key));
@@ -332,19 +339,19 @@ impl World {
         let (Some(lowest), Some(highest)) = (versions.first(), versions.last()) else {
             return;
         };
-        if connected.len() != self.list.len() {
+        if connected.len() != self.member_list.len() {
             return;
         }
-        if self.downgrades_to == Some(*highest) {
-            self.downgrades_to = None;
+        if self.downgrade_target == Some(*highest) {
+            self.downgrade_target = None;
         }
-        let wanted = self.downgrades_to.unwrap_or(*lowest);
-        if wanted != self.settled_minor && self.commit() {
-            self.settled_minor = wanted;
+        let target = self.downgrade_target.unwrap_or(*lowest);
+        if target != self.cluster_minor && self.commit() {
+            self.cluster_minor = target;
         }
     }
 
-    /// The member gets everything that the leader has.
+    /// Replicates the leader's log to a member.
     pub(crate) fn catch_up(&mut self, key: &NodeKey) {
         let Some(index) = self.leader_index() else {
             return;
@@ -354,12 +361,12 @@ impl World {
         let log_minor = data.find(leads).map_or(u64::MAX, |data| data.log_minor);
         if let Some(data) = &mut self.host(key).data {
             if data.index == 0 {
-                // It gets the log of the leader, however old that is.
+                // An empty member receives even the oldest entries of the leader.
                 data.log_minor = data.log_minor.min(log_minor);
             }
             data.index = index;
             let id = data.member_id;
-            self.promised.insert(id);
+            self.confirmed_members.insert(id);
         }
     }
 
@@ -373,7 +380,7 @@ impl World {
         self.hosts.values().find_map(of_leader)
     }
 
-    /// Whether a learner has what the leader has.
+    /// Whether a learner has the leader's whole log.
     pub(crate) fn has_caught_up(&self, id: u64) -> bool {
         let mut data = self.hosts.values().filter_map(|host| host.data);
         let index = data
@@ -382,12 +389,12 @@ impl World {
         index.is_some() && index == self.leader_index() && self.now_ms >= self.transfer_ends_ms
     }
 
-    /// systemd starts what should be up; a removed member ends.
-    fn keep_up(&mut self, key: &NodeKey) -> Done {
+    /// systemd restarts a member that should be up. A removed member exits.
+    fn supervise(&mut self, key: &NodeKey) -> CallResult {
         let is_powered = self.hosts[key].is_powered;
         let removed = self.process(key).is_some_and(|process| {
-            let is_of_now = self.is_of_now(key);
-            is_of_now && !self.is_listed(process.member_id) && self.has_quorum()
+            let is_in_current_cluster = self.is_in_current_cluster(key);
+            is_in_current_cluster && !self.is_listed(process.member_id) && self.has_quorum()
         });
         if !is_powered || removed {
             self.unit(key).process = None;
@@ -401,8 +408,8 @@ impl World {
         Ok(())
     }
 
-    /// One start of a member, as its files on the disk say.
-    fn start(&mut self, key: &NodeKey) -> Done {
+    /// One attempt to start a member from the files on its host.
+    fn start(&mut self, key: &NodeKey) -> CallResult {
         let host = &self.hosts[key];
         let unit_path = names::unit_file(&host.member_unit);
         let Some(unit) = host.files.get(&unit_path) else {
@@ -411,7 +418,7 @@ impl World {
         let asserts = unit.content.contains("AssertPathExists=");
         let joins = host.files.contains_key(&names::joining(key));
         if asserts && host.data.is_none() && !joins {
-            // systemd does not try again.
+            // systemd does not retry a failed assertion.
             self.unit(key).is_up = false;
             return Ok(());
         }
@@ -428,7 +435,7 @@ impl World {
             .unwrap_or_default()
             .1
             .to_owned();
-        let version = Version::parse(version).expect("a version in the name of the program");
+        let version = Version::parse(version).expect("a version in the name of the binary");
         let user = value("User=");
         let user = user.unwrap_or_default().to_owned();
         let can_read_data = host.users.contains(&user) && host.data_user == user;
@@ -445,35 +452,37 @@ impl World {
         else {
             return Ok(());
         };
-        let place = data_place(&options);
-        if host.data.is_some() && host.data_place != place {
-            return broken(format!(
-                "{key} starts in {place:?}, and its data is elsewhere"
+        let paths = data_paths(&options);
+        if host.data.is_some() && host.data_paths != paths {
+            return violation(format!(
+                "{key} starts in {paths:?}, but its data is elsewhere"
             ));
         }
-        if !host.directories.contains_key(&place[0]) {
+        if !host.directories.contains_key(&paths[0]) {
             return Ok(());
         }
         let program = sha256(program.content.as_bytes());
         let member_id = match host.data {
             Some(data)
-                if self.is_listed(data.member_id) || !self.has_quorum() || !self.is_of_now(key) =>
+                if self.is_listed(data.member_id)
+                    || !self.has_quorum()
+                    || !self.is_in_current_cluster(key) =>
             {
                 data.member_id
             }
-            // It was removed, and hears so.
+            // Its peers report that it was removed.
             Some(_) => return Ok(()),
-            None => match self.begin(key, &options)? {
+            None => match self.bootstrap(key, &options)? {
                 Some(id) => id,
                 None => return Ok(()),
             },
         };
         if let Some(data) = self.hosts[key].data
-            && options.contains_key(FORGETS_OTHERS)
+            && options.contains_key(FORCE_NEW_CLUSTER)
         {
-            self.go_on_alone(key, data)?;
+            self.force_new_cluster(key, data)?;
         }
-        self.must_read(key, &version)?;
+        self.check_data_version(key, &version)?;
         let delay = self.random.pick(&[0, 0, 1, 3]);
         self.unit(key).process = Some(Process {
             delay,
@@ -486,24 +495,28 @@ impl World {
             version,
             user,
             since_ms: 0,
-            is_held: false,
+            keeps_connections: false,
         });
         Ok(())
     }
 
-    /// A first start without data: which member it is, or `None` if etcd refuses.
-    fn begin(&mut self, key: &NodeKey, options: &BTreeMap<String, String>) -> Done<Option<u64>> {
+    /// The first start of a member without data. Returns its ID, or `None` if etcd refuses to start.
+    fn bootstrap(
+        &mut self,
+        key: &NodeKey,
+        options: &BTreeMap<String, String>,
+    ) -> CallResult<Option<u64>> {
         let initial = options["initial-cluster"].trim_matches('"').to_owned();
         let initial: Vec<(&str, &str)> = initial
             .split(',')
             .filter_map(|entry| entry.split_once('='))
             .collect();
         let is_new = options["initial-cluster-state"] == "new";
-        if is_new && self.list.is_empty() {
+        if is_new && self.member_list.is_empty() {
             for (name, url) in &initial {
                 let id = self.next_id;
                 self.next_id += 1;
-                self.list.push(Member {
+                self.member_list.push(Member {
                     id,
                     name: (*name).to_owned(),
                     peer_url: (*url).to_owned(),
@@ -511,28 +524,35 @@ impl World {
                 });
             }
         }
-        let is_known =
-            |(_, url): &(&str, &str)| self.list.iter().any(|member| member.peer_url == *url);
-        let is_same = initial.len() == self.list.len() && initial.iter().all(is_known);
+        let is_known = |(_, url): &(&str, &str)| {
+            self.member_list
+                .iter()
+                .any(|member| member.peer_url == *url)
+        };
+        let is_same = initial.len() == self.member_list.len() && initial.iter().all(is_known);
         if !is_new && (!self.has_quorum() || !is_same) {
-            // "member count is unequal", "unmatched member", or nobody to ask.
+            // "member count is unequal", "unmatched member", or no peer answers.
             return Ok(None);
         }
         let url = options["initial-advertise-peer-urls"].trim_matches('"');
-        let Some(member) = self.list.iter().find(|member| member.peer_url == url) else {
+        let Some(member) = self
+            .member_list
+            .iter()
+            .find(|member| member.peer_url == url)
+        else {
             return Ok(None);
         };
         let id = member.id;
-        if self.promised.contains(&id) {
+        if self.confirmed_members.contains(&id) {
             if (is_new && self.has_quorum()) || !self.votes(id) {
-                // "has already been bootstrapped"; a learner has promised nothing, and panics.
+                // "has already been bootstrapped". A learner has confirmed nothing that counts, and panics.
                 return Ok(None);
             }
-            return broken(format!(
-                "member {id:x} of {key} starts without what it has confirmed"
+            return violation(format!(
+                "member {id:x} of {key} starts without the entries that it has confirmed"
             ));
         }
-        self.host(key).data_place = data_place(options);
+        self.host(key).data_paths = data_paths(options);
         self.host(key).data = Some(Data {
             cluster_id: self.cluster_id,
             member_id: id,
@@ -542,10 +562,10 @@ impl World {
         Ok(Some(id))
     }
 
-    /// A member whose data or keys were given to somebody else while it runs: it ends at once.
-    pub(crate) fn robbed(&self) -> Option<&NodeKey> {
+    /// Finds a running member whose data or keys now belong to another user, which would crash it.
+    pub(crate) fn member_without_access(&self) -> Option<&NodeKey> {
         self.hosts.keys().find(|key| {
-            let robbed = |process: &Process| {
+            let lacks_access = |process: &Process| {
                 let host = &self.hosts[*key];
                 let has_key = |tls: &Tls| {
                     let certificate = host.certificates.get(&tls.certificate_path);
@@ -555,12 +575,12 @@ impl World {
                     || !has_key(&process.peer_tls)
                     || !has_key(&process.client_tls)
             };
-            self.process(key).is_some_and(robbed)
+            self.process(key).is_some_and(lacks_access)
         })
     }
 
-    /// A leader whose log is as new as those of a quorum; what it does not have is lost.
-    fn elect(&mut self) -> Done {
+    /// Elects a leader whose log is as recent as those of a quorum. Entries that it lacks are lost.
+    fn elect(&mut self) -> CallResult {
         let voting = self.voting();
         if voting.len() < quorum(self.voters()) {
             self.leader = None;
@@ -585,11 +605,11 @@ impl World {
             .copied()
             .collect();
         if electable.is_empty() {
-            return broken("a quorum runs and nobody can lead");
+            return violation("a quorum runs, but no member can be elected");
         }
         let (leader, index) = self.random.pick(&electable);
         if index < self.acknowledged {
-            return broken(format!(
+            return violation(format!(
                 "acknowledged writes are lost: member {leader:x} leads with {index} of {}",
                 self.acknowledged
             ));
@@ -603,7 +623,7 @@ impl World {
         Ok(())
     }
 
-    /// An entry that a quorum confirms: the leader and as few others as are enough.
+    /// Commits an entry on the leader and on the smallest possible quorum. Returns false if there is none.
     pub(crate) fn commit(&mut self) -> bool {
         let mut voting = self.voting();
         let leads = |key: &NodeKey| Some(self.member_id(key)) == self.leader;
@@ -624,13 +644,13 @@ impl World {
             if let Some(data) = &mut self.host(&key).data {
                 data.index = index;
                 let id = data.member_id;
-                self.promised.insert(id);
+                self.confirmed_members.insert(id);
             }
         }
         self.acknowledged = index;
-        self.write_logs_anew();
-        if self.other_data == OtherData::Given {
-            self.other_data = OtherData::Unwanted;
+        self.compact_logs();
+        if self.recovery == Recovery::Restored {
+            self.recovery = Recovery::None;
         }
         true
     }

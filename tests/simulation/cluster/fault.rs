@@ -1,4 +1,4 @@
-//! What goes wrong: hosts, people, disks.
+//! Faults: failures of hosts and disks, and mistakes of operators.
 
 use std::fmt::Display;
 
@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use super::{
     event::{Action, Event},
     names,
-    world::{Host, Kind, NOWHERE, Process, World, quorum},
+    world::{Host, Kind, Process, WRONG_PEER_URL, World, quorum},
 };
 
 macro_rules! faults {
@@ -120,31 +120,31 @@ pub(super) const TAKEOVER: &[Fault] = &[
 ];
 
 impl World {
-    /// Voters that may still be lost for good without the loss of the cluster.
-    pub(super) fn spare(&self) -> usize {
-        let sound = self.hosts.iter().filter(|(key, host)| {
+    /// How many more voters the cluster can lose permanently.
+    pub(super) fn spare_voters(&self) -> usize {
+        let healthy = self.hosts.iter().filter(|(key, host)| {
             let votes = host.data.is_some_and(|data| self.votes(data.member_id));
             votes && !self.is_isolated(key)
         });
-        // While data moves, the removal of a sound member may be on its way, as the plan has said.
+        // While data moves to other disks, the announced removal of a healthy member may be in progress.
         let moves = self
             .applied
             .as_ref()
             .is_some_and(|applied| applied.disks != self.desired.disks);
         let leaving = usize::from(moves && self.voters() == self.desired.nodes.len());
-        sound
+        healthy
             .count()
             .saturating_sub(leaving + quorum(self.voters().saturating_sub(leaving).max(1)))
     }
 
-    /// Whether a restart would leave the member alone with its file, or it is alone by now.
+    /// Whether an edited peer URL has cut the member off from its peers, or will at its next restart.
     fn is_isolated(&self, key: &NodeKey) -> bool {
         let path = names::configuration(key);
         let file = self.hosts[key].files.get(&path);
-        let says = file.is_some_and(|file| file.content.contains(NOWHERE));
+        let is_configured = file.is_some_and(|file| file.content.contains(WRONG_PEER_URL));
         let process = self.process(key);
-        let runs = process.is_some_and(|process| process.peer_url() == NOWHERE);
-        says || runs
+        let runs = process.is_some_and(|process| process.peer_url() == WRONG_PEER_URL);
+        is_configured || runs
     }
 
     /// Injects one of `faults` on a random host.
@@ -158,7 +158,7 @@ impl World {
     /// Injects and records a fault. It makes the given choices first, and random ones after them.
     pub(crate) fn inject(&mut self, fault: Fault, key: &NodeKey, choices: &[String]) {
         if !self.hosts.contains_key(key) {
-            return self.note(format!(
+            return self.log(format!(
                 "{} has no effect: there is no host {key}",
                 fault.name()
             ));
@@ -171,16 +171,16 @@ impl World {
         }
         let what = match fault {
             Fault::StopUnit => self.stop_unit(key),
-            Fault::DisableUnit => self.disable(key),
+            Fault::DisableUnit => self.disable_unit(key),
             Fault::Crash => self.crash(key),
             Fault::Reboot => self.reboot(key),
             Fault::RemoveFile => self.remove_file(key),
             Fault::EditFile => self.edit_file(key),
-            Fault::DamageCertificate => self.spoil_certificate(key),
-            Fault::LoosenMode => self.open_up(key),
+            Fault::DamageCertificate => self.damage_certificate(key),
+            Fault::LoosenMode => self.loosen_mode(key),
             Fault::BlockSsh => {
                 self.host(key).is_reachable = false;
-                "ssh is away"
+                "SSH is unreachable"
             }
             Fault::PowerOff => {
                 self.host(key).is_powered = false;
@@ -196,22 +196,22 @@ impl World {
                 for ca in self.cas.values_mut() {
                     ca.disconnect();
                 }
-                "the CA is away"
+                "the CAs are unreachable"
             }
             Fault::EditHeartbeat => self.edit_options(key, false),
             Fault::EditPeerUrl => self.edit_options(key, true),
             Fault::LoseData => self.lose_data(key),
             Fault::WipeHost => self.wipe(key),
-            Fault::RemoveMember => self.remove_by_hand(key),
-            Fault::DeleteUser => self.forget_user(key),
-            Fault::DenyMemberList => self.mute(),
-            Fault::ChangeVersion => self.another_version(),
-            Fault::ChangeNodes => self.other_nodes(),
-            Fault::RestoreBackup => self.ask_for_backup(),
+            Fault::RemoveMember => self.remove_member_manually(key),
+            Fault::DeleteUser => self.delete_user(key),
+            Fault::DenyMemberList => self.deny_member_list(),
+            Fault::ChangeVersion => self.change_version(),
+            Fault::ChangeNodes => self.change_nodes(),
+            Fault::RestoreBackup => self.restore_backup(),
             Fault::LoseQuorum => self.lose_quorum(),
-            Fault::ChangeAddresses => self.other_places(),
-            Fault::ChangeDisks => self.other_disks(),
-            Fault::ChangeOptions => self.retune(),
+            Fault::ChangeAddresses => self.change_addresses(),
+            Fault::ChangeDisks => self.change_disks(),
+            Fault::ChangeOptions => self.change_options(),
             Fault::ChangeSnapshotCount => self.change_snapshot_count(),
             Fault::RotateCa => self.rotate_ca(),
             Fault::MoveCa => self.move_ca(),
@@ -221,11 +221,11 @@ impl World {
             Fault::RenewUnmanagedCertificates => self.renew_unmanaged_certificates(key),
             Fault::RemoveKeptCertificate => self.remove_kept_certificate(key),
         };
-        self.host(key).rewire();
+        self.host(key).update_connections();
         for host in self.hosts.values_mut() {
-            host.is_news = true;
+            host.has_unobserved_fault = true;
         }
-        self.note(format!("fault on {key}: {what}"));
+        self.log(format!("fault on {key}: {what}"));
         let action = Action::Inject(fault, key.clone(), std::mem::take(&mut self.choices));
         self.scenario.events.push(Event {
             action,
@@ -239,7 +239,7 @@ impl World {
         if let Some(recorded) = self.replayed_choices.pop_front() {
             match options.iter().find(|option| option.to_string() == recorded) {
                 Some(option) => chosen = option.clone(),
-                None => self.note(format!("{recorded} is not available, using {chosen}")),
+                None => self.log(format!("{recorded} is not available, using {chosen}")),
             }
         }
         self.choices.push(chosen.to_string());
@@ -258,16 +258,16 @@ impl World {
         "snapshot_count is changed"
     }
 
-    /// Everything can be reached again, as far as it exists.
+    /// Powers on and reconnects every host that still exists.
     pub(crate) fn heal(&mut self) {
         for ca in self.cas.values_mut().filter(|ca| !ca.is_lost) {
             ca.is_reachable = true;
-            ca.line = watch::Sender::new(true);
+            ca.online = watch::Sender::new(true);
         }
         for key in self.keys() {
             let host = self.host(&key);
             host.is_reachable = true;
-            host.is_mute = false;
+            host.denies_member_list = false;
             if !host.is_powered {
                 host.is_powered = true;
                 self.boot(&key);
@@ -277,11 +277,11 @@ impl World {
                 let unit = self.unit(&key);
                 (unit.is_up, unit.is_enabled) = (true, true);
             }
-            self.host(&key).rewire();
+            self.host(&key).update_connections();
         }
     }
 
-    /// What systemd starts by itself.
+    /// Starts the enabled units, as systemd does at boot.
     fn boot(&mut self, key: &NodeKey) {
         for unit in self.host(key).units.values_mut() {
             unit.process = None;
@@ -304,7 +304,7 @@ impl World {
         "a unit is stopped"
     }
 
-    fn disable(&mut self, key: &NodeKey) -> &'static str {
+    fn disable_unit(&mut self, key: &NodeKey) -> &'static str {
         let units: Vec<String> = self.hosts[key].units.keys().cloned().collect();
         if units.is_empty() {
             return "nothing to disable";
@@ -330,41 +330,40 @@ impl World {
         "a reboot"
     }
 
-    /// A file to spoil. The configuration only if the member has not read an edit of it already: what
-    /// it runs with then could not be told by anybody.
-    fn some_file(&mut self, key: &NodeKey) -> Option<String> {
-        let spared = [
+    /// Picks a file to damage. The configuration is exempt once the member has loaded an edit of it: the provider could no
+    /// longer detect which options the member runs with.
+    fn choose_file(&mut self, key: &NodeKey) -> Option<String> {
+        let exempt = [
             Some(names::joining(key)),
             self.has_last_old_root(key),
-            self.has_read_an_edit(key)
-                .then(|| names::configuration(key)),
+            self.has_loaded_edit(key).then(|| names::configuration(key)),
         ];
-        let is_spared = |path: &&String| spared.iter().flatten().any(|spared| spared == *path);
+        let is_exempt = |path: &&String| exempt.iter().flatten().any(|exempt| exempt == *path);
         let host = &self.hosts[key];
         // The provider repairs only the files in its ledger.
         let files = host
             .files
             .iter()
             .filter(|(path, _)| host.recorded.contains_key(*path));
-        let files = files.filter(|(path, file)| file.kind == Kind::File && !is_spared(path));
+        let files = files.filter(|(path, file)| file.kind == Kind::File && !is_exempt(path));
         let files: Vec<String> = files.map(|(path, _)| path.clone()).collect();
         (!files.is_empty()).then(|| self.choose(&files))
     }
 
     fn remove_file(&mut self, key: &NodeKey) -> &'static str {
-        let Some(path) = self.some_file(key) else {
+        let Some(path) = self.choose_file(key) else {
             return "no file to remove";
         };
-        self.note(path.clone());
+        self.log(path.clone());
         self.host(key).files.remove(&path);
         "a file is removed"
     }
 
     fn edit_file(&mut self, key: &NodeKey) -> &'static str {
-        let Some(path) = self.some_file(key) else {
+        let Some(path) = self.choose_file(key) else {
             return "no file to edit";
         };
-        self.note(path.clone());
+        self.log(path.clone());
         self.now_ms += 1000;
         let now_ms = self.now_ms;
         let file = self.host(key).files.get_mut(&path).expect("a file");
@@ -373,7 +372,7 @@ impl World {
         "a file is edited"
     }
 
-    fn spoil_certificate(&mut self, key: &NodeKey) -> &'static str {
+    fn damage_certificate(&mut self, key: &NodeKey) -> &'static str {
         let role = self.choose(&Role::ALL);
         let path = names::certificate(key, role);
         let kind = self.choose(&["missing", "wrong-key", "not-pem", "readable-key", "overdue"]);
@@ -386,36 +385,36 @@ impl World {
                 "not-pem" => "not PEM".clone_into(&mut fact.error),
                 "readable-key" => fact.key_mode = 0o644,
                 _ => {
-                    let life = fact.not_after_ms - fact.not_before_ms;
-                    fact.not_before_ms = now_ms - life / 10 * 9;
-                    fact.not_after_ms = fact.not_before_ms + life;
+                    let lifetime = fact.not_after_ms - fact.not_before_ms;
+                    fact.not_before_ms = now_ms - lifetime / 10 * 9;
+                    fact.not_after_ms = fact.not_before_ms + lifetime;
                 }
             }
         }
-        "a certificate is spoilt"
+        "a certificate is damaged"
     }
 
-    fn open_up(&mut self, key: &NodeKey) -> &'static str {
+    fn loosen_mode(&mut self, key: &NodeKey) -> &'static str {
         if self.choose(&["directories", "file"]) == "directories" {
             for mode in self.host(key).directories.values_mut() {
                 *mode = 0o755;
             }
-        } else if let Some(path) = self.some_file(key) {
+        } else if let Some(path) = self.choose_file(key) {
             self.host(key).files.get_mut(&path).expect("a file").mode = 0o666;
         }
         "a mode is changed"
     }
 
-    /// An option is edited; the member may have been restarted for it.
+    /// Edits an option in the member's configuration file, and may restart the member.
     fn edit_options(&mut self, key: &NodeKey, is_harmful: bool) -> &'static str {
-        if is_harmful && self.spare() == 0 {
-            return "nobody to spare for a harmful edit";
+        if is_harmful && self.spare_voters() == 0 {
+            return "the cluster cannot lose a voter to a harmful edit";
         }
         self.now_ms += 1000;
         let now_ms = self.now_ms;
         let path = names::configuration(key);
-        if self.has_read_an_edit(key) {
-            return "an edit was read already";
+        if self.has_loaded_edit(key) {
+            return "an edit is loaded already";
         }
         let Some(file) = self.host(key).files.get_mut(&path) else {
             return "no configuration to edit";
@@ -425,7 +424,7 @@ impl World {
             let line = lines.find(|line| line.starts_with("listen-peer-urls: "));
             (
                 line.unwrap_or("listen-peer-urls: ").to_owned(),
-                format!("listen-peer-urls: \"{NOWHERE}\""),
+                format!("listen-peer-urls: \"{WRONG_PEER_URL}\""),
             )
         } else {
             (
@@ -446,8 +445,8 @@ impl World {
         let is_spare = self.hosts[key]
             .data
             .is_none_or(|data| !self.votes(data.member_id));
-        if !is_spare && self.spare() == 0 {
-            return "nobody's data can be spared";
+        if !is_spare && self.spare_voters() == 0 {
+            return "the cluster cannot lose this data";
         }
         self.host(key).data = None;
         self.unit(key).process = None;
@@ -461,64 +460,64 @@ impl World {
         let is_spare = self.hosts[key]
             .data
             .is_none_or(|data| !self.votes(data.member_id));
-        // The last host that knows the cluster is the cluster.
+        // The last ledger entry is the only record of the cluster.
         let owners = self.hosts.values().filter(|host| host.owner.is_some());
-        if (!is_spare && self.spare() == 0)
+        if (!is_spare && self.spare_voters() == 0)
             || owners.count() < 2
             || self.has_last_old_root(key).is_some()
         {
-            return "nobody can be spared";
+            return "the cluster cannot lose this host";
         }
-        self.clear(key);
+        self.reinstall(key);
         "wiped"
     }
 
-    /// The machine is installed anew.
-    pub(super) fn clear(&mut self, key: &NodeKey) {
+    /// Reinstalls the operating system.
+    pub(super) fn reinstall(&mut self, key: &NodeKey) {
         let host = self.host(key);
-        host.line.send_replace(false);
+        host.online.send_replace(false);
         let calls = host.calls;
-        *host = Host::bare(key);
+        *host = Host::empty(key);
         host.calls = calls;
     }
 
-    fn remove_by_hand(&mut self, key: &NodeKey) -> &'static str {
+    fn remove_member_manually(&mut self, key: &NodeKey) -> &'static str {
         let url = self.peer_url(key);
-        if self.voters() < 3 || self.spare() == 0 || !self.can_spare(key) {
-            return "nobody can be removed";
+        if self.voters() < 3 || self.spare_voters() == 0 || !self.has_quorum_without(key) {
+            return "the cluster cannot lose this member";
         }
-        self.list.retain(|member| member.peer_url != url);
+        self.member_list.retain(|member| member.peer_url != url);
         self.commit();
-        "removed from the list by hand"
+        "the member is removed manually"
     }
 
-    fn forget_user(&mut self, key: &NodeKey) -> &'static str {
-        // Two users are one too many for this model.
+    fn delete_user(&mut self, key: &NodeKey) -> &'static str {
+        // The model has only one owner of the data per host.
         let moves = |process: &Process| process.user != self.desired.user();
         if self.process(key).is_some_and(moves) {
-            return "the user is on its way";
+            return "a change of user is in progress";
         }
         let user = self.desired.user().to_owned();
         self.host(key).users.remove(&user);
-        "the user is gone"
+        "the user is deleted"
     }
 
-    /// All members or some refuse to tell their list, as they do when rights are missing.
-    fn mute(&mut self) -> &'static str {
+    /// All members, or all but one, deny requests for the member list, as they do when a permission is missing.
+    fn deny_member_list(&mut self) -> &'static str {
         for host in self.hosts.values_mut() {
-            host.is_mute = true;
+            host.denies_member_list = true;
         }
         if self.choose(&["all-but", "all"]) == "all-but" {
             let keys = self.keys();
             let key = self.choose(&keys);
-            self.host(&key).is_mute = false;
+            self.host(&key).denies_member_list = false;
         }
-        "the member list is not told"
+        "the member list is denied"
     }
 
-    /// Another configuration.
-    fn retune(&mut self) -> &'static str {
-        // Two members can never be restarted.
+    /// Changes `snapshot_count`, and sometimes `user`.
+    fn change_options(&mut self) -> &'static str {
+        // A cluster of two cannot restart a member.
         if self.desired.nodes.len() != 2 {
             let count = self.choose(&[10_000_u32, 10_001, 10_002]);
             self.desired.snapshot_count = count;
@@ -528,6 +527,6 @@ impl World {
                 self.desired.user = Some(self.choose(&["etcd", names::USER]).to_owned());
             }
         }
-        "another config"
+        "options are set"
     }
 }

@@ -1,4 +1,4 @@
-//! The helper on a host, as node.proto has it: each call does to the model what the real one does to a host.
+//! The helper's gRPC service (`node.proto`). Each call changes the model as the real helper changes a host.
 
 use std::time::Duration;
 
@@ -13,36 +13,36 @@ use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{
-    effects::{ensure_item, leading, outcome, owner},
+    effects::{ensure_item, link_to, outcome, owner},
     names,
     pki::{Authority, Ca, Certificate},
-    world::{self, Done, File, Lock, Shared, Stop, World, broken, failed, held},
+    world::{self, CallError, CallResult, File, Lock, Shared, World, failed, locked, violation},
 };
 
 type Answer<T> = Result<Response<T>, Status>;
 
-/// Whose host it is.
+/// The host that a helper runs on.
 #[derive(Clone, Debug)]
-pub(crate) enum Place {
+pub(crate) enum Location {
     Member(NodeKey),
     Ca(Authority),
 }
 
-/// One connection's view of a host.
+/// The helper of one connection.
 pub(crate) struct Helper {
     pub(crate) world: Shared,
-    pub(crate) place: Place,
+    pub(crate) location: Location,
     pub(crate) connection: u64,
 }
 
 impl Drop for Helper {
-    /// Locks end with their holder.
+    /// A lock is released when its holder exits.
     fn drop(&mut self) {
-        let Place::Member(key) = &self.place else {
+        let Location::Member(key) = &self.location else {
             return;
         };
-        let mut world = held(&self.world);
-        world.ended.insert(self.connection);
+        let mut world = locked(&self.world);
+        world.closed_connections.insert(self.connection);
         let lock = &mut world.host(key).lock;
         if lock
             .as_ref()
@@ -54,13 +54,13 @@ impl Drop for Helper {
 }
 
 impl World {
-    /// How long the next call to a host takes: no chance of the world's, so that hosts that are called side by side
-    /// do the same in every run.
-    fn latency(&mut self, place: &Place) -> Duration {
+    /// The latency of the next call to a host. It does not use the random source, so the order of parallel calls cannot change
+    /// the outcome of a run.
+    fn latency(&mut self, location: &Location) -> Duration {
         let seed = self.scenario.setup.latency_seed;
-        let (calls, name) = match place {
-            Place::Member(key) => (&mut self.host(key).calls, key.to_string()),
-            Place::Ca(authority) => (&mut self.ca(*authority).calls, "ca".to_owned()),
+        let (calls, name) = match location {
+            Location::Member(key) => (&mut self.host(key).calls, key.to_string()),
+            Location::Ca(authority) => (&mut self.ca(*authority).calls, "ca".to_owned()),
         };
         *calls += 1;
         let drawn = sha256(format!("{seed} {name} {calls}").as_bytes());
@@ -68,24 +68,28 @@ impl World {
         Duration::from_millis(30 + drawn % 700)
     }
 
-    fn answers(&self, place: &Place) -> Done {
-        let answers = match place {
-            Place::Member(key) => self.hosts[key].answers(),
-            Place::Ca(authority) => self.cas[authority].is_reachable,
+    fn answers(&self, location: &Location) -> CallResult {
+        let answers = match location {
+            Location::Member(key) => self.hosts[key].answers(),
+            Location::Ca(authority) => self.cas[authority].is_reachable,
         };
-        if answers { Ok(()) } else { Err(Stop::Gone) }
+        if answers {
+            Ok(())
+        } else {
+            Err(CallError::Unreachable)
+        }
     }
 }
 
-fn status(world: &Shared, stop: Stop) -> Status {
-    let (kind, message) = match stop {
-        // As a stream that breaks reads.
-        Stop::Gone => return Status::unknown("h2 protocol error: the host is gone"),
-        Stop::Broken(why) => {
-            held(world).accuse(why.clone());
-            (Kind::Internal, why)
+fn status(world: &Shared, error: CallError) -> Status {
+    let (kind, message) = match error {
+        // This is how a broken stream is reported.
+        CallError::Unreachable => return Status::unknown("h2 protocol error: the host is gone"),
+        CallError::Violation(reason) => {
+            locked(world).report_violation(reason.clone());
+            (Kind::Internal, reason)
         }
-        Stop::Failed(kind, why) => (kind, why),
+        CallError::Failed(kind, reason) => (kind, reason),
     };
     let failure = wire::Failure {
         kind: kind.into(),
@@ -96,23 +100,23 @@ fn status(world: &Shared, stop: Stop) -> Status {
 }
 
 impl Helper {
-    /// Does something on the host after the time that it takes. What was begun is finished whoever has gone.
+    /// Runs `work` after the call's latency. It runs even if the caller is killed meanwhile.
     async fn perform<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut World) -> Done<T> + Send + 'static,
+        work: impl FnOnce(&mut World) -> CallResult<T> + Send + 'static,
     ) -> Answer<T> {
-        let (world, place) = (self.world.clone(), self.place.clone());
+        let (world, location) = (self.world.clone(), self.location.clone());
         let task = tokio::spawn(async move {
-            let latency = held(&world).latency(&place);
+            let latency = locked(&world).latency(&location);
             sleep(latency).await;
             let result = {
-                let mut world = held(&world);
-                let passed = world.pass();
+                let mut world = locked(&world);
+                let passed = world.advance();
                 passed
-                    .and_then(|()| world.answers(&place))
+                    .and_then(|()| world.answers(&location))
                     .and_then(|()| work(&mut world))
             };
-            result.map_err(|stop| status(&world, stop))
+            result.map_err(|error| status(&world, error))
         });
         task.await.expect("no call panics").map(Response::new)
     }
@@ -120,9 +124,9 @@ impl Helper {
     /// The same on the host of a member.
     async fn on_member<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut World, &NodeKey) -> Done<T> + Send + 'static,
+        work: impl FnOnce(&mut World, &NodeKey) -> CallResult<T> + Send + 'static,
     ) -> Answer<T> {
-        let Place::Member(key) = self.place.clone() else {
+        let Location::Member(key) = self.location.clone() else {
             return self.unexpected("a member's call on the host of a CA");
         };
         self.perform(move |world| work(world, &key)).await
@@ -131,9 +135,9 @@ impl Helper {
     /// The same on the host of a CA.
     async fn on_ca<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut Ca, Authority) -> Done<T> + Send + 'static,
+        work: impl FnOnce(&mut Ca, Authority) -> CallResult<T> + Send + 'static,
     ) -> Answer<T> {
-        let Place::Ca(authority) = self.place else {
+        let Location::Ca(authority) = self.location else {
             return self.unexpected("a CA's call on the host of a member");
         };
         self.perform(move |world| work(world.ca(authority), authority))
@@ -144,7 +148,7 @@ impl Helper {
     fn unexpected<T>(&self, call: &str) -> Answer<T> {
         Err(status(
             &self.world,
-            Stop::Broken(format!("unexpected call: {call}")),
+            CallError::Violation(format!("unexpected call: {call}")),
         ))
     }
 }
@@ -156,14 +160,14 @@ impl Node for Helper {
         request: Request<wire::ObserveRequest>,
     ) -> Answer<wire::ObserveResponse> {
         let request = request.into_inner();
-        let place = self.place.clone();
+        let location = self.location.clone();
         self.perform(move |world| {
-            Ok(match place {
-                Place::Member(key) => {
+            Ok(match location {
+                Location::Member(key) => {
                     let answer = world.observe(&key, &request);
-                    world.with_own_clock(&key, answer)
+                    world.with_clock_skew(&key, answer)
                 }
-                Place::Ca(authority) => world.observe_ca(authority, &request),
+                Location::Ca(authority) => world.observe_ca(authority, &request),
             })
         })
         .await
@@ -176,10 +180,10 @@ impl Node for Helper {
         loop {
             let token = request.token.clone();
             let answer = self.on_member(move |world, key| {
-                let has_ended = world.ended.contains(&connection);
+                let is_closed = world.closed_connections.contains(&connection);
                 let lock = &mut world.host(key).lock;
                 let is_free = lock.as_ref().is_none_or(|lock| lock.token == token);
-                if is_free && !has_ended {
+                if is_free && !is_closed {
                     *lock = Some(Lock { token, connection });
                 }
                 Ok(is_free)
@@ -188,8 +192,8 @@ impl Node for Helper {
                 return Ok(Response::new(wire::LockResponse {}));
             }
             if Instant::now() >= until {
-                let stop = Stop::Failed(Kind::Locked, "the lock is held".to_owned());
-                return Err(status(&self.world, stop));
+                let error = CallError::Failed(Kind::Locked, "the lock is held".to_owned());
+                return Err(status(&self.world, error));
             }
             sleep(Duration::from_secs(1)).await;
         }
@@ -223,12 +227,12 @@ impl Node for Helper {
             Ok(())
         })
         .await?;
-        // The machine may stop between any two.
+        // The host may fail between any two items.
         let mut outcomes = Vec::new();
         for item in items.into_iter().filter_map(|item| item.item) {
             let done = self.on_member(move |world, key| {
                 let is_changed = ensure_item(world, key, item)?;
-                world.must_be_whole()?;
+                world.check_ownership()?;
                 Ok(is_changed)
             });
             outcomes.push(outcome(done.await?.into_inner()));
@@ -270,11 +274,11 @@ impl Node for Helper {
             }
             host.recorded
                 .insert(header.directory.clone(), header.archive_sha256.clone());
-            for wanted in &header.programs {
-                let path = format!("{}/{}", header.directory, wanted.name);
+            for binary in &header.programs {
+                let path = format!("{}/{}", header.directory, binary.name);
                 is_changed |= host.write(&path, program(world::Kind::File, &path));
-                for link in &wanted.links {
-                    is_changed |= host.write(&link.path, leading(link.target.clone()));
+                for link in &binary.links {
+                    is_changed |= host.write(&link.path, link_to(link.target.clone()));
                 }
             }
             Ok(wire::InstallResponse {
@@ -297,7 +301,7 @@ impl Node for Helper {
             world.control(key, &request).map(|done| (done, is_member))
         });
         let (is_changed, is_member) = changed.await?.into_inner();
-        // A member is up when it serves.
+        // The start job is done when the member serves.
         loop {
             let started = self
                 .on_member(move |world, key| Ok(!waits || !is_member || world.has_started(key)?));
@@ -305,8 +309,8 @@ impl Node for Helper {
                 break;
             }
             if Instant::now() >= until {
-                let stop = Stop::Failed(Kind::Deadline, "the job is not done yet".to_owned());
-                return Err(status(&self.world, stop));
+                let error = CallError::Failed(Kind::Deadline, "the job is not done yet".to_owned());
+                return Err(status(&self.world, error));
             }
         }
         Ok(Response::new(wire::ControlUnitResponse {
@@ -366,7 +370,7 @@ impl Node for Helper {
                 let names = lines[line].iter().filter(|name| !name.is_empty());
                 names.cloned().collect::<Vec<_>>()
             };
-            let life_s: i64 = lines[3][0].parse().expect("a lifetime");
+            let lifetime_s: i64 = lines[3][0].parse().expect("a lifetime");
             let fact = wire::CertificateFact {
                 path: request.path.clone(),
                 present: true,
@@ -374,7 +378,7 @@ impl Node for Helper {
                 dns_names: names(1),
                 ip_addresses: names(2),
                 not_before_ms: now_ms,
-                not_after_ms: now_ms + life_s * 1000,
+                not_after_ms: now_ms + lifetime_s * 1000,
                 fingerprint: world.next_fingerprint(),
                 key_present: true,
                 key_matches: true,
@@ -497,7 +501,7 @@ impl Node for Helper {
             etcd,
         } = request.into_inner();
         self.on_member(move |world, via| {
-            world.must_connect(via, etcd.as_ref())?;
+            world.require_connection(via, etcd.as_ref())?;
             Ok(wire::AddLearnerResponse {
                 member_id: world.add_learner(via, &urls[0])?,
                 members: Vec::new(),
@@ -516,14 +520,16 @@ impl Node for Helper {
             ..
         } = request.into_inner();
         self.on_member(move |world, via| {
-            world.must_connect(via, etcd.as_ref())?;
+            world.require_connection(via, etcd.as_ref())?;
             let joining = world.keys().into_iter().find(|key| {
                 let data = world.hosts[key].data;
                 data.is_some_and(|data| data.member_id == id)
                     && world.hosts[key].files.contains_key(&names::joining(key))
             });
             if let Some(key) = joining {
-                return broken(format!("{key} votes, and could start without its data"));
+                return violation(format!(
+                    "{key} is promoted while it can still start without data"
+                ));
             }
             Ok(wire::MemberResponse {
                 outcome: outcome(world.promote(via, id)?),
@@ -542,11 +548,11 @@ impl Node for Helper {
             ..
         } = request.into_inner();
         self.on_member(move |world, via| {
-            world.must_connect(via, etcd.as_ref())?;
-            let kept = world.quorum_of_keepers();
+            world.require_connection(via, etcd.as_ref())?;
+            let kept = world.has_quorum_of_data();
             let is_changed = world.remove_member(via, id)?;
-            if kept && !world.quorum_of_keepers() && !world.is_excused() {
-                return broken("a quorum with data vanished");
+            if kept && !world.has_quorum_of_data() && !world.is_excused() {
+                return violation("the voters with data are no longer a quorum");
             }
             Ok(wire::MemberResponse {
                 outcome: outcome(is_changed),
@@ -565,7 +571,7 @@ impl Node for Helper {
             ..
         } = request.into_inner();
         self.on_member(move |world, from| {
-            world.must_connect(from, etcd.as_ref())?;
+            world.require_connection(from, etcd.as_ref())?;
             Ok(wire::MemberResponse {
                 outcome: outcome(world.move_leader(from, id)?),
             })
@@ -579,7 +585,7 @@ impl Node for Helper {
     ) -> Answer<wire::MemberResponse> {
         let request = request.into_inner();
         self.on_member(move |world, via| {
-            world.must_connect(via, request.etcd.as_ref())?;
+            world.require_connection(via, request.etcd.as_ref())?;
             let is_changed = world.update_member(via, request.member_id, &request.peer_urls[0])?;
             Ok(wire::MemberResponse {
                 outcome: outcome(is_changed),
@@ -603,7 +609,7 @@ impl Node for Helper {
             };
             let minor = minor.and_then(|minor| minor.parse().ok());
             Ok(wire::MemberResponse {
-                outcome: outcome(world.change_format(via, minor)?),
+                outcome: outcome(world.set_downgrade(via, minor)?),
             })
         })
         .await
@@ -709,7 +715,7 @@ impl Node for Helper {
         let request = request.into_inner();
         let path = request.header.unwrap_or_default().path;
         self.on_member(move |world, key| {
-            world.must_serve(key)?;
+            world.require_quorum(key)?;
             let modified_ms = world.now_ms;
             let host = world.host(key);
             host.files
@@ -746,7 +752,7 @@ impl Node for Helper {
         self.on_member(move |world, key| {
             Ok(wire::StageSnapshotResponse {
                 storage_version: String::new(),
-                outcome: outcome(world.stage(key, &path, &snapshot)),
+                outcome: outcome(world.stage_snapshot(key, &path, &snapshot)),
             })
         })
         .await

@@ -1,14 +1,13 @@
-//! Lives of clusters: the real provider against helpers whose hosts are a model, on a clock that jumps to whatever comes next.
+//! Simulation runs: the real provider talks to modelled helpers, on a clock that jumps to the next timer.
 
 mod change;
 mod config;
-mod core;
 mod effects;
 mod etcd;
 mod event;
 mod fault;
+mod generate;
 mod helper;
-mod life;
 mod names;
 mod network;
 mod observe;
@@ -16,62 +15,79 @@ mod pki;
 mod replay;
 mod restore;
 mod takeover;
+mod terraform;
 mod world;
 
 use std::sync::{Arc, Mutex};
 
-use self::core::Core;
 use event::{Scenario, Setup};
+use terraform::Terraform;
 use tests::random::Random;
-use world::{World, held};
+use world::{World, locked};
 
-/// One life; what was broken in it, with what led to it.
-pub(crate) fn live(seed: u64) -> Result<(), String> {
-    tell(seed, &async |core| life::live(core).await)
+/// Creates a cluster, then injects random faults and configuration changes.
+pub(crate) fn random_faults(seed: u64) -> Result<(), String> {
+    simulate_seed(seed, &async |terraform| {
+        generate::random_faults(terraform).await
+    })
 }
 
-/// A life in which nothing goes wrong but that each apply is killed, a little later each time.
-pub(crate) fn live_cut_off(seed: u64) -> Result<(), String> {
-    tell(seed, &async |core| life::live_cut_off(core).await)
+/// Applies every kind of change without faults, killing each apply later than the one before.
+pub(crate) fn interrupt_changes(seed: u64) -> Result<(), String> {
+    simulate_seed(seed, &async |terraform| {
+        generate::interrupt_changes(terraform).await
+    })
 }
 
-/// A life in which nodes are added, the apply is killed, and the user goes back to the former ones.
-pub(crate) fn live_taken_back(seed: u64) -> Result<(), String> {
-    tell(seed, &async |core| life::live_taken_back(core).await)
+/// Adds nodes, kills the apply, and reverts the configuration.
+pub(crate) fn revert_new_nodes(seed: u64) -> Result<(), String> {
+    simulate_seed(seed, &async |terraform| {
+        generate::revert_new_nodes(terraform).await
+    })
 }
 
 pub(crate) fn rotate_ca(seed: u64) -> Result<(), String> {
-    tell(seed, &async |core| life::rotate_ca(core).await)
+    simulate_seed(seed, &async |terraform| {
+        generate::rotate_ca(terraform).await
+    })
 }
 
 pub(crate) fn interrupt_rotation(seed: u64) -> Result<(), String> {
-    tell(seed, &async |core| life::interrupt_rotation(core).await)
+    simulate_seed(seed, &async |terraform| {
+        generate::interrupt_rotation(terraform).await
+    })
 }
 
 pub(crate) fn take_over(seed: u64) -> Result<(), String> {
-    simulate_unmanaged(seed, &async |core| life::take_over(core).await)
+    simulate_unmanaged(seed, &async |terraform| {
+        generate::take_over(terraform).await
+    })
 }
 
 pub(crate) fn interrupt_takeover(seed: u64) -> Result<(), String> {
-    simulate_unmanaged(seed, &async |core| life::interrupt_takeover(core).await)
+    simulate_unmanaged(seed, &async |terraform| {
+        generate::interrupt_takeover(terraform).await
+    })
 }
 
-/// How many of two new members are listed after an apply in which their data takes `minutes` to arrive.
+/// Returns how many of two new members have joined after an apply in which their data transfer takes `minutes`.
 pub(crate) fn grow_slowly(minutes: i64) -> Result<usize, String> {
-    tell(0, &async |core| life::grow_slowly(core, minutes).await)
+    simulate_seed(0, &async |terraform| {
+        generate::grow_slowly(terraform, minutes).await
+    })
 }
 
 /// The log of a generated run, and the log of replaying the text of its events.
 pub(crate) fn generate_and_replay(seed: u64) -> Result<[Vec<String>; 2], String> {
-    let (text, generated) = tell(seed, &async |core| {
-        life::live(core).await?;
-        let world = held(&core.world);
-        Ok((world.scenario.to_string(), world.trail.clone()))
+    let (text, generated) = simulate_seed(seed, &async |terraform| {
+        generate::random_faults(terraform).await?;
+        let world = locked(&terraform.world);
+        Ok((world.scenario.to_string(), world.log.clone()))
     })?;
     let Scenario { setup, events } = text.parse()?;
-    let replayed = simulate(setup, Random::new(0), &async |core| {
-        replay::replay(core, &events).await?;
-        Ok(held(&core.world).trail.clone())
+    let replayed = simulate(setup, Random::new(0), &async |terraform| {
+        replay::replay(terraform, &events).await?;
+        Ok(locked(&terraform.world).log.clone())
     })?;
     Ok([generated, replayed])
 }
@@ -80,20 +96,23 @@ pub(crate) fn generate_and_replay(seed: u64) -> Result<[Vec<String>; 2], String>
 pub(crate) fn replay(text: &str) -> Result<(), String> {
     let Scenario { setup, events } = text.parse()?;
     let random = Random::new(setup.latency_seed);
-    simulate(setup, random, &async |core| {
-        replay::replay(core, &events).await
+    simulate(setup, random, &async |terraform| {
+        replay::replay(terraform, &events).await
     })
 }
 
-fn tell<T>(seed: u64, live: &impl AsyncFn(&mut Core) -> Result<T, String>) -> Result<T, String> {
+fn simulate_seed<T>(
+    seed: u64,
+    run: &impl AsyncFn(&mut Terraform) -> Result<T, String>,
+) -> Result<T, String> {
     let mut random = Random::new(seed);
     let setup = Setup::generate(seed, &mut random);
-    simulate(setup, random, live).map_err(|report| format!("seed {seed}: {report}"))
+    simulate(setup, random, run).map_err(|report| format!("seed {seed}: {report}"))
 }
 
 fn simulate_unmanaged(
     seed: u64,
-    run: &impl AsyncFn(&mut Core) -> Result<(), String>,
+    run: &impl AsyncFn(&mut Terraform) -> Result<(), String>,
 ) -> Result<(), String> {
     let mut random = Random::new(seed);
     let setup = Setup::generate_unmanaged(seed, &mut random);
@@ -104,7 +123,7 @@ fn simulate_unmanaged(
 fn simulate<T>(
     setup: Setup,
     random: Random,
-    run: &impl AsyncFn(&mut Core) -> Result<T, String>,
+    run: &impl AsyncFn(&mut Terraform) -> Result<T, String>,
 ) -> Result<T, String> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -113,12 +132,12 @@ fn simulate<T>(
         .expect("a runtime");
     runtime.block_on(async {
         let world = Arc::new(Mutex::new(World::new(setup, random)));
-        let mut core = Core::new(&world);
-        let result = run(&mut core).await;
-        let world = held(&world);
-        result.map_err(|why| {
-            let (log, members) = (world.trail.join("\n"), world.members());
-            format!("{why}\n{log}\n{members}\n\nEvents:\n{}", world.scenario)
+        let mut terraform = Terraform::new(&world);
+        let result = run(&mut terraform).await;
+        let world = locked(&world);
+        result.map_err(|reason| {
+            let (log, members) = (world.log.join("\n"), world.describe_members());
+            format!("{reason}\n{log}\n{members}\n\nEvents:\n{}", world.scenario)
         })
     })
 }

@@ -1,4 +1,4 @@
-//! The way from the provider to the helpers: a stream in memory for each connection.
+//! Connects the provider to the modelled helpers, with an in-memory stream per connection.
 
 use std::{
     io,
@@ -13,12 +13,11 @@ use node::proto::node_server::NodeServer;
 use tonic::transport::Server;
 
 use super::{
-    helper::{Helper, Place},
+    helper::{Helper, Location},
     pki::Authority,
-    world::{Shared, held},
+    world::{Shared, locked},
 };
 
-/// What fits into a stream before somebody reads it.
 const BUFFER_BYTES: usize = 256 << 10;
 
 pub(crate) struct Network {
@@ -35,7 +34,7 @@ impl Network {
     }
 }
 
-fn silent(target: &Target) -> Error {
+fn timeout_error(target: &Target) -> Error {
     Error::Timeout {
         host: target.host.clone(),
         port: target.port,
@@ -46,37 +45,41 @@ fn silent(target: &Target) -> Error {
 
 impl Dial for Network {
     fn dial(&self, target: &Target) -> Result<Wire, Error> {
-        let world = held(&self.world);
+        let world = locked(&self.world);
         let authority = Authority::ISSUERS
             .into_iter()
             .find(|ca| ca.hosts().contains(&target.host.as_str()));
-        let (place, answers, is_up) = if let Some(authority) = authority {
+        let (location, answers, is_up) = if let Some(authority) = authority {
             let ca = &world.cas[&authority];
-            (Place::Ca(authority), ca.is_reachable, ca.line.subscribe())
+            (
+                Location::Ca(authority),
+                ca.is_reachable,
+                ca.online.subscribe(),
+            )
         } else {
             let mut nodes = world.nodes.iter();
             let Some((key, _)) = nodes.find(|(_, node)| node.host == target.host) else {
-                // The machine was thrown away.
-                return Err(silent(target));
+                // The host was destroyed.
+                return Err(timeout_error(target));
             };
             let host = &world.hosts[key];
             (
-                Place::Member(key.clone()),
+                Location::Member(key.clone()),
                 host.answers(),
-                host.line.subscribe(),
+                host.online.subscribe(),
             )
         };
         if !answers {
-            return Err(silent(target));
+            return Err(timeout_error(target));
         }
         drop(world);
         let (ours, theirs) = tokio::io::duplex(BUFFER_BYTES);
         let helper = Helper {
             world: self.world.clone(),
-            place,
+            location,
             connection: self.connections.fetch_add(1, Ordering::Relaxed),
         };
-        // It ends with its connection.
+        // The server ends with its connection.
         let server = Server::builder().add_service(NodeServer::new(helper));
         tokio::spawn(server.serve_with_incoming(tokio_stream::once(Ok::<_, io::Error>(theirs))));
         Ok(Wire {

@@ -1,4 +1,4 @@
-//! What a look at a host answers.
+//! The answers to `Observe`.
 
 use formats::name::NodeKey;
 use node::proto::{
@@ -13,12 +13,12 @@ use super::{
     world::{Host, Kind, Member, World},
 };
 
-/// Who has a number that no user has any more.
-const NOBODY: &str = "998";
+/// The owner that is reported for the files of a deleted user.
+const ORPHANED_UID: &str = "998";
 
 impl World {
-    /// Turns an answer into that of a host whose clock is ahead: by up to an hour, in every fourth life.
-    pub(crate) fn with_own_clock(
+    /// Shifts the times in an answer by the host's clock skew, which is at most an hour.
+    pub(crate) fn with_clock_skew(
         &self,
         key: &NodeKey,
         mut answer: ObserveResponse,
@@ -43,17 +43,17 @@ impl World {
         answer
     }
 
-    /// Answers what is asked of a member's host.
+    /// Observes the host of a member.
     pub(crate) fn observe(&mut self, key: &NodeKey, request: &ObserveRequest) -> ObserveResponse {
         if !request.files.is_empty() {
-            self.host(key).is_news = false;
+            self.host(key).has_unobserved_fault = false;
         }
         let host = &self.hosts[key];
         let owner = names::OWNER.to_owned();
         let node = &self.nodes[key];
         let address = node.host.clone();
-        let is_asked = |of: &str| request.owners.iter().any(|owner| owner == of);
-        let owners = host.owner.iter().filter(|_| is_asked(&owner));
+        let is_requested = |of: &str| request.owners.iter().any(|owner| owner == of);
+        let owners = host.owner.iter().filter(|_| is_requested(&owner));
         let journal = host.journal.iter();
         ObserveResponse {
             host: Some(Machine {
@@ -79,7 +79,7 @@ impl World {
             etcd: request
                 .etcd
                 .iter()
-                .map(|query| self.ask(key, query))
+                .map(|query| self.query_etcd(key, query))
                 .collect(),
             ports: request
                 .ports
@@ -105,7 +105,7 @@ impl World {
                 })
                 .collect(),
             journal: journal
-                .filter(|entry| is_asked(&entry.owner))
+                .filter(|entry| is_requested(&entry.owner))
                 .cloned()
                 .collect(),
             space: request
@@ -166,7 +166,7 @@ impl World {
         }
     }
 
-    /// Answers what is asked of the CA's host.
+    /// Observes the host of a CA.
     pub(crate) fn observe_ca(
         &self,
         authority: Authority,
@@ -200,7 +200,7 @@ impl World {
         let (host, owner) = (&self.hosts[key], names::OWNER.to_owned());
         let user = |user: &str| {
             let is_known = user == "root" || host.users.contains(user);
-            if is_known { user } else { NOBODY }.to_owned()
+            if is_known { user } else { ORPHANED_UID }.to_owned()
         };
         let directory = |mode: u32, populated| FileFact {
             path: query.path.clone(),
@@ -213,7 +213,7 @@ impl World {
             made: true,
             ..FileFact::default()
         };
-        let [data, wal] = &host.data_place;
+        let [data, wal] = &host.data_paths;
         if let Some(mode) = host.directories.get(&query.path) {
             return directory(*mode, host.data.is_some() && query.path == *data);
         }
@@ -270,8 +270,8 @@ impl World {
         }
     }
 
-    /// What a member tells the helper on the host of `from`: its own one, or one that leaves.
-    fn ask(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
+    /// Answers a query of the helper on `from`, for its local member or for one on another host.
+    fn query_etcd(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
         let endpoint = &query.endpoint;
         let is_local = endpoint.contains("//127.0.0.1:");
         let is_there = |key: &&NodeKey| {
@@ -290,7 +290,7 @@ impl World {
                 !query.former_endpoint.is_empty() && listens.contains(&query.former_endpoint);
             process.since_ms != 0 && (listens.contains(endpoint) || is_written || is_former)
         });
-        // In some lives every answer takes a second.
+        // With `slow_etcd`, every answer takes a second.
         let is_too_slow = self.scenario.setup.slow_etcd && (1..1000).contains(&query.timeout_ms);
         let Some(process) = process.filter(|process| {
             !is_too_slow && self.hosts[from].can_handshake(query, &self.hosts[key], process)
@@ -303,7 +303,7 @@ impl World {
         };
         let serves = self.serves(key);
         let is_learner = !self.votes(process.member_id);
-        let settled = format!("3.{}.0", self.settled_minor);
+        let cluster_version = format!("3.{}.0", self.cluster_minor);
         let mut fact = EtcdFact {
             endpoint: endpoint.to_owned(),
             reachable: true,
@@ -314,17 +314,17 @@ impl World {
             storage_version: if process.version.minor < 6 {
                 String::new()
             } else {
-                settled.clone()
+                cluster_version.clone()
             },
-            cluster_version: settled,
+            cluster_version,
             downgrade_target: self
-                .downgrades_to
+                .downgrade_target
                 .map_or_else(String::new, |minor| format!("3.{minor}.0")),
             is_learner,
             linearizable: serves && !is_learner,
             ..EtcdFact::default()
         };
-        if fact.linearizable && !self.hosts[key].is_mute {
+        if fact.linearizable && !self.hosts[key].denies_member_list {
             let member = |member: &Member| EtcdMember {
                 id: member.id,
                 name: member.name.clone(),
@@ -332,7 +332,7 @@ impl World {
                 is_learner: member.is_learner,
                 ..EtcdMember::default()
             };
-            fact.members = self.list.iter().map(member).collect();
+            fact.members = self.member_list.iter().map(member).collect();
         } else {
             "member list: permission denied".clone_into(&mut fact.error);
         }

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use super::{
     config::Takeover,
     names,
-    world::{Done, Host, Process, World, broken, failed},
+    world::{CallResult, Host, Process, World, failed, violation},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,7 +82,7 @@ pub(crate) struct Ca {
     pub(crate) is_reachable: bool,
     /// The host never comes back.
     pub(crate) is_lost: bool,
-    pub(crate) line: watch::Sender<bool>,
+    pub(crate) online: watch::Sender<bool>,
     pub(crate) calls: u64,
     /// The register: IDs of clusters, by name.
     pub(crate) consumers: BTreeMap<String, String>,
@@ -93,7 +93,7 @@ impl Ca {
         Self {
             is_reachable: true,
             is_lost: false,
-            line: watch::Sender::new(true),
+            online: watch::Sender::new(true),
             calls: 0,
             consumers: BTreeMap::new(),
         }
@@ -101,11 +101,11 @@ impl Ca {
 
     pub(crate) fn disconnect(&mut self) {
         self.is_reachable = false;
-        self.line.send_replace(false);
+        self.online.send_replace(false);
     }
 
     /// Adds a consumer to the register. Returns whether it was new.
-    pub(crate) fn register(&mut self, consumer: Consumer) -> Done<bool> {
+    pub(crate) fn register(&mut self, consumer: Consumer) -> CallResult<bool> {
         match self.consumers.get(&consumer.name) {
             Some(id) if *id == consumer.id => Ok(false),
             Some(_) => failed(Kind::Conflict, "another cluster has that name"),
@@ -267,7 +267,11 @@ impl World {
     }
 
     /// Installs a certificate. That must not make the other members reject a voter.
-    pub(crate) fn install_certificate(&mut self, key: &NodeKey, certificate: Certificate) -> Done {
+    pub(crate) fn install_certificate(
+        &mut self,
+        key: &NodeKey,
+        certificate: Certificate,
+    ) -> CallResult {
         let before = self.voting().len();
         let had_quorum = self.has_quorum();
         let path = certificate.fact.path.clone();
@@ -275,9 +279,9 @@ impl World {
             .certificates
             .insert(path.clone(), certificate);
         if had_quorum && self.voting().len() < before && !self.is_excused() {
-            return broken(format!("installing {path} on {key} disconnects a voter"));
+            return violation(format!("installing {path} on {key} disconnects a voter"));
         }
-        self.must_be_whole()
+        self.check_ownership()
     }
 
     /// The fingerprint of the certificate that the member presents at `address` ("host:port").

@@ -6,30 +6,30 @@ use tests::random::Random;
 use tokio::time::sleep;
 
 use super::{
-    core::{Core, Ended},
     event::{Action, Event},
-    life::{after_apply, end, ensure_created, repair},
-    world::{Shared, held},
+    generate::{after_apply, ensure_created, repair, verify},
+    terraform::{ApplyError, Terraform},
+    world::{Shared, locked},
 };
 
-pub(super) async fn replay(core: &mut Core, events: &[Event]) -> Result<(), String> {
-    let world = core.world.clone();
+pub(super) async fn replay(terraform: &mut Terraform, events: &[Event]) -> Result<(), String> {
+    let world = terraform.world.clone();
     let mut events = events.iter();
     while let Some(event) = events.next() {
         match prepare(&world, event) {
-            Action::Inject(fault, key, choices) => held(&world).inject(*fault, key, choices),
-            Action::Heal => held(&world).heal(),
+            Action::Inject(fault, key, choices) => locked(&world).inject(*fault, key, choices),
+            Action::Heal => locked(&world).heal(),
             Action::Wait(seconds) => sleep(Duration::from_secs(*seconds)).await,
             Action::StartApply(kill_after) => {
-                let result = apply(core, *kill_after, &mut events).await?;
-                after_apply(core, &result)?;
+                let result = apply(terraform, *kill_after, &mut events).await?;
+                after_apply(terraform, &result)?;
             }
             Action::AwaitApply => return Err("await-apply without start-apply".to_owned()),
-            Action::Create => ensure_created(core).await?,
+            Action::Create => ensure_created(terraform).await?,
             Action::Repair => {
-                repair(core).await?;
+                repair(terraform).await?;
             }
-            Action::Verify => return end(core).await,
+            Action::Verify => return verify(terraform).await,
         }
     }
     Err("the scenario does not end with verify".to_owned())
@@ -37,7 +37,7 @@ pub(super) async fn replay(core: &mut Core, events: &[Event]) -> Result<(), Stri
 
 /// Restores the random source to its recorded state.
 fn prepare<'a>(world: &Shared, event: &'a Event) -> &'a Action {
-    let mut world = held(world);
+    let mut world = locked(world);
     if let Some(state) = event.random_state {
         world.random = Random::new(state);
     }
@@ -48,15 +48,15 @@ fn prepare<'a>(world: &Shared, event: &'a Event) -> &'a Action {
     &event.action
 }
 
-/// Runs an apply and the events up to `await-apply`. If the apply ends earlier than it did when the events were recorded, the
+/// Runs an apply and the events up to `await-apply`. If apply ended earlier than it did when the events were recorded, the
 /// remaining faults are still injected.
 async fn apply(
-    core: &mut Core,
+    terraform: &mut Terraform,
     kill_after: Option<u64>,
     events: &mut Iter<'_, Event>,
-) -> Result<Result<(), Ended>, String> {
-    let world = core.world.clone();
-    let mut apply = pin!(core.apply(kill_after.map(Duration::from_secs)));
+) -> Result<Result<(), ApplyError>, String> {
+    let world = terraform.world.clone();
+    let mut apply = pin!(terraform.apply(kill_after.map(Duration::from_secs)));
     let mut result = None;
     for event in events {
         if event.action == Action::AwaitApply {
@@ -68,8 +68,8 @@ async fn apply(
             return Ok(result);
         }
         match prepare(&world, event) {
-            Action::Inject(fault, key, choices) => held(&world).inject(*fault, key, choices),
-            Action::Heal => held(&world).heal(),
+            Action::Inject(fault, key, choices) => locked(&world).inject(*fault, key, choices),
+            Action::Heal => locked(&world).heal(),
             Action::Wait(_) if result.is_some() => {}
             Action::Wait(seconds) => tokio::select! {
                 biased;

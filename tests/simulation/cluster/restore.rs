@@ -1,4 +1,4 @@
-//! Other data for the cluster: that of a backup, or of the one member that is left.
+//! Restores from a backup, and recovery from quorum loss.
 
 use std::{fs, path::PathBuf};
 
@@ -9,13 +9,16 @@ use planner::rendered::sha256;
 use super::{
     config::Restore,
     names,
-    world::{Data, Done, File, Former, Host, Member, OtherData, World, broken, failed, quorum},
+    world::{
+        CallResult, Data, File, Host, Member, Recovery, ReplacedCluster, World, failed, quorum,
+        violation,
+    },
 };
 
-/// A line of a configuration that lets a member forget all others.
-pub(super) const FORGETS_OTHERS: &str = "force-new-cluster";
+/// The option that makes a member drop all others from the member list.
+pub(super) const FORCE_NEW_CLUSTER: &str = "force-new-cluster";
 
-/// A backup of entries up to `index`, as etcd ends one: with the checksum of all before.
+/// Writes a backup with the entries up to `index`, and returns its path. Like a snapshot of etcd, it ends with its checksum.
 pub(super) fn backup(index: u64) -> String {
     let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("backups");
     let path = directory.join(format!("{index}.db"));
@@ -23,7 +26,7 @@ pub(super) fn backup(index: u64) -> String {
         let content = format!("{index:>32}").into_bytes();
         let sum = hex(&sha256(&content));
         fs::create_dir_all(&directory).expect("a directory");
-        // Another run may want the same one at this moment.
+        // A parallel run may be writing the same backup.
         let part = directory.join(format!(
             "{index}.{}.{:?}",
             std::process::id(),
@@ -41,74 +44,76 @@ fn hex(text: &str) -> Vec<u8> {
     bytes.collect::<Result<_, _>>().expect("hex")
 }
 
-/// A number that follows from a text, as etcd makes ids.
+/// Derives an ID from a hash, as etcd does.
 fn id(text: &str) -> u64 {
     u64::from_str_radix(&sha256(text.as_bytes())[..12], 16).expect("hex")
 }
 
 impl World {
-    /// A person wants the data of a backup.
-    pub(super) fn ask_for_backup(&mut self) -> &'static str {
-        // A member that leaves in the same apply would go on with the data of before, alone: nobody stops it.
-        let is_steady = self.has_applied_nodes && !self.has_other_places();
-        if self.gets_other_data() || self.acknowledged == 0 || !is_steady {
-            return "no backup is wanted";
+    /// Configures a restore from a backup.
+    pub(super) fn restore_backup(&mut self) -> &'static str {
+        // A member whose node is removed in the same apply would keep running with the old data.
+        let is_steady = self.has_applied_nodes && !self.has_pending_relocation();
+        if self.is_recovering() || self.acknowledged == 0 || !is_steady {
+            return "a restore is not possible now";
         }
         let index = self.choose(&(1..=self.acknowledged).collect::<Vec<_>>());
-        self.want(backup(index));
-        "a backup is wanted"
+        self.request_restore(backup(index));
+        "a restore is requested"
     }
 
-    fn want(&mut self, from: String) {
+    fn request_restore(&mut self, from: String) {
         self.desired.restore = Some(Restore {
             from,
             trigger: Some(self.now_ms.to_string()),
         });
-        self.other_data = OtherData::Wanted;
+        self.recovery = Recovery::Requested;
     }
 
-    /// Unless the user has asked for yet another since the plan.
-    fn give_other_data(&mut self) {
+    /// Has no effect if the user has requested another restore since the plan.
+    fn mark_restored(&mut self) {
         let planned = self.planned.as_ref().or(self.applied.as_ref());
         if planned.is_none_or(|planned| planned.restore == self.desired.restore) {
-            self.other_data = OtherData::Given;
+            self.recovery = Recovery::Restored;
         }
     }
 
-    pub(super) fn gets_other_data(&self) -> bool {
-        self.other_data != OtherData::Unwanted
+    pub(super) fn is_recovering(&self) -> bool {
+        self.recovery != Recovery::None
     }
 
-    /// All hosts but one lose their data for good, and a person lets that one go on alone.
+    /// Wipes all hosts but one, and configures a recovery from the remaining member.
     pub(super) fn lose_quorum(&mut self) -> &'static str {
         let is_voter = |host: &Host| host.data.is_some_and(|data| self.votes(data.member_id));
         let of_voters = self.hosts.iter().filter(|(_, host)| is_voter(host));
         let voters: Vec<NodeKey> = of_voters.map(|(key, _)| key.clone()).collect();
-        // The nodes may have been changed while the last apply ran.
+        // The nodes may have changed during the last apply.
         let is_steady = self.has_applied_nodes
-            && voters.len() == self.list.len()
+            && voters.len() == self.member_list.len()
             && voters
                 .iter()
                 .all(|key| self.desired.nodes.contains_key(key));
-        if self.gets_other_data() || voters.len() < 3 || !is_steady || self.has_other_places() {
+        if self.is_recovering() || voters.len() < 3 || !is_steady || self.has_pending_relocation() {
             return "the quorum is not lost";
         }
         let survivor = self.choose(&voters);
         for key in voters.iter().filter(|key| **key != survivor) {
-            self.clear(key);
+            self.reinstall(key);
         }
-        self.want(format!("member:{survivor}"));
-        "all others are installed anew, and it goes on alone"
+        self.request_restore(format!("member:{survivor}"));
+        "all hosts but one are wiped, and a recovery is requested"
     }
 
-    /// A member that has read that it shall forget the others.
-    pub(super) fn go_on_alone(&mut self, key: &NodeKey, data: Data) -> Done {
-        let keepers = self.keepers();
-        if keepers > 1 && keepers >= quorum(self.voters()) {
-            return broken(format!("{key} forgets members that have their data"));
+    /// A member starts with `force-new-cluster`.
+    pub(super) fn force_new_cluster(&mut self, key: &NodeKey, data: Data) -> CallResult {
+        let voters_with_data = self.voters_with_data();
+        if voters_with_data > 1 && voters_with_data >= quorum(self.voters()) {
+            return violation(format!(
+                "{key} forces a new cluster, although a quorum has its data"
+            ));
         }
         let url = self.peer_url(key);
-        self.list = vec![Member {
+        self.member_list = vec![Member {
             id: data.member_id,
             name: names::member(key),
             peer_url: url,
@@ -116,12 +121,16 @@ impl World {
         }];
         self.acknowledged = data.index;
         self.leader = None;
-        self.give_other_data();
+        self.mark_restored();
         Ok(())
     }
 
-    /// What `etcdutl snapshot restore` does on a host.
-    pub(super) fn restore(&mut self, key: &NodeKey, request: &RestoreDataRequest) -> Done<bool> {
+    /// Models `etcdutl snapshot restore`.
+    pub(super) fn restore(
+        &mut self,
+        key: &NodeKey,
+        request: &RestoreDataRequest,
+    ) -> CallResult<bool> {
         let host = &self.hosts[key];
         if host.units.get(&request.unit).is_some_and(|unit| unit.is_up) {
             return failed(Kind::Conflict, "the unit is not stopped");
@@ -136,13 +145,13 @@ impl World {
         let index = index.expect("a snapshot of this model");
         let cluster_id = id(&format!("{} {}", request.token, request.initial_cluster));
         if cluster_id != self.cluster_id {
-            self.begin_again(key, cluster_id, index, request)?;
+            self.replace_cluster(key, cluster_id, index, request)?;
         }
         let wal = match request.wal_path.as_str() {
             "" => format!("{}/member/wal", request.path),
             apart => apart.to_owned(),
         };
-        self.host(key).data_place = [request.path.clone(), wal];
+        self.host(key).data_paths = [request.path.clone(), wal];
         self.host(key).data = Some(Data {
             cluster_id,
             member_id: id(&format!("{} {}", request.token, request.peer_url)),
@@ -152,38 +161,38 @@ impl World {
         Ok(true)
     }
 
-    /// The first member of a new cluster on the hosts of the former one.
-    fn begin_again(
+    /// Replaces the cluster when the first member is restored.
+    fn replace_cluster(
         &mut self,
         key: &NodeKey,
         cluster_id: u64,
         index: u64,
         request: &RestoreDataRequest,
-    ) -> Done {
+    ) -> CallResult {
         let others = self.keys();
         let mut others = others.iter().filter(|other| {
-            // One that was removed, on a host that was forgotten, serves nobody.
+            // A removed member on a host that is no longer configured serves no client.
             self.process(other).is_some_and(|process| {
                 self.desired.nodes.contains_key(*other) || self.votes(process.member_id)
             })
         });
         if let Some(other) = others.next() {
-            return broken(format!(
-                "{key} gets the data of a backup while {other} runs with that of before"
+            return violation(format!(
+                "{key} is restored while {other} runs with the old data"
             ));
         }
-        if !self.list.is_empty() && !self.gets_other_data() {
-            return broken(format!("{key} gets data that nobody asked for"));
+        if !self.member_list.is_empty() && !self.is_recovering() {
+            return violation(format!("{key} is restored without a request"));
         }
-        let voters = self.list.iter().filter(|member| !member.is_learner);
+        let voters = self.member_list.iter().filter(|member| !member.is_learner);
         let voters = voters.map(|member| member.id).collect();
-        self.former.push(Former {
+        self.replaced_clusters.push(ReplacedCluster {
             cluster_id: self.cluster_id,
             voters,
         });
         let initial = request.initial_cluster.split(',');
         let members = initial.filter_map(|entry| entry.split_once('='));
-        self.list = members
+        self.member_list = members
             .map(|(name, url)| Member {
                 id: id(&format!("{} {url}", request.token)),
                 name: name.to_owned(),
@@ -194,38 +203,39 @@ impl World {
         self.cluster_id = cluster_id;
         self.acknowledged = index;
         self.leader = None;
-        // That of its etcdutl: the wanted version may be further on.
+        // The data has the version of the etcdutl that restored it, which may be older than the configured one.
         let version = request
             .program
             .split('/')
             .find_map(|part| semver::Version::parse(part).ok());
-        self.settled_minor = version.expect("a version in the path").minor;
-        self.downgrades_to = None;
-        self.give_other_data();
+        self.cluster_minor = version.expect("a version in the path").minor;
+        self.downgrade_target = None;
+        self.mark_restored();
         Ok(())
     }
 
-    /// Nothing of a cluster that was replaced may serve again.
-    pub(super) fn must_be_one_cluster(&self) -> Done {
-        for former in &self.former {
+    /// A replaced cluster must never regain quorum.
+    pub(super) fn check_single_cluster(&self) -> CallResult {
+        for replaced in &self.replaced_clusters {
             let runs = |key: &&NodeKey| {
                 let data = self.hosts[*key]
                     .data
                     .filter(|_| self.process(key).is_some());
                 data.is_some_and(|data| {
-                    data.cluster_id == former.cluster_id && former.voters.contains(&data.member_id)
+                    data.cluster_id == replaced.cluster_id
+                        && replaced.voters.contains(&data.member_id)
                 })
             };
             let running = self.hosts.keys().filter(runs).count();
-            if running > 0 && running >= quorum(former.voters.len()) {
-                return broken("two clusters serve: that of before, and that of the backup");
+            if running > 0 && running >= quorum(replaced.voters.len()) {
+                return violation("split brain: the replaced cluster has quorum again");
             }
         }
         Ok(())
     }
 
-    /// Keeps a snapshot that the provider has sent.
-    pub(super) fn stage(&mut self, key: &NodeKey, path: &str, snapshot: &[u8]) -> bool {
+    /// Stores a snapshot that the provider has uploaded.
+    pub(super) fn stage_snapshot(&mut self, key: &NodeKey, path: &str, snapshot: &[u8]) -> bool {
         let content = String::from_utf8_lossy(&snapshot[..32]).into_owned();
         let staged = File {
             content,

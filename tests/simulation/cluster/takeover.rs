@@ -5,10 +5,10 @@ use node::proto::{CertificateFact, EtcdProcess, TakeOverRequest, failure::Kind};
 
 use super::{
     config::Takeover,
-    effects::{leading, owner},
+    effects::{link_to, owner},
     names,
     pki::{Authority, Certificate},
-    world::{Done, File, Unit, World, broken, failed},
+    world::{CallResult, File, Unit, World, failed, violation},
 };
 
 /// The previous tool's unit.
@@ -31,7 +31,7 @@ impl World {
             self.install_unmanaged_member(&key);
         }
         for _ in 0..5 {
-            self.settle().expect("a new cluster violates nothing");
+            self.tick().expect("a new cluster violates nothing");
         }
         assert!(self.commit(), "the unmanaged cluster has quorum");
     }
@@ -81,7 +81,7 @@ impl World {
             };
             host.files.insert(path, file);
         }
-        host.files.insert(link, leading(binary.to_owned()));
+        host.files.insert(link, link_to(binary.to_owned()));
         host.users.insert(USER.to_owned());
         host.directories.insert(DATA.to_owned(), 0o700);
         host.jobs.insert(JOB.to_owned());
@@ -123,7 +123,7 @@ impl World {
         &mut self,
         key: &NodeKey,
         request: &TakeOverRequest,
-    ) -> Done<bool> {
+    ) -> CallResult<bool> {
         let host = self.host(key);
         let mut is_changed = false;
         for copy in request.copies.iter().filter(|_| !request.stops) {
@@ -159,19 +159,19 @@ impl World {
             let issuer = original.issuer;
             host.certificates.insert(path, Certificate { issuer, fact });
         }
-        if host.data.is_none() || ![&request.from, &request.to].contains(&&host.data_place[0]) {
+        if host.data.is_none() || ![&request.from, &request.to].contains(&&host.data_paths[0]) {
             return failed(
                 Kind::Conflict,
                 format!("{} holds no data of a member", request.from),
             );
         }
-        self.must_be_whole()?;
+        self.check_ownership()?;
         Ok(is_changed)
     }
 
-    pub(crate) fn stop_unmanaged_unit(&mut self, key: &NodeKey, unit: &str) -> Done {
+    pub(crate) fn stop_unmanaged_unit(&mut self, key: &NodeKey, unit: &str) -> CallResult {
         if self.desired.takeover == Takeover::Adopt {
-            return broken(format!(
+            return violation(format!(
                 "{key} is stopped, although the cluster is only adopted"
             ));
         }
@@ -195,22 +195,26 @@ impl World {
         }
     }
 
-    pub(crate) fn move_unmanaged_data(&mut self, key: &NodeKey, request: &TakeOverRequest) -> Done {
+    pub(crate) fn move_unmanaged_data(
+        &mut self,
+        key: &NodeKey,
+        request: &TakeOverRequest,
+    ) -> CallResult {
         if self.is_unmanaged(key) {
-            return broken(format!("the data of {key} is moved while {UNIT} can run"));
+            return violation(format!("the data of {key} is moved while {UNIT} can run"));
         }
         let host = self.host(key);
         owner(host, &request.id)?;
         host.directories.remove(&request.from);
         host.directories.entry(request.to.clone()).or_insert(0o700);
-        host.data_place = [request.to.clone(), format!("{}/member/wal", request.to)];
+        host.data_paths = [request.to.clone(), format!("{}/member/wal", request.to)];
         Ok(())
     }
 
     /// The provider's unit must not start, now or at boot, while the previous one can.
-    pub(crate) fn must_be_only_unit(&self, key: &NodeKey, unit: &str) -> Done {
+    pub(crate) fn check_single_unit(&self, key: &NodeKey, unit: &str) -> CallResult {
         if self.is_unmanaged(key) && unit == names::unit(key) {
-            return broken(format!("{unit} can start on {key} beside {UNIT}"));
+            return violation(format!("{unit} can start on {key} beside {UNIT}"));
         }
         Ok(())
     }

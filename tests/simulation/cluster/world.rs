@@ -1,4 +1,4 @@
-//! A model of hosts and of the cluster on them: as much as the helper's calls and faults touch.
+//! The state of the hosts and of the cluster, as far as helper calls and faults affect it.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -20,28 +20,30 @@ use super::{
 };
 use crate::random::Random;
 
-/// Why a call did not do what it was asked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Stop {
-    /// A rule is broken: the simulation fails.
-    Broken(String),
-    /// The helper says no, as it may.
+pub(crate) enum CallError {
+    /// An invariant is violated, which fails the run.
+    Violation(String),
+    /// An error that the real helper would also return.
     Failed(node::proto::failure::Kind, String),
-    /// Nobody answers any more.
-    Gone,
+    /// The host stopped answering.
+    Unreachable,
 }
 
-pub(crate) type Done<T = ()> = Result<T, Stop>;
+pub(crate) type CallResult<T = ()> = Result<T, CallError>;
 
-pub(crate) fn broken<T>(why: impl Into<String>) -> Done<T> {
-    Err(Stop::Broken(why.into()))
+pub(crate) fn violation<T>(reason: impl Into<String>) -> CallResult<T> {
+    Err(CallError::Violation(reason.into()))
 }
 
-pub(crate) fn failed<T>(kind: node::proto::failure::Kind, why: impl Into<String>) -> Done<T> {
-    Err(Stop::Failed(kind, why.into()))
+pub(crate) fn failed<T>(
+    kind: node::proto::failure::Kind,
+    reason: impl Into<String>,
+) -> CallResult<T> {
+    Err(CallError::Failed(kind, reason.into()))
 }
 
-/// What a path is; the content of a link is where it leads.
+/// The content of a link is its target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Kind {
     #[default]
@@ -60,60 +62,59 @@ pub(crate) struct File {
     pub(crate) modified_ms: i64,
 }
 
-/// What a member has on its disk.
+/// A member's data directory.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Data {
-    /// Members of different clusters do not talk to each other.
+    /// Members of different clusters reject each other.
     pub(crate) cluster_id: u64,
     pub(crate) member_id: u64,
-    /// The last entry of its log.
+    /// The index of the last entry in its log.
     pub(crate) index: u64,
-    /// The minor version that wrote the oldest entry that is still in its log.
+    /// The minor version that wrote the oldest entry still in its log.
     pub(crate) log_minor: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Process {
     pub(crate) member_id: u64,
-    /// The configuration that it read.
+    /// The configuration that it read when it started.
     pub(crate) options: BTreeMap<String, String>,
     pub(crate) configuration_path: String,
     pub(crate) peer_tls: Tls,
     pub(crate) client_tls: Tls,
     pub(crate) program: String,
     pub(crate) version: Version,
-    /// Seconds until it has begun: it reads its data first.
+    /// Seconds until it has loaded its data and connects to its peers.
     pub(crate) delay: usize,
-    /// Whom it runs as.
     pub(crate) user: String,
-    /// When it told systemd that it serves; 0 before.
+    /// When it notified systemd that it is ready; 0 until then.
     pub(crate) since_ms: i64,
-    /// The others had connections to it when the list got another URL for it, and keep them.
-    pub(crate) is_held: bool,
+    /// Its peers were connected when its peer URL changed in the member list, and they keep those connections.
+    pub(crate) keeps_connections: bool,
 }
 
 impl Process {
-    /// Where it listens for the others.
+    /// The URL on which it listens for peers.
     pub(crate) fn peer_url(&self) -> &str {
         self.options["listen-peer-urls"].trim_matches('"')
     }
 }
 
-/// Where nobody finds a member whose file somebody has edited.
-pub(crate) const NOWHERE: &str = "https://10.9.9.9:2380";
+/// The peer URL that a harmful edit sets. No peer looks for the member there.
+pub(crate) const WRONG_PEER_URL: &str = "https://10.9.9.9:2380";
 
-/// The member's unit, or a timer.
+/// A member's service, or a timer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Unit {
     pub(crate) is_enabled: bool,
-    /// systemd keeps it up.
+    /// It was started, so systemd restarts it when it exits.
     pub(crate) is_up: bool,
-    /// Starts that ended at once, since it is up.
+    /// Failed starts since it was started.
     pub(crate) restarts: u32,
     pub(crate) process: Option<Process>,
 }
 
-/// A lock of the helper, and who has it.
+/// The cluster's lock on a host.
 #[derive(Clone, Debug)]
 pub(crate) struct Lock {
     pub(crate) token: String,
@@ -123,31 +124,30 @@ pub(crate) struct Lock {
 #[derive(Debug)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a fact of its own about a host"
+    reason = "they are independent facts about a host"
 )]
 pub(crate) struct Host {
     /// SSH answers.
     pub(crate) is_reachable: bool,
-    /// The machine runs.
     pub(crate) is_powered: bool,
-    /// The member tells neither its list nor alarms.
-    pub(crate) is_mute: bool,
-    /// Something happened here that no provider has seen yet.
-    pub(crate) is_news: bool,
-    /// False ends all connections.
-    pub(crate) line: watch::Sender<bool>,
-    /// Calls so far: how long each takes hangs on it.
+    /// The member returns neither the member list nor alarms.
+    pub(crate) denies_member_list: bool,
+    /// A fault has occurred since the provider last observed this host.
+    pub(crate) has_unobserved_fault: bool,
+    /// Sending false closes all connections to the host.
+    pub(crate) online: watch::Sender<bool>,
+    /// The number of calls so far, which determines the latency of the next.
     pub(crate) calls: u64,
     pub(crate) files: BTreeMap<String, File>,
-    /// Hashes of our last writes, as the ledger has them.
+    /// The ledger's hashes of the files that the provider wrote.
     pub(crate) recorded: BTreeMap<String, String>,
     pub(crate) certificates: BTreeMap<String, Certificate>,
     pub(crate) users: BTreeSet<String>,
-    /// Directories for data, with their modes.
+    /// Data directories, with their modes.
     pub(crate) directories: BTreeMap<String, u32>,
-    /// `data-dir` and log of the data, if there is any.
-    pub(crate) data_place: [String; 2],
-    /// Whose it is, with everything in it.
+    /// The `data-dir` and the WAL directory in which `data` is stored.
+    pub(crate) data_paths: [String; 2],
+    /// The owner of the data directories and their contents.
     pub(crate) data_user: String,
     pub(crate) data: Option<Data>,
     pub(crate) units: BTreeMap<String, Unit>,
@@ -155,7 +155,7 @@ pub(crate) struct Host {
     pub(crate) member_unit: String,
     /// The previous tool's scheduled jobs.
     pub(crate) jobs: BTreeSet<String>,
-    /// Uid and manifest of the cluster in the ledger.
+    /// The cluster's ID and manifest in the ledger.
     pub(crate) owner: Option<(String, String)>,
     pub(crate) ports: Vec<u32>,
     pub(crate) has_timer_helper: bool,
@@ -164,20 +164,20 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) fn bare(key: &NodeKey) -> Self {
+    pub(crate) fn empty(key: &NodeKey) -> Self {
         Self {
             is_reachable: true,
             is_powered: true,
-            is_mute: false,
-            is_news: false,
-            line: watch::Sender::new(true),
+            denies_member_list: false,
+            has_unobserved_fault: false,
+            online: watch::Sender::new(true),
             calls: 0,
             files: BTreeMap::new(),
             recorded: BTreeMap::new(),
             certificates: BTreeMap::new(),
             users: BTreeSet::new(),
             directories: BTreeMap::new(),
-            data_place: Default::default(),
+            data_paths: Default::default(),
             data_user: String::new(),
             data: None,
             units: BTreeMap::new(),
@@ -195,16 +195,16 @@ impl Host {
         self.is_reachable && self.is_powered
     }
 
-    /// Ends its connections, or lets new ones in.
-    pub(crate) fn rewire(&mut self) {
+    /// Closes the connections of a host that no longer answers, and accepts new ones if it answers again.
+    pub(crate) fn update_connections(&mut self) {
         let answers = self.answers();
-        if !answers || !*self.line.borrow() {
-            self.line.send_replace(false);
-            self.line = watch::Sender::new(answers);
+        if !answers || !*self.online.borrow() {
+            self.online.send_replace(false);
+            self.online = watch::Sender::new(answers);
         }
     }
 
-    /// Writes a file as the helper does: entered in the ledger, then put in place. Whether it was otherwise.
+    /// Records a file in the ledger and writes it. Returns whether it changed.
     pub(crate) fn write(&mut self, path: &str, file: File) -> bool {
         self.recorded
             .insert(path.to_owned(), sha256(file.content.as_bytes()));
@@ -221,7 +221,6 @@ impl Host {
     }
 }
 
-/// Everything.
 #[derive(Debug)]
 pub(crate) struct World {
     /// The setup and the events so far.
@@ -231,50 +230,48 @@ pub(crate) struct World {
     pub(crate) replayed_choices: VecDeque<String>,
     pub(crate) random: Random,
     pub(crate) now_ms: i64,
-    /// What the clock said when this was last looked at.
-    looked: Instant,
-    /// Time that has passed and in which nothing has happened yet.
-    due: Duration,
+    /// When `advance` last ran.
+    advanced_at: Instant,
+    /// Elapsed time that has not been simulated yet.
+    pending_time: Duration,
     pub(crate) desired: Config,
-    /// Nodes that have or had a host, as that is now.
+    /// Every node that was ever configured, with its latest host.
     pub(crate) nodes: BTreeMap<NodeKey, Node>,
-    /// Machines that were added.
-    pub(crate) machines: u8,
-    /// Nodes are changed again only when the last change was applied.
+    pub(crate) added_hosts: u8,
+    /// The nodes change again only after their last change was applied.
     pub(crate) has_applied_nodes: bool,
-    /// The configuration that was planned last, and the one that was applied last.
+    /// The configurations of the last plan and of the last successful apply.
     pub(crate) planned: Option<Config>,
     pub(crate) applied: Option<Config>,
     pub(crate) hosts: BTreeMap<NodeKey, Host>,
     pub(crate) cas: BTreeMap<Authority, Ca>,
     pub(crate) issued_certificates: u64,
-    /// Connections that are over: what they have begun gets no lock any more.
-    pub(crate) ended: BTreeSet<u64>,
-    /// The member list that a quorum agrees on; empty before the first start.
-    pub(crate) list: Vec<Member>,
-    /// The cluster of that list.
+    /// A call that is still in flight on one of these connections gets no lock.
+    pub(crate) closed_connections: BTreeSet<u64>,
+    /// The committed member list; empty before the first member starts.
+    pub(crate) member_list: Vec<Member>,
     pub(crate) cluster_id: u64,
-    /// Those that a backup has taken the place of.
-    pub(crate) former: Vec<Former>,
-    pub(crate) other_data: OtherData,
+    /// Clusters that a restore has replaced.
+    pub(crate) replaced_clusters: Vec<ReplacedCluster>,
+    pub(crate) recovery: Recovery,
     pub(crate) leader: Option<u64>,
-    /// The minor version that all members have agreed on.
-    pub(crate) settled_minor: u64,
-    /// The minor version that they are on the way down to.
-    pub(crate) downgrades_to: Option<u64>,
-    /// The last entry that a client was told to be safe.
+    /// The cluster version that all members have agreed on.
+    pub(crate) cluster_minor: u64,
+    /// The target of a downgrade in progress.
+    pub(crate) downgrade_target: Option<u64>,
+    /// The index of the last write that was acknowledged to a client.
     pub(crate) acknowledged: u64,
-    /// Members that have confirmed an entry, ever.
-    pub(crate) promised: BTreeSet<u64>,
+    /// Members that have ever confirmed an entry.
+    pub(crate) confirmed_members: BTreeSet<u64>,
     pub(crate) next_id: u64,
-    /// Until then no learner has all the data.
+    /// No learner catches up before this time.
     pub(crate) transfer_ends_ms: i64,
-    /// The voter that our calls have stopped or restarted, until it serves again or something else happens to it.
+    /// The voter that the provider stopped or restarted, until it serves again or a fault hits it.
     pub(crate) disrupted: Option<NodeKey>,
-    /// The first rule that was broken.
-    pub(crate) broken: Option<String>,
-    /// What happened, for who reads a failure.
-    pub(crate) trail: Vec<String>,
+    /// The first violated invariant.
+    pub(crate) violation: Option<String>,
+    /// Printed when the run fails.
+    pub(crate) log: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -285,30 +282,30 @@ pub(crate) struct Member {
     pub(crate) is_learner: bool,
 }
 
-/// Whether the cluster gets the data of a backup, or of one member: all may be stopped for it.
+/// The progress of a restore or of a recovery from quorum loss. Either may stop all members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum OtherData {
-    Unwanted,
-    Wanted,
-    /// Some member has it, and nothing was written since.
-    Given,
+pub(crate) enum Recovery {
+    None,
+    Requested,
+    /// A member has the new data, and nothing has been committed since.
+    Restored,
 }
 
-/// A cluster whose data was replaced.
+/// A cluster that a restore has replaced.
 #[derive(Clone, Debug)]
-pub(crate) struct Former {
+pub(crate) struct ReplacedCluster {
     pub(crate) cluster_id: u64,
     pub(crate) voters: BTreeSet<u64>,
 }
 
-/// The world as helpers, Core and misfortune share it.
+/// Shared by the helpers, Terraform Core and the fault generator.
 pub(crate) type Shared = Arc<Mutex<World>>;
 
-pub(crate) fn held(world: &Shared) -> MutexGuard<'_, World> {
+pub(crate) fn locked(world: &Shared) -> MutexGuard<'_, World> {
     world.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Votes needed to commit an entry.
+/// The number of votes needed to commit an entry.
 pub(crate) fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
@@ -320,7 +317,7 @@ impl World {
         let hosts = desired
             .nodes
             .keys()
-            .map(|key| (key.clone(), Host::bare(key)));
+            .map(|key| (key.clone(), Host::empty(key)));
         let mut world = Self {
             scenario: Scenario {
                 setup,
@@ -330,32 +327,32 @@ impl World {
             replayed_choices: VecDeque::new(),
             random,
             now_ms: 1_790_000_000_000,
-            looked: Instant::now(),
-            due: Duration::ZERO,
+            advanced_at: Instant::now(),
+            pending_time: Duration::ZERO,
             hosts: hosts.collect(),
             nodes: desired.nodes.clone(),
-            machines: 0,
+            added_hosts: 0,
             has_applied_nodes: true,
-            settled_minor: desired.version.minor,
-            downgrades_to: None,
+            cluster_minor: desired.version.minor,
+            downgrade_target: None,
             desired,
             planned: None,
             applied: None,
             cas: Authority::ISSUERS.map(|ca| (ca, Ca::new())).into(),
             issued_certificates: 0,
-            ended: BTreeSet::new(),
-            list: Vec::new(),
+            closed_connections: BTreeSet::new(),
+            member_list: Vec::new(),
             cluster_id: 7,
-            former: Vec::new(),
-            other_data: OtherData::Unwanted,
+            replaced_clusters: Vec::new(),
+            recovery: Recovery::None,
             leader: None,
             acknowledged: 0,
-            promised: BTreeSet::new(),
+            confirmed_members: BTreeSet::new(),
             next_id: 0x1000,
             transfer_ends_ms: 0,
             disrupted: None,
-            broken: None,
-            trail: Vec::new(),
+            violation: None,
+            log: Vec::new(),
         };
         if is_unmanaged {
             world.create_unmanaged_cluster();
@@ -368,22 +365,22 @@ impl World {
         self.applied.as_ref() == Some(&self.desired)
     }
 
-    /// Lets happen what happens by itself in the time since the last call: members start and elect, clients write.
-    pub(crate) fn pass(&mut self) -> Done {
-        /// After so long everything has come to rest.
-        const MOST: u64 = 5;
+    /// Simulates the time since the last call: members start, elect a leader and replicate, and clients write.
+    pub(crate) fn advance(&mut self) -> CallResult {
+        /// The cluster is stable after this many ticks.
+        const MAX_TICKS: u64 = 5;
         let now = Instant::now();
-        let passed = now - self.looked;
-        self.looked = now;
+        let passed = now - self.advanced_at;
+        self.advanced_at = now;
         self.now_ms += i64::try_from(passed.as_millis()).unwrap_or_default();
-        self.due += passed;
-        for _ in 0..self.due.as_secs().min(MOST) {
-            self.settle()?;
+        self.pending_time += passed;
+        for _ in 0..self.pending_time.as_secs().min(MAX_TICKS) {
+            self.tick()?;
             if self.random.once_in(4) {
                 self.commit();
             }
         }
-        self.due = Duration::from_millis(u64::from(self.due.subsec_millis()));
+        self.pending_time = Duration::from_millis(u64::from(self.pending_time.subsec_millis()));
         Ok(())
     }
 
@@ -399,7 +396,7 @@ impl World {
         self.hosts[key].member_unit.clone()
     }
 
-    /// The member's unit, made when it is first touched.
+    /// The member's unit, which is created on first use.
     pub(crate) fn unit(&mut self, key: &NodeKey) -> &mut Unit {
         let name = self.unit_name(key);
         self.host(key).units.entry(name).or_default()
@@ -411,14 +408,14 @@ impl World {
         unit.process.as_ref().filter(|_| host.is_powered)
     }
 
-    /// The peer URL of a node, as the member list has it if it has one.
+    /// The peer URL of a node: from the member list if it is listed, otherwise from the configuration.
     pub(crate) fn peer_url(&self, key: &NodeKey) -> String {
         let node = &self.nodes[key];
         let is_there = |member: &&Member| {
             let mut addresses = node.addresses().into_iter();
             addresses.any(|address| member.peer_url.contains(&format!("//{address}:")))
         };
-        let listed = self.list.iter().find(is_there);
+        let listed = self.member_list.iter().find(is_there);
         listed.map_or_else(
             || self.desired.peer_url(node),
             |member| member.peer_url.clone(),
@@ -433,15 +430,15 @@ impl World {
         });
     }
 
-    pub(crate) fn note(&mut self, text: impl Into<String>) {
+    pub(crate) fn log(&mut self, text: impl Into<String>) {
         let text = text.into();
-        self.trail
+        self.log
             .push(format!("{} {text}", self.now_ms % 100_000_000));
     }
 
-    /// Remembers the first rule that was broken.
-    pub(crate) fn accuse(&mut self, why: String) {
-        self.note(why.clone());
-        self.broken.get_or_insert(why);
+    /// Logs a violation, and keeps the first one.
+    pub(crate) fn report_violation(&mut self, reason: String) {
+        self.log(reason.clone());
+        self.violation.get_or_insert(reason);
     }
 }

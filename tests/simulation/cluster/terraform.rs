@@ -1,4 +1,4 @@
-//! What Core does with a resource: refresh, plan, apply, each run with a provider of its own.
+//! Plays the part of Terraform Core: refresh, plan and apply, each with a new provider instance.
 
 use std::{
     fs,
@@ -23,33 +23,33 @@ use tokio::time::timeout;
 
 use super::{
     network::Network,
-    world::{Shared, held},
+    world::{Shared, locked},
 };
 
-/// Why a run did not do what was wanted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Ended {
-    /// The process was killed.
+pub(crate) enum ApplyError {
+    /// The provider process was killed.
     Killed,
-    /// It says why not.
+    /// The provider returned these errors.
     Refused(String),
 }
 
-/// An object in the state file, and the way to its hosts.
-pub(crate) struct Core {
+/// The resource's entry in the state file, and the network to its hosts.
+pub(crate) struct Terraform {
     pub(crate) world: Shared,
     network: Arc<Network>,
-    /// Null if there is none.
+    /// Null until the resource is created.
     pub(crate) state: Value,
     private: Vec<u8>,
 }
 
-/// Archives that hold nothing: what is in them, only the model knows.
+/// A mirror of placeholder archives. The modelled helper never unpacks them.
 fn archives() -> &'static PathBuf {
     static ARCHIVES: OnceLock<PathBuf> = OnceLock::new();
     ARCHIVES.get_or_init(|| {
         let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("simulation");
-        let versions = ["3.5.35", "3.6.16", "3.7.3"].map(|text| Version::parse(text).expect("one"));
+        let versions =
+            ["3.5.35", "3.6.16", "3.7.3"].map(|text| Version::parse(text).expect("a version"));
         let etcd = versions.map(|version| (Program::Etcd, version));
         let mut sums = String::new();
         for (program, version) in etcd.into_iter().chain([(Program::Step, version::STEP)]) {
@@ -60,7 +60,7 @@ fn archives() -> &'static PathBuf {
             };
             let (name, path) = (release.file_name(), directory.join(release.mirror_path()));
             fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-            // Another run may read it at this moment.
+            // Do not rewrite a file that a parallel run may be reading.
             if fs::read(&path).ok().as_deref() != Some(name.as_bytes()) {
                 fs::write(path, &name).expect("an archive");
             }
@@ -74,8 +74,8 @@ fn archives() -> &'static PathBuf {
     })
 }
 
-/// Errors in one line each.
-fn errors(diagnostics: &Diagnostics) -> Result<(), Ended> {
+/// Fails with the error diagnostics, one per line.
+fn errors(diagnostics: &Diagnostics) -> Result<(), ApplyError> {
     let errors = diagnostics.iter();
     let errors = errors.filter(|found| found.severity == Severity::Error);
     let errors: Vec<String> = errors
@@ -84,11 +84,11 @@ fn errors(diagnostics: &Diagnostics) -> Result<(), Ended> {
     if errors.is_empty() {
         Ok(())
     } else {
-        Err(Ended::Refused(errors.join("\n")))
+        Err(ApplyError::Refused(errors.join("\n")))
     }
 }
 
-/// What Core proposes: the configuration, and prior values of computed attributes that it leaves open.
+/// The proposed new state: the configuration, with the prior values of computed attributes that it does not set.
 fn proposed(resource: &dyn Resource, prior: &Value, config: &Value) -> Value {
     let mut proposed = config.clone();
     for attribute in resource.schema().block.attributes {
@@ -99,7 +99,7 @@ fn proposed(resource: &dyn Resource, prior: &Value, config: &Value) -> Value {
     proposed
 }
 
-impl Core {
+impl Terraform {
     pub(crate) fn new(world: &Shared) -> Self {
         Self {
             world: world.clone(),
@@ -109,7 +109,7 @@ impl Core {
         }
     }
 
-    /// The resource in the hands of a provider that has just been started.
+    /// Starts and configures a provider instance.
     async fn start(&self) -> (EtcdProvider, Arc<dyn Resource>) {
         let provider = EtcdProvider::over(self.network.clone());
         let directory = archives();
@@ -118,10 +118,10 @@ impl Core {
             ("mirror", path(directory.clone())),
             ("sha256sums", path(directory.join("SHA256SUMS"))),
         ]);
-        let told = provider
+        let diagnostics = provider
             .configure(Value::object([("download", download)]))
             .await;
-        assert_eq!(errors(&told), Ok(()));
+        assert_eq!(errors(&diagnostics), Ok(()));
         let mut resources = provider.resources().into_iter();
         let resource = resources.find(|resource| resource.type_name() == "etcd_cluster");
         (provider, resource.expect("the resource"))
@@ -135,23 +135,23 @@ impl Core {
         }
     }
 
-    fn keep(&mut self, outcome: Outcome) -> Result<(), Ended> {
+    fn store(&mut self, outcome: Outcome) -> Result<(), ApplyError> {
         self.state = outcome.state;
         self.private = outcome.private;
         errors(&outcome.diagnostics)
     }
 
-    /// Reads the object, as every plan does first.
-    pub(crate) async fn refresh(&mut self) -> Result<(), Ended> {
+    /// Reads the resource, as Terraform does before every plan.
+    pub(crate) async fn refresh(&mut self) -> Result<(), ApplyError> {
         let (_provider, resource) = self.start().await;
         let outcome = resource.read(self.current()).await;
-        self.keep(outcome)
+        self.store(outcome)
     }
 
-    /// The plan for what is wanted now, which may be killed after `life`.
-    async fn plan(&self, resource: &dyn Resource) -> Result<Change, Ended> {
+    /// Plans the current configuration.
+    async fn plan(&self, resource: &dyn Resource) -> Result<Change, ApplyError> {
         let config = {
-            let mut world = held(&self.world);
+            let mut world = locked(&self.world);
             world.planned = Some(world.desired.clone());
             world.desired.to_value(resource)
         };
@@ -171,8 +171,8 @@ impl Core {
         })
     }
 
-    /// What a plan would change, by attribute.
-    pub(crate) async fn changes(&self) -> Result<Vec<String>, Ended> {
+    /// The attributes that a plan would change, with their new values.
+    pub(crate) async fn changes(&self) -> Result<Vec<String>, ApplyError> {
         let (_provider, resource) = self.start().await;
         let planned = self.plan(&*resource).await?.planned;
         let attributes = planned.as_map().into_iter().flatten();
@@ -182,8 +182,8 @@ impl Core {
             .collect())
     }
 
-    /// Plans and applies; the process is killed after `life`, if it has not ended by then.
-    pub(crate) async fn apply(&mut self, life: Option<Duration>) -> Result<(), Ended> {
+    /// Plans and applies. The provider is killed after `kill_after` if it is still running.
+    pub(crate) async fn apply(&mut self, kill_after: Option<Duration>) -> Result<(), ApplyError> {
         if !self.state.is_null() {
             self.refresh().await?;
         }
@@ -195,7 +195,7 @@ impl Core {
         let steps = change.planned.get("change_plan").as_list();
         let steps = steps.into_iter().flatten().filter_map(Value::as_str);
         let steps = steps.collect::<Vec<_>>().join("; ");
-        held(&self.world).note(format!("apply: {steps}"));
+        locked(&self.world).log(format!("apply: {steps}"));
         let (planned, is_new) = (change.planned.clone(), self.state.is_null());
         let work = async {
             if is_new {
@@ -204,17 +204,20 @@ impl Core {
                 resource.update(change).await
             }
         };
-        let outcome = match life {
-            Some(life) => timeout(life, work).await.map_err(|_| Ended::Killed)?,
+        let outcome = match kill_after {
+            Some(kill_after) => timeout(kill_after, work)
+                .await
+                .map_err(|_| ApplyError::Killed)?,
             None => work.await,
         };
         drop((provider, resource));
-        self.keep(outcome)?;
+        self.store(outcome)?;
         let problems = conforms_to_plan(&planned, &self.state);
         if !problems.is_empty() {
-            held(&self.world).accuse(format!("inconsistent result after apply: {problems:?}"));
+            locked(&self.world)
+                .report_violation(format!("inconsistent result after apply: {problems:?}"));
         }
-        let mut world = held(&self.world);
+        let mut world = locked(&self.world);
         world.has_applied_nodes = true;
         world.applied = world.planned.take();
         Ok(())
