@@ -10,6 +10,9 @@ use crate::{
     refusal::Refusal,
 };
 
+/// The activity of a timeout during authentication, which has a hint of its own.
+pub(crate) const LOGGING_IN: &str = "logging in";
+
 /// Why the helper on a host cannot be reached. Cheap to clone, because every waiting caller receives it.
 ///
 /// `Display` is a fragment without its source; [`Error::hint`] is the next step.
@@ -431,7 +434,7 @@ impl Error {
             Self::Refused { port, .. } => {
                 format!("check that sshd is running and listens on port {port}.")
             }
-            Self::Timeout { doing, .. } if *doing == "logging in" => {
+            Self::Timeout { doing, .. } if *doing == LOGGING_IN => {
                 "check whether the SSH agent is waiting for a confirmation, or the host is overloaded.".to_owned()
             }
             Self::Timeout { .. } | Self::Connect { .. } => {

@@ -21,7 +21,7 @@ use tracing::debug;
 
 use crate::{
     Error, FirstUse, HostKey, Identity, Target, Timing, auth,
-    error::HostKeyError,
+    error::{HostKeyError, LOGGING_IN},
     host_key,
     known_hosts::{self, KnownKeys, Verdict},
     profile::{self, Bastion},
@@ -193,7 +193,7 @@ impl Hop<'_> {
                     let login = auth::login(&mut handle, self.host, self.user, self.identities);
                     timeout(self.timing.login, login)
                         .await
-                        .unwrap_or_else(|_| Err(self.timeout(self.timing.login, "logging in")))?;
+                        .unwrap_or_else(|_| Err(self.timeout(self.timing.login, LOGGING_IN)))?;
                     // Not before the login: cloud-init replaces the image's host keys before it authorizes ours.
                     if let Some((first_use, key)) = self.first_use.zip(key) {
                         let name = known_hosts::name(name, port);
