@@ -15,62 +15,61 @@ pub fn stem(instance: Option<&Name>) -> String {
     )
 }
 
-/// Its directory below /etc.
+/// The CA's directory under /etc.
 pub fn directory(instance: Option<&Name>) -> String {
     format!("/etc/{}", stem(instance))
 }
 
-/// The user that step-ca runs as: it is named like the directory of the CA.
+/// The user that step-ca runs as, which is named after the CA's directory.
 pub fn user(directory: &str) -> String {
     let name = directory.rsplit('/').next().unwrap_or(directory);
     system_user::shortened(name.to_owned())
 }
 
-/// Owner in the ledger.
+/// The CA's owner name in the ledger.
 pub fn owner(name: &Name) -> String {
     format!("etcd_step_ca/{name}")
 }
 
-/// What an apply writes down on the host about the CA.
+/// The CA's record in the ledger, written by each apply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// 1. A newer one is not read.
+    /// Always 1. Newer formats are rejected.
     pub format: u32,
-    /// Uid of the CA.
+    /// The CA's UID.
     pub id: String,
     /// Key of the node on this host.
     pub node: NodeKey,
-    /// Name of the second CA on a host.
+    /// Distinguishes several CAs on one host.
     pub instance: Option<String>,
     /// Port of the API.
     pub port: u16,
-    /// Hash of the configuration that the running step-ca was started with; of a node that stands by, the one that it
-    /// would be started with.
+    /// The hash of the configuration that step-ca was started with. On a standby, the one that it
+    /// would start with.
     pub started_with: String,
-    /// It signs, and does not stand by.
+    /// Whether this node is active rather than a standby.
     #[serde(default = "yes")]
     pub signs: bool,
-    /// What an import wants to find again; opaque here.
+    /// The configuration to recover on import. Opaque to this crate.
     #[serde(default)]
     pub record: String,
 }
 
-/// Older builds had no other nodes.
+/// Manifests from versions without standbys always describe the active node.
 fn yes() -> bool {
     true
 }
 
 impl Manifest {
-    /// Reads what a host has.
+    /// Returns `None` if the text is invalid or has an unknown format.
     pub fn parse(text: &str) -> Option<Self> {
         serde_json::from_str::<Self>(text)
             .ok()
             .filter(|manifest| manifest.format == 1)
     }
 
-    /// As JSON.
     pub fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("texts and numbers are JSON")
+        serde_json::to_string(self).expect("plain data serializes to JSON")
     }
 }
 
@@ -79,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_ca_on_a_host_has_a_user_of_its_own() {
+    fn each_ca_on_a_host_has_its_own_user() {
         assert_eq!(user("/etc/step-ca"), "step-ca");
         assert_eq!(user("/etc/step-ca-b"), "step-ca-b");
         let of = |end: &str| user(&format!("/etc/step-ca-{}{end}", "a".repeat(39)));

@@ -2,31 +2,31 @@
 
 use serde::{Deserialize, Serialize};
 
-/// `/etc/etcd/issuers/<ca>.json`: what renewal on a host needs to know.
+/// `/etc/etcd/issuers/<ca>.json`: the CA settings that certificate renewal needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IssuerFile {
-    /// 1.
+    /// Always 1.
     pub format: u32,
     /// Name of the CA.
     pub name: String,
-    /// All URLs; renewal tries each, last good first.
+    /// Renewal tries each URL, starting with the last one that worked.
     pub urls: Vec<String>,
     /// SHA-256 of the root in DER, hex.
     pub fingerprint: String,
-    /// The root certificate: the only trust that renewal has.
+    /// The root certificate, which is the only trust anchor for renewal.
     pub root_pem: String,
 }
 
-/// Ends the names that only CAs get: members of clusters have the other names of their hosts in their certificates,
-/// and could pass for a CA that is on the same host.
-const OF_CAS: &str = ".ca.etcd.internal";
+/// The suffix of names that are reserved for CAs. Member certificates contain their host's other
+/// names, so without a reserved name a member could impersonate a CA on the same host.
+const CA_SUFFIX: &str = ".ca.etcd.internal";
 
-/// The name of a CA in the certificate that it shows.
+/// The reserved name in a CA's server certificate.
 pub fn name_of_ca(ca: &str) -> String {
-    format!("{ca}{OF_CAS}")
+    format!("{ca}{CA_SUFFIX}")
 }
 
-/// Whether a name is one that only CAs get.
+/// Whether a name is reserved for CAs.
 pub fn is_name_of_ca(name: &str) -> bool {
-    name.ends_with(OF_CAS)
+    name.ends_with(CA_SUFFIX)
 }

@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 
 use crate::{name::Name, role::server_name};
 
-/// Where etcd's own directories lie.
+/// The parent of the members' default data directories.
 pub const HOME: &str = "/var/lib/etcd";
 
-/// Owner in the ledger.
+/// The cluster's owner name in the ledger.
 pub fn owner(cluster: &Name) -> String {
     format!("etcd_cluster/{cluster}")
 }
 
-/// The options in a file that was written here, or edited by hand.
+/// Parses a member's configuration file, which may have been edited by hand. Nested keys are joined
+/// with a dot.
 pub fn parse(text: &str) -> BTreeMap<String, String> {
     let mut options = BTreeMap::new();
     let mut block = String::new();
@@ -35,24 +36,22 @@ pub fn parse(text: &str) -> BTreeMap<String, String> {
     options
 }
 
-/// A member as its host reaches it.
+/// How to connect to a member from its own host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placed {
-    /// Its name.
+    /// The member's name.
     pub member: String,
-    /// Its cluster.
     pub cluster: Name,
-    /// Its client URL on the host.
+    /// The local client URL.
     pub endpoint: String,
-    /// What it trusts.
     pub ca_path: String,
-    /// Path of the host's own client certificate and key, without the endings.
+    /// The path of the host's client certificate and key, without the extension.
     pub client_stem: String,
-    /// A name that only members of this cluster have.
+    /// A name that only this cluster's members have in their certificates.
     pub server_name: String,
 }
 
-/// Reads that from the configuration file that we wrote for a member.
+/// Reads the connection settings from a configuration file that the provider wrote.
 pub fn placed(configuration: &str) -> Option<Placed> {
     let options = parse(configuration);
     let text = |name: &str| Some(options.get(name)?.trim_matches(['"', '[', ']']).to_owned());

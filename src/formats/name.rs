@@ -1,4 +1,4 @@
-//! Names that stand in units, paths and certificates for life.
+//! Validated names. They appear in unit names, paths and certificates, so they never change.
 
 use std::fmt;
 
@@ -15,61 +15,57 @@ pub struct Name(String);
 #[serde(try_from = "String", into = "String")]
 pub struct NodeKey(String);
 
-/// Why a text is no name.
+/// The error for an invalid [`Name`] or [`NodeKey`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("\"{text}\" is not {wanted}")]
+#[error("\"{text}\" is invalid: use {rule}")]
 pub struct InvalidName {
     text: String,
-    wanted: &'static str,
+    rule: &'static str,
 }
 
-fn plain(byte: u8) -> bool {
+fn is_lowercase_alphanumeric(byte: u8) -> bool {
     byte.is_ascii_lowercase() || byte.is_ascii_digit()
 }
 
 impl Name {
-    /// Reads a name.
-    ///
-    /// # Errors
-    /// [`InvalidName`] with the rule.
     pub fn parse(text: &str) -> Result<Self, InvalidName> {
         let bytes = text.as_bytes();
-        let inner = bytes.iter().all(|byte| plain(*byte) || *byte == b'-');
-        let ends =
-            bytes.first().copied().is_some_and(plain) && bytes.last().copied().is_some_and(plain);
+        let inner = bytes
+            .iter()
+            .all(|byte| is_lowercase_alphanumeric(*byte) || *byte == b'-');
+        let ends = bytes
+            .first()
+            .copied()
+            .is_some_and(is_lowercase_alphanumeric)
+            && bytes.last().copied().is_some_and(is_lowercase_alphanumeric);
         if inner && ends && bytes.len() <= 40 {
             Ok(Self(text.to_owned()))
         } else {
             Err(InvalidName {
                 text: text.to_owned(),
-                wanted: "1 to 40 lower-case letters, digits and hyphens, with no hyphen at the ends",
+                rule: "1 to 40 lowercase letters, digits and hyphens, with no hyphen at either end",
             })
         }
     }
 
-    /// The text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
 impl NodeKey {
-    /// Reads a node key.
-    ///
-    /// # Errors
-    /// [`InvalidName`] with the rule.
     pub fn parse(text: &str) -> Result<Self, InvalidName> {
-        if (1..=16).contains(&text.len()) && text.bytes().all(plain) {
+        if (1..=16).contains(&text.len()) && text.bytes().all(is_lowercase_alphanumeric) {
             Ok(Self(text.to_owned()))
         } else {
             Err(InvalidName {
                 text: text.to_owned(),
-                wanted: "1 to 16 lower-case letters and digits",
+                rule: "1 to 16 lowercase letters and digits",
             })
         }
     }
 
-    /// A key that the user may take instead of one that is none: `1` for `etcd-1`.
+    /// Suggests a valid key for an invalid one, such as `1` for `etcd-1`.
     pub fn near(text: &str) -> Option<Self> {
         let letters = text.to_lowercase();
         let letters: String = letters
@@ -80,7 +76,6 @@ impl NodeKey {
         Self::parse(short.unwrap_or(&letters)).ok()
     }
 
-    /// The text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -117,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn takes_names_that_fit_units_and_certificates() {
+    fn accepts_only_names_that_fit_units_and_certificates() {
         for good in ["k8s", "a", "team-a-events", "9"] {
             assert!(Name::parse(good).is_ok(), "{good}");
         }
@@ -127,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn takes_keys_without_hyphens() {
+    fn rejects_invalid_keys_and_suggests_alternatives() {
         assert!(NodeKey::parse("1").is_ok() && NodeKey::parse("euwest1a").is_ok());
         for (bad, near) in [
             ("", None),

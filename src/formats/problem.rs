@@ -1,32 +1,30 @@
-//! What is wrong with a configuration, at the place in the user's configuration where it is.
+//! Validation errors and warnings, each with its attribute path.
 
-/// A place in a configuration: attribute, then members or keys.
+/// An attribute path: the attribute, then nested attributes or map keys.
 pub type Place = Vec<String>;
 
-/// One thing that is wrong, or worth a warning.
+/// An error or a warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Whether it stops the plan.
+    /// Errors fail the plan; warnings do not.
     pub is_error: bool,
-    /// Attribute, then keys and members; empty if it has no one place.
+    /// Empty if the problem does not belong to one attribute.
     pub place: Place,
     /// One line.
     pub summary: String,
-    /// Why, and what to do.
+    /// The cause and what to do about it.
     pub detail: String,
 }
 
-/// Collects everything that is wrong, not just the first.
+/// Collects all problems, so that validation does not stop at the first.
 #[derive(Clone, Debug, Default)]
 pub struct Problems(pub Vec<Problem>);
 
 impl Problems {
-    /// Adds an error.
     pub fn error(&mut self, place: &[&str], summary: impl Into<String>, detail: impl Into<String>) {
         self.push(true, place, summary.into(), detail.into());
     }
 
-    /// Adds a warning.
     pub fn warning(
         &mut self,
         place: &[&str],
@@ -36,8 +34,8 @@ impl Problems {
         self.push(false, place, summary.into(), detail.into());
     }
 
-    /// Refuses attributes that change by the same apply as `what`, which needs one of its own. Each comes with whether it
-    /// changes.
+    /// Adds an error for each attribute that changes in the same apply as `what`, which needs a
+    /// separate apply. `others` pairs each attribute with whether it changes.
     pub fn refuse_together<const N: usize>(
         &mut self,
         what: &str,
@@ -50,12 +48,11 @@ impl Problems {
         }
     }
 
-    /// Whether one of them is an error.
     pub fn has_errors(&self) -> bool {
         self.0.iter().any(|problem| problem.is_error)
     }
 
-    /// Takes over what was found in a block, at its place there.
+    /// Adds the problems of a nested block, prefixing their paths with `block`.
     pub fn extend_in(&mut self, block: &str, found: Self) {
         self.0.extend(found.0.into_iter().map(|mut problem| {
             problem.place.insert(0, block.to_owned());
@@ -63,7 +60,7 @@ impl Problems {
         }));
     }
 
-    /// Forgets what is at these attributes: they were found wrong already, in another way.
+    /// Drops the problems at these attributes, which have already been reported in another way.
     pub fn leave_out(&mut self, attributes: &[&str]) {
         self.0.retain(|problem| {
             let attribute = problem.place.first().map(String::as_str);

@@ -1,4 +1,4 @@
-//! Roles in a cluster, and the names that say them.
+//! Certificate roles, and the DNS names that encode them.
 
 use std::fmt;
 
@@ -6,23 +6,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::{issuer::is_name_of_ca, name::Name};
 
-/// What a certificate of a member is for.
+/// The purpose of a member's certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
     /// Between members.
     Peer,
-    /// Towards clients.
+    /// For serving clients.
     Server,
-    /// For local clients: the helper, a person, kube-apiserver on the same host.
+    /// For local clients: the helper, an operator, or kube-apiserver on the same host.
     Client,
 }
 
 impl Role {
-    /// All three.
     pub const ALL: [Self; 3] = [Self::Peer, Self::Server, Self::Client];
 
-    /// As it stands in paths and names.
+    /// The form used in paths and names.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Peer => "peer",
@@ -38,8 +37,8 @@ impl fmt::Display for Role {
     }
 }
 
-/// Names below it are roles in clusters: `<scope>.<cluster>.<role>.etcd.internal`, and without a scope in clusters
-/// that an older build made.
+/// The suffix of role names: `<scope>.<cluster>.<role>.etcd.internal`. Clusters that older versions
+/// created have no scope.
 const ROLES: &str = ".etcd.internal";
 
 /// Whether a name is below `etcd.internal`, where names grant access.
@@ -47,13 +46,13 @@ pub fn is_reserved(name: &str) -> bool {
     format!(".{}", name.to_ascii_lowercase().trim_end_matches('.')).ends_with(ROLES)
 }
 
-/// Whether a cluster may have a name in its certificates: names of roles only below its own, and none of a CA. Others
-/// let in by them.
+/// Whether `cluster` may have `name` in its certificates. Role names grant access, so a cluster may
+/// have only its own, and never a CA's name.
 pub fn may_have(cluster: &str, name: &str) -> bool {
-    // DNS compares without regard to case, and so does a certificate check.
+    // DNS names and certificate checks are case-insensitive.
     let name = name.to_ascii_lowercase();
     let name = name.trim_end_matches('.');
-    // Also not to a cluster that is named like a CA.
+    // This also applies to a cluster with the same name as a CA.
     if is_name_of_ca(name) {
         return false;
     }
@@ -74,19 +73,22 @@ pub fn may_have(cluster: &str, name: &str) -> bool {
     is_role && owner == cluster
 }
 
-/// Whether a text is what only one creation has in its names: 16 hexadecimal digits, such as its uid.
+/// Whether `text` is a scope: 16 hexadecimal digits that are unique to one cluster creation, such
+/// as its UID.
 pub fn is_scope(text: &str) -> bool {
     let digit = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
     text.len() == 16 && text.bytes().all(digit)
 }
 
-/// The name in the server certificates of a cluster whose members look for `client_name` in those of clients.
+/// The server certificate name of the cluster whose members require `client_name` in client
+/// certificates.
 pub fn server_name(client_name: &str) -> String {
     let [client, server] = [Role::Client, Role::Server].map(|role| format!(".{role}{ROLES}"));
     client_name.replace(&client, &server)
 }
 
-/// The common name for `role`: with etcd's own authentication, the name of a user (`AuthInfoFromTLS`).
+/// The common name for `role`. If etcd's authentication is enabled, it is the user name
+/// (`AuthInfoFromTLS`).
 pub fn common_name(cluster: &Name, role: Role) -> String {
     format!("{cluster}.{role}{ROLES}")
 }

@@ -1,11 +1,11 @@
-//! Names of system users and groups, as `useradd(8)` takes them.
+//! Names of system users and groups, as `useradd(8)` accepts them.
 
 use crate::{digest::sha256, problem::Problems};
 
-/// Longest name.
+/// The maximum length of a name.
 pub const LONGEST: usize = 32;
 
-/// Whether a user or group can have this name.
+/// Whether `text` is a valid user or group name.
 pub fn is_name(text: &str) -> bool {
     let plain =
         |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"_-".contains(&byte);
@@ -13,7 +13,7 @@ pub fn is_name(text: &str) -> bool {
     starts_well && text.len() <= LONGEST && text.bytes().all(plain)
 }
 
-/// `name`, or its beginning and a hash of all of it if it is too long.
+/// Returns `name`, or a prefix of it followed by its hash if it is too long.
 pub fn shortened(name: String) -> String {
     if name.len() <= LONGEST {
         return name;
@@ -23,15 +23,15 @@ pub fn shortened(name: String) -> String {
     format!("{}-{hash}", beginning.trim_end_matches('-'))
 }
 
-/// Refuses what is no name of a user, and root.
+/// Rejects invalid user names and root.
 pub fn check(user: &str, problems: &mut Problems) {
     if !is_name(user) {
         problems.error(
             &["user"],
             "Invalid user",
             format!(
-                "\"{user}\" is no name of a system user: 1 to {LONGEST} lower-case letters, digits, hyphens and \
-                 underscores, with a letter first."
+                "\"{user}\" is not a valid system user name. Use 1 to {LONGEST} lowercase \
+                 letters, digits, hyphens and underscores, starting with a letter."
             ),
         );
     } else if user == "root" {
@@ -39,6 +39,5 @@ pub fn check(user: &str, problems: &mut Problems) {
     }
 }
 
-/// Why nothing runs as root.
-pub const OWNS_ALL: &str = "A break-in into one would give away the host. Leave `user` out, or name a \
-                                   user that nothing else has.";
+/// Explains why services must not run as root.
+pub const OWNS_ALL: &str = "A compromised service would control the whole host. Omit `user`, or set it to a dedicated user.";

@@ -10,7 +10,7 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 /// Plain UTF-8 keeps its buffer, so a caller that wipes a secret leaves no copy of it.
 pub fn decode(bytes: Vec<u8>) -> String {
     let text = match bytes[..] {
-        // Without a byte order mark, UTF-16 shows by the zero byte of its first character.
+        // Without a byte order mark, UTF-16 is detected by the zero byte in its first character.
         [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => decode_utf16(&bytes, u16::from_le_bytes),
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => decode_utf16(&bytes, u16::from_be_bytes),
         _ => String::from_utf8(bytes)
@@ -43,7 +43,8 @@ pub fn normalize(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// The same for keys and certificates: PEM also loses the whitespace that pasting leaves around its lines.
+/// Like [`normalize`], for keys and certificates. In PEM, it also trims the whitespace that pasting
+/// leaves around lines.
 pub fn normalize_pem(text: &str) -> String {
     if !text.contains("-----BEGIN ") {
         return normalize(text);

@@ -1,4 +1,4 @@
-//! Tells the helper what it is built from.
+//! Embeds the digest of the helper's sources in the binary.
 
 #[path = "sources.rs"]
 mod sources;
@@ -7,7 +7,9 @@ use std::{env, error::Error, path::Path};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let directory = env::var("CARGO_MANIFEST_DIR")?;
-    let src = Path::new(&directory).parent().ok_or("no directory above")?;
+    let src = Path::new(&directory)
+        .parent()
+        .ok_or("the crate has no parent directory")?;
     let digest = sources::digest(src)?;
     println!(
         "cargo::rustc-env=ETCD_NODE_SOURCES={}{digest}",

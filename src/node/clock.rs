@@ -1,11 +1,11 @@
-//! The host's clock, and times as systemd and file names have them.
+//! The host's clock, and the time formats of systemd, file names and messages.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub(crate) use formats::timestamp::rfc3339 as text;
 use time::{OffsetDateTime, PrimitiveDateTime, macros::format_description};
 
-/// Milliseconds since 1970.
+/// The current time in Unix milliseconds.
 pub(crate) fn now_ms() -> i64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
@@ -14,13 +14,13 @@ pub(crate) fn now_ms() -> i64 {
         })
 }
 
-/// Microseconds on the clock that systemd's timers count on.
+/// The monotonic clock, which systemd's timers use.
 pub(crate) fn monotonic_us() -> i64 {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     now.tv_sec * 1_000_000 + now.tv_nsec / 1_000
 }
 
-/// `20261121T035959Z`, from milliseconds since 1970.
+/// Formats Unix milliseconds for a file name: `20261121T035959Z`.
 pub(crate) fn stamp(now_ms: i64) -> String {
     let format = format_description!("[year][month][day]T[hour][minute][second]Z");
     OffsetDateTime::from_unix_timestamp(now_ms.div_euclid(1000))
@@ -29,22 +29,22 @@ pub(crate) fn stamp(now_ms: i64) -> String {
         .unwrap_or_else(|| now_ms.to_string())
 }
 
-/// A time as `systemctl show` prints it with TZ=UTC ("Sat 2026-11-21 03:59:59 UTC"), in milliseconds
-/// since 1970; 0 for none.
+/// Parses a timestamp from `systemctl show` with TZ=UTC ("Sat 2026-11-21 03:59:59 UTC") into Unix
+/// milliseconds. Returns 0 if it is unset or invalid.
 pub(crate) fn from_systemd(text: &str) -> i64 {
     let format = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
     let words: Vec<&str> = text.split_whitespace().collect();
     let [_, day, hour, "UTC"] = words.as_slice() else {
         return 0;
     };
-    // Fractions are printed by some versions only.
+    // Only some systemd versions print fractional seconds.
     let hour = hour.split('.').next().unwrap_or_default();
     PrimitiveDateTime::parse(&format!("{day} {hour}"), &format)
         .map_or(0, |at| at.assume_utc().unix_timestamp() * 1000)
 }
 
-/// A time span as `systemctl show` prints it ("1h 2min 3.5s", `format_timespan` in
-/// `src/basic/time-util.c`), in microseconds; `None` for "infinity" and what is not one.
+/// Parses a time span from `systemctl show` ("1h 2min 3.5s", `format_timespan` in
+/// `src/basic/time-util.c`) into microseconds. Returns `None` for "infinity" and invalid input.
 pub(crate) fn span_us(text: &str) -> Option<i64> {
     let mut total: i64 = 0;
     let mut any = false;
@@ -81,14 +81,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stamps_are_utc() {
+    fn formats_timestamps_in_utc() {
         assert_eq!(stamp(0), "19700101T000000Z");
         assert_eq!(stamp(1_795_233_599_999), "20261121T035959Z");
         assert_eq!(stamp(951_782_400_000), "20000229T000000Z");
     }
 
     #[test]
-    fn reads_times_of_systemd() {
+    fn parses_systemd_timestamps() {
         assert_eq!(
             from_systemd("Sat 2026-11-21 03:59:59 UTC"),
             1_795_233_599_000
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_time_spans_of_systemd() {
+    fn parses_systemd_time_spans() {
         assert_eq!(span_us("1h 2min 3.5s"), Some(3_723_500_000));
         assert_eq!(span_us("15min"), Some(900_000_000));
         assert_eq!(span_us("1w 2d 12.345ms"), Some(777_600_012_345));

@@ -1,4 +1,4 @@
-//! Room on file systems.
+//! Free space on file systems.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ pub(crate) fn nearest(path: &Path) -> Option<StatVfs> {
     path.ancestors().find_map(|path| statvfs(path).ok())
 }
 
-/// Free space for a service on the file system of a path or its nearest parent that exists.
+/// The space available to unprivileged users at `path`, or at its nearest existing ancestor.
 pub(crate) fn free_bytes(path: &Path) -> u64 {
     nearest(path).map_or(0, |space| space.f_bavail.saturating_mul(space.f_frsize))
 }

@@ -1,7 +1,7 @@
-//! Why a call failed, as the other end can act on it.
+//! The helper's error type.
 //!
-//! One type for the whole helper, because it is the wire's own: what a caller needs is the kind, the
-//! subject and a fragment, and no error of ours is handled on this side of the connection.
+//! The whole helper uses one type, which wraps the `Failure` of `node.proto`: errors are handled by
+//! the provider, which needs only the kind, the subject and the message.
 
 use std::{fmt::Display, io, path::Path};
 
@@ -11,16 +11,15 @@ use tonic::{Code, Status};
 
 use crate::proto::{Failure, failure::Kind};
 
-/// Lines of a program's or unit's output that travel with a failure.
+/// The maximum number of output lines attached to a failure.
 const OUTPUT_LINES: usize = 20;
 
-/// A failure with kind, subject and a fragment; becomes the details of a gRPC status.
+/// An error that is sent in the details of a gRPC status.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{}", .0.message)]
 pub(crate) struct Failed(pub(crate) Box<Failure>);
 
 impl Failed {
-    /// A failure of `kind` about `subject`.
     pub(crate) fn new(kind: Kind, subject: impl Into<String>, message: impl Into<String>) -> Self {
         Self(Box::new(Failure {
             kind: kind.into(),
@@ -30,14 +29,14 @@ impl Failed {
         }))
     }
 
-    /// With what a person can do next.
+    /// Adds what the user can do next.
     #[must_use]
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         self.0.hint = hint.into();
         self
     }
 
-    /// With the last lines of a program or unit.
+    /// Attaches the last lines of a command's output or a unit's journal.
     #[must_use]
     pub(crate) fn output(mut self, text: &str) -> Self {
         let lines: Vec<&str> = text
@@ -49,7 +48,7 @@ impl Failed {
         self
     }
 
-    /// An error of the system at a path. `doing` is what was tried: `writing`.
+    /// An I/O error at `path`. `doing` names the operation, such as `writing`.
     pub(crate) fn io(doing: &str, path: &Path, error: &io::Error) -> Self {
         let kind = match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Kind::DiskFull,
@@ -68,28 +67,28 @@ impl Failed {
         if kind == Kind::DiskFull {
             let free_mib = crate::disk_space::free_bytes(path) >> 20;
             return failed.hint(format!(
-                "Make room on the file system of {shown}: {free_mib} MiB are free."
+                "Free up space on the file system of {shown}, which has {free_mib} MiB left."
             ));
         }
         failed
     }
 
-    /// A request that breaks a rule of the interface.
+    /// A request that violates `node.proto`.
     pub(crate) fn invalid(subject: impl Into<String>, message: impl Into<String>) -> Self {
         Self::new(Kind::InvalidRequest, subject, message)
     }
 
-    /// Something in the way that the ledger does not own.
-    pub(crate) fn foreign(path: &str) -> Self {
+    /// An unmanaged path is in the way.
+    pub(crate) fn unmanaged(path: &str) -> Self {
         Self::new(
             Kind::Foreign,
             path,
-            format!("{path} is there already and was not made by this provider"),
+            format!("{path} already exists and is not managed by this provider"),
         )
-        .hint("Move it away, or choose another name.")
+        .hint("Move it out of the way, or choose another name.")
     }
 
-    /// Something that belongs to another owner.
+    /// The path belongs to another owner.
     pub(crate) fn conflict(path: &str, owner: &str) -> Self {
         Self::new(
             Kind::Conflict,
@@ -98,20 +97,20 @@ impl Failed {
         )
     }
 
-    /// Something shared that another owner needs as it is.
+    /// A shared file cannot change, because another owner depends on its content.
     pub(crate) fn relied_upon(path: &str, owner: &str) -> Self {
         Self::new(
             Kind::Conflict,
             path,
-            format!("{path} would get other content, and {owner} relies on what it has"),
+            format!("{path} cannot be changed because {owner} depends on its current content"),
         )
         .hint(
-            "Two CAs of one name cannot serve clusters on the same host: give one of them another name, \
-             or use the same CA for both.",
+            "Clusters on one host cannot use two different CAs with the same name. Rename one \
+             CA, or use the same CA for both clusters.",
         )
     }
 
-    /// Something that should never happen.
+    /// A bug in the helper.
     pub(crate) fn internal(subject: impl Into<String>, message: impl Display) -> Self {
         Self::new(Kind::Internal, subject, message.to_string())
     }
@@ -137,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn travels_in_the_details_of_a_status() {
+    fn round_trips_through_the_details_of_a_status() {
         let failed = Failed::new(Kind::Locked, "host", "host is locked by ops").hint("Wait.");
         let status = Status::from(failed.clone());
         assert_eq!(status.code(), Code::Unavailable);

@@ -1,11 +1,12 @@
-//! What runs on a host: files, units, certificates, etcd's API.
+//! The helper, which does all work on a host: files, units, certificates and calls to etcd.
 //!
-//! One static program. The provider starts it over SSH and speaks gRPC with it on standard input
-//! and output; timers run it to renew certificates; a person can ask it for the host's state.
-//! It does what it is told, refuses to touch what the ledger does not own, and answers with facts.
+//! It is one static binary. The provider starts it over SSH and talks gRPC to it on standard input
+//! and output. Timers run it for renewals, backups and defragmentation, and an operator can run it
+//! to inspect the host. It executes requests, reports facts, and never touches what the ledger does
+//! not own.
 //!
-//! It must never decide what to do next, use SSH or the plugin protocol, or send a private key
-//! anywhere.
+//! It must never decide what an apply does, use SSH or the plugin protocol, or send an unencrypted
+//! private key anywhere.
 
 mod backup;
 mod clock;

@@ -1,5 +1,4 @@
-//! `etcd-node`: serves one provider over standard input and output, renews certificates for timers,
-//! and tells a person what is on the host.
+//! The `etcd-node` command line.
 
 use std::{
     io::{self, Write},
@@ -9,23 +8,23 @@ use std::{
 const USAGE: &str = "\
 etcd-node, the helper of terraform-provider-etcd on this host
 
-  etcd-node status         what was made here, and how it is
+  etcd-node status         list the managed resources on this host and their state
   etcd-node renew --certificate FILE --key FILE --issuer FILE [--force]
-                           renew a certificate if two thirds of its life are over
+                           renew a certificate once two thirds of its lifetime have passed
   etcd-node issue --cluster NAME --ca NAME
-                           print a client certificate of one hour for the signing request on standard input
+                           sign the CSR on standard input, and print a one-hour client certificate
   etcd-node backup NAME [--now]
-                           take a backup of this schedule, if it is this host's turn or with --now
+                           run a backup schedule; with --now, even if another host was elected
   etcd-node defragment CONFIGURATION
-                           give free space in the database of a member back to the disk, if all members are healthy
-  etcd-node rehearse NAME  restore the newest backup of this schedule into a member of its own, to see that it can be
-  etcd-node leave OWNER ID take a resource of status off this host, and keep its data aside
-  etcd-node serve NONCE    speak with the provider on standard input and output
+                           defragment a member's database, if it is needed and all members are healthy
+  etcd-node rehearse NAME  test the schedule's newest backup by restoring it into a temporary member
+  etcd-node leave OWNER ID remove a resource that `status` lists from this host, and move its data aside
+  etcd-node serve NONCE    serve the provider on standard input and output
   etcd-node --version      print the version
 ";
 
 /// `EX_USAGE` of sysexits(3).
-const WRONG_USE: u8 = 64;
+const USAGE_ERROR: u8 = 64;
 
 enum Command<'a> {
     Status,
@@ -54,8 +53,8 @@ enum Command<'a> {
     Help,
 }
 
-fn parse<'a>(words: &[&'a str]) -> Result<Command<'a>, String> {
-    match words {
+fn parse<'a>(args: &[&'a str]) -> Result<Command<'a>, String> {
+    match args {
         ["status"] => Ok(Command::Status),
         ["leave", owner, id] => Ok(Command::Leave { owner, id }),
         ["backup", name] => Ok(Command::Backup {
@@ -74,7 +73,7 @@ fn parse<'a>(words: &[&'a str]) -> Result<Command<'a>, String> {
         ["--version" | "-V"] => Ok(Command::Version),
         ["--help" | "-h" | "help"] | [] => Ok(Command::Help),
         [first, ..] => Err(format!(
-            "{first} is not a command, or has too many or too few words"
+            "unknown command or wrong number of arguments: {first}"
         )),
     }
 }
@@ -83,7 +82,7 @@ fn parse_renewal<'a>(options: &[&'a str]) -> Result<Command<'a>, String> {
     let (mut certificate, mut key, mut issuer, mut force) = (None, None, None, false);
     let mut rest = options.iter();
     while let Some(option) = rest.next() {
-        let place = match *option {
+        let value = match *option {
             "--certificate" => &mut certificate,
             "--key" => &mut key,
             "--issuer" => &mut issuer,
@@ -91,12 +90,12 @@ fn parse_renewal<'a>(options: &[&'a str]) -> Result<Command<'a>, String> {
                 force = true;
                 continue;
             }
-            other => return Err(format!("{other} is not an option of renew")),
+            other => return Err(format!("unknown option for renew: {other}")),
         };
-        *place = Some(
+        *value = Some(
             *rest
                 .next()
-                .ok_or_else(|| format!("{option} needs a file"))?,
+                .ok_or_else(|| format!("{option} requires a file"))?,
         );
     }
     match (certificate, key, issuer) {
@@ -106,20 +105,20 @@ fn parse_renewal<'a>(options: &[&'a str]) -> Result<Command<'a>, String> {
             issuer,
             force,
         }),
-        _ => Err("renew needs --certificate, --key and --issuer".to_owned()),
+        _ => Err("renew requires --certificate, --key and --issuer".to_owned()),
     }
 }
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let command = match parse(&words) {
-        Ok(Command::Help) => return answer(Ok(USAGE.to_owned())),
-        Ok(Command::Version) => return answer(Ok(node::VERSION_LINE.to_owned())),
+    let args: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let command = match parse(&args) {
+        Ok(Command::Help) => return finish(Ok(USAGE.to_owned())),
+        Ok(Command::Version) => return finish(Ok(node::VERSION_LINE.to_owned())),
         Ok(command) => command,
         Err(why) => {
-            complain(&format!("{why}\n\n{USAGE}"));
-            return ExitCode::from(WRONG_USE);
+            print_error(&format!("{why}\n\n{USAGE}"));
+            return ExitCode::from(USAGE_ERROR);
         }
     };
     let runtime = match tokio::runtime::Builder::new_multi_thread()
@@ -128,12 +127,12 @@ fn main() -> ExitCode {
         .build()
     {
         Ok(runtime) => runtime,
-        Err(error) => return answer(Err(format!("no runtime: {error}"))),
+        Err(error) => return finish(Err(format!("starting the async runtime failed: {error}"))),
     };
     let result = runtime.block_on(run(command));
     // A thread that still reads standard input must not keep the process alive.
     runtime.shutdown_background();
-    answer(result)
+    finish(result)
 }
 
 async fn run(command: Command<'_>) -> Result<String, String> {
@@ -165,26 +164,26 @@ async fn run(command: Command<'_>) -> Result<String, String> {
     }
 }
 
-/// Without control characters: a part may be what a CA or a service's user wrote.
+/// Replaces control characters, because the text may include output from a CA or a service user.
 fn printable(text: &str) -> String {
     text.replace(|letter: char| letter.is_control() && letter != '\n', " ")
 }
 
-fn answer(result: Result<String, String>) -> ExitCode {
+fn finish(result: Result<String, String>) -> ExitCode {
     match result {
-        // The reader may have seen enough.
+        // Ignore a closed pipe, as with `| head`.
         Ok(text) => {
             let _ = io::stdout().write_all(printable(&text).as_bytes());
             ExitCode::SUCCESS
         }
         Err(why) => {
-            complain(&printable(&why));
+            print_error(&printable(&why));
             ExitCode::FAILURE
         }
     }
 }
 
-fn complain(why: &str) {
+fn print_error(why: &str) {
     let _ = writeln!(io::stderr(), "etcd-node: {why}");
 }
 
@@ -193,13 +192,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_terminal_gets_lines_and_no_commands() {
+    fn strips_terminal_control_characters() {
         let text = "403 \u{1b}[2J\u{9b}1;1Hrenewed\r\nall is well\n";
         assert_eq!(printable(text), "403  [2J 1;1Hrenewed \nall is well\n");
     }
 
     #[test]
-    fn renewal_takes_its_options_in_any_order_and_no_others() {
+    fn renew_accepts_only_its_options_in_any_order() {
         let good = [
             "renew",
             "--force",

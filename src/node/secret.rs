@@ -1,4 +1,4 @@
-//! Bytes that are never shown.
+//! Bytes that must never be printed.
 
 /// A key, password or token. It has no `Debug` and no `Display`, and is overwritten when dropped.
 pub(crate) struct Secret(zeroize::Zeroizing<Vec<u8>>);
@@ -11,7 +11,7 @@ impl Secret {
     /// `length` random bytes as hex.
     pub(crate) fn random(length: usize) -> Self {
         let mut bytes = zeroize::Zeroizing::new(vec![0; length]);
-        aws_lc_rs::rand::fill(&mut bytes).expect("the kernel gives random bytes");
+        aws_lc_rs::rand::fill(&mut bytes).expect("the kernel provides random bytes");
         Self::new(hex::encode(&*bytes))
     }
 

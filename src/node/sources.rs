@@ -1,7 +1,7 @@
-//! A digest of what the helper is built from, for the build scripts of the helper and of the provider.
+//! A digest of the helper's sources, for the build scripts of the helper and the provider.
 //!
-//! Fields that an older helper does not know are empty on the wire, and a check that needs them finds
-//! nothing: so a provider refuses to be built around a helper of other sources.
+//! An outdated helper would leave new fields empty, and checks that need them would silently pass.
+//! The provider's build therefore rejects a helper that was built from other sources.
 
 use std::{
     fs, io,
@@ -10,16 +10,13 @@ use std::{
 
 use sha2::{Digest, Sha256};
 
-/// What stands before the digest in the helper's program.
+/// Precedes the digest in the helper's binary.
 pub(crate) const MARK: &str = "sources ";
 
-/// Crates below `src/` that the helper consists of.
+/// The crates under `src/` that the helper is built from.
 const CRATES: [&str; 6] = ["dns", "formats", "messages", "node", "secret", "store"];
 
-/// SHA-256 of the sources below `src/`, in hexadecimal. Cargo is told to look at them again.
-///
-/// # Errors
-/// A source cannot be read.
+/// SHA-256 (hex) of those crates' sources. Also tells Cargo to rerun when they change.
 pub(crate) fn digest(src: &Path) -> io::Result<String> {
     let mut files = Vec::new();
     for name in CRATES {
@@ -41,7 +38,7 @@ pub(crate) fn digest(src: &Path) -> io::Result<String> {
     Ok(hex::encode(hasher.finalize()))
 }
 
-/// Rust files that are no tests.
+/// Collects the Rust files, except tests.
 fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();

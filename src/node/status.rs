@@ -1,4 +1,4 @@
-//! What is on this host, for a person.
+//! `etcd-node status`: lists the managed resources on this host.
 
 use std::fmt::Write;
 
@@ -15,11 +15,8 @@ use crate::{
     system::unit,
 };
 
-/// Everything that we made here, in words; secrets have none. Must be called from a thread for
-/// blocking work.
-///
-/// # Errors
-/// One sentence, if what we keep here cannot be read.
+/// Describes everything that is managed here, without secrets. Must be called from a blocking
+/// thread.
 pub fn status() -> Result<String, String> {
     text(&Root::host()).map_err(|failed| format!("{failed}. {}", failed.0.hint))
 }
@@ -31,7 +28,7 @@ fn text(root: &Root) -> Result<String, Failed> {
         line(&mut out, &format!("timers use etcd-node {version}"));
     }
     if ledger.owners.is_empty() && !uninstall::has_builds(root) {
-        line(&mut out, "nothing was made here");
+        line(&mut out, "no managed resources on this host");
     }
     for (name, owner) in &ledger.owners {
         let ports: Vec<String> = owner.ports.iter().map(u16::to_string).collect();
@@ -45,7 +42,7 @@ fn text(root: &Root) -> Result<String, Failed> {
         for fact in unit::facts(&units)? {
             let next = match fact.next_elapse_ms {
                 0 => String::new(),
-                at => format!(", next {}", clock::text(at)),
+                at => format!(", next run {}", clock::text(at)),
             };
             line(
                 &mut out,
@@ -60,12 +57,12 @@ fn text(root: &Root) -> Result<String, Failed> {
             if item.kind == ItemKind::File && has_extension(path, "crt") && file.not_after_ms != 0 {
                 line(
                     &mut out,
-                    &format!("  {path} good until {}", clock::text(file.not_after_ms)),
+                    &format!("  {path} valid until {}", clock::text(file.not_after_ms)),
                 );
             } else if item.kind == ItemKind::Data
                 && Tree::open(&root.at(path)).is_ok_and(|data| data.holds_data())
             {
-                line(&mut out, &format!("  {path} holds its data"));
+                line(&mut out, &format!("  {path} contains data"));
             }
         }
     }
@@ -75,10 +72,10 @@ fn text(root: &Root) -> Result<String, Failed> {
         line(
             &mut out,
             &if entry.phase == "made" {
-                format!("\nnew: {owner}, made at {since} by {by}; the next plan takes note of it")
+                format!("\nnew: {owner}, created at {since} by {by}; the next plan acknowledges it")
             } else {
                 format!(
-                    "\nunfinished: {owner} since {since}, {} by {by}",
+                    "\nunfinished: {owner} since {since}, phase {}, started by {by}",
                     entry.phase
                 )
             },
@@ -91,5 +88,5 @@ fn text(root: &Root) -> Result<String, Failed> {
 }
 
 fn line(out: &mut String, text: &str) {
-    writeln!(out, "{text}").expect("memory takes everything");
+    writeln!(out, "{text}").expect("writing to a String cannot fail");
 }

@@ -1,15 +1,15 @@
-//! A directory that stands for a host in tests: the tests' user is its only user, so nothing needs
-//! root.
+//! A temporary directory that acts as a host in tests. Its only user is the one who runs the tests,
+//! so root is not needed.
 
 use std::{fs, os::unix::fs::symlink};
 
 use crate::files::root::Root;
 
-/// Directories that every host has before us, those that hold others after these.
-pub(crate) const EVERYWHERE: [&str; 4] = ["/etc", "/run", "/var", "/var/lib"];
+/// The directories that every host starts with, parents first.
+pub(crate) const BASE_DIRECTORIES: [&str; 4] = ["/etc", "/run", "/var", "/var/lib"];
 
-/// Linked and not copied: a file that is being written cannot be started, and tests start programs side
-/// by side.
+/// The script is linked rather than copied: tests spawn processes concurrently, and a file that is
+/// open for writing cannot be executed.
 const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/test_program.sh");
 
 pub(crate) struct TestHost {
@@ -24,7 +24,7 @@ impl TestHost {
             root: Root::below(directory.path()),
             _directory: directory,
         };
-        for path in EVERYWHERE {
+        for path in BASE_DIRECTORIES {
             fs::create_dir_all(host.root.at(path)).expect("a directory");
         }
         let own = crate::files::record::root_ids();
@@ -40,20 +40,20 @@ impl TestHost {
         &self.root
     }
 
-    /// User and group of the host.
+    /// The name of the host's only user and group.
     #[expect(clippy::unused_self, reason = "a fact about the host")]
     pub(crate) fn user(&self) -> &'static str {
         "root"
     }
 
-    /// Writes a file that we did not make.
+    /// Writes an unmanaged file.
     pub(crate) fn write(&self, path: &str, content: &str) {
         let path = self.root.at(path);
         fs::create_dir_all(path.parent().expect("below the root")).expect("a directory");
         fs::write(path, content).expect("a file");
     }
 
-    /// Puts a program there that does what `script` says.
+    /// Installs an executable that runs `script`.
     pub(crate) fn program(&self, path: &str, script: &str) {
         self.write(&format!("{path}.does"), script);
         let place = self.root.at(path);

@@ -1,3 +1,3 @@
 #!/bin/sh
-# Stands for a program of a host in tests, and does what is written beside it.
+# A stand-in for a host binary in tests. It runs the script stored beside it.
 . "$0.does"

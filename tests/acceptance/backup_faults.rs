@@ -108,8 +108,8 @@ fn no_failure_of_member_helper_or_disk_passes_for_a_backup() -> Outcome {
     host.fill_disk(300 << 20)?;
     host.root_text(&TAKE)?;
     let plan = site.plan()?;
-    plan.expect_says("Expired backups stay: deleting s3://acme/demo/2001");
-    plan.expect_says("Backups go to the bucket alone: /var/lib/etcd/backups has");
+    plan.expect_says("Expired backups were not deleted: deleting s3://acme/demo/2001");
+    plan.expect_says("the backup is only in the bucket: /var/lib/etcd/backups has");
     host.free_disk()?;
     cloud.heal();
 
@@ -125,7 +125,8 @@ fn no_failure_of_member_helper_or_disk_passes_for_a_backup() -> Outcome {
     assert_eq!(counts(), (4, 3, 0));
 
     let crash = ["systemctl", "kill", "--signal=KILL", "etcd-demo-1.service"];
-    Run::from(disturbed(&cloud, host, &crash)?).expect_says("the snapshot of member 1 broke off");
+    Run::from(disturbed(&cloud, host, &crash)?)
+        .expect_says("the snapshot stream from member 1 was interrupted");
     assert_eq!((counts(), cloud.unfinished_uploads()), ((4, 3, 1), 0));
     until("the member is back", || {
         site.member(1).etcdctl(&["get", "none"]).is_ok()

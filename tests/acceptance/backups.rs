@@ -206,7 +206,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     assert_eq!(rehearsed.len(), 1);
     assert!(
         fs::read_to_string(&rehearsed[0])?
-            .contains("a member served its data, at revision 1, with all 0 keys")
+            .contains("a temporary member served the data at revision 1, with all 0 keys")
     );
     let endpoint = format!("endpoint = \"{}\"\n prefix = \"etcd\"", bucket.endpoint());
     let list = code(GUIDE, "## List the backups", "terraform")?
@@ -237,10 +237,13 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
             (age.sealed_for_another(site.directory())?.as_slice(), good.1),
             "not made for this identity",
         ),
-        ((good.0, of_another.as_str()), "it is of another cluster"),
+        (
+            (good.0, of_another.as_str()),
+            "the backup belongs to a different cluster",
+        ),
         (
             (good.0, with_more_keys.as_str()),
-            "it holds 0 keys, and its manifest promises 7",
+            "has 0 keys, but the manifest records 7",
         ),
     ] {
         fs::write(&backup, sealed)?;

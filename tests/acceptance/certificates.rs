@@ -124,14 +124,14 @@ fn gets_no_more(site: &Site) -> Outcome {
         host,
         "ada",
         &format!("{issue} < /dev/zero"),
-        "no certificate signing request",
+        "not a PEM certificate signing request",
     );
     let unknown = format!("{HELPER} issue --cluster other --ca main < /dev/null");
     expect_refused(
         host,
         "root",
         &unknown,
-        "does not know the clients of a cluster other",
+        "has no client name registered for cluster other",
     );
 
     // She asks to be etcd's root, a member, and a CA.

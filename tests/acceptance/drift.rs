@@ -229,7 +229,7 @@ fn what_no_apply_mends_is_said_and_left_alone() -> Outcome {
     second.root_text(&["sh", "-ec", script])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("/var/lib/etcd-node/ledger.json cannot be read");
+    plan.expect_says("/var/lib/etcd-node/ledger.json cannot be parsed");
     second.root_text(&["rm", "/var/lib/etcd-node/ledger.json"])?;
     for run in [site.plan()?, site.apply()?] {
         assert_eq!(run.code, 1, "{run}");

@@ -67,7 +67,7 @@ mod soak {
             hosts[2].root_text(&["systemctl", "start", "etcd-demo-3"])?;
             hosts
                 .iter()
-                .try_for_each(|host| says(host, "defragmented: "))
+                .try_for_each(|host| says(host, "defragmented from "))
         })?;
         site.write("main.tf", &without)?;
         site.apply()?.expect_ok();

@@ -271,12 +271,12 @@ resource "etcd_backup_schedule" "ca" {{
     let root = site.state("etcd_step_ca.main")?["root_fingerprint"].clone();
     let run = ["/opt/etcd-node/current/etcd-node", "backup", "ca"];
     let again = first.root_text(&run)?;
-    assert!(again.contains("nothing has changed since"), "{again}");
+    assert!(again.contains("the CA is unchanged since"), "{again}");
     // What is in it can sign.
     let rehearse = ["/opt/etcd-node/current/etcd-node", "rehearse", "ca"];
     let rehearsed = first.root_text(&rehearse)?;
     assert!(
-        rehearsed.contains("its keys sign, and lead to the root"),
+        rehearsed.contains("its keys can sign and chain to the root"),
         "{rehearsed}"
     );
     let saved = first.root_text(&["sh", "-c", "ls /srv/backups/ca-main/*/*/*.db.age"])?;

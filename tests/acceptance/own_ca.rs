@@ -60,7 +60,7 @@ resource "etcd_step_ca" "other" {{
     site.write("main.tf", &format!("{ca}{cluster}"))?;
     let refused = apply("wrong")?;
     assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("the password does not open it");
+    refused.expect_says("the password does not decrypt its key");
     assert!(!refused.text.contains("consumers.json"), "{refused}");
     apply("s3cret")?.expect_ok();
     let stem = "/etc/etcd/ssl/etcd-k8s-1-client";

@@ -173,7 +173,7 @@ mod soak {
             .root_text(&["sh", "-ec", issue])
             .expect_err("a standby")
             .to_string();
-        assert!(refused.contains("stands by"), "{refused}");
+        assert!(refused.contains("is a standby"), "{refused}");
         site.down()
     }
 }

@@ -1,49 +1,43 @@
-//! Where backups go and their encryption, as a person writes it.
+//! Validates the user's configuration of backup storage and encryption.
 
 use super::job::{Encryption, Kms, S3};
 use crate::problem::Problems;
 
-/// A bucket, as a person writes it.
+/// An `s3` block before validation.
 #[derive(Clone, Debug, Default)]
 pub struct S3Config {
-    /// Its name.
     pub bucket: String,
-    /// What all paths in it begin with.
+    /// The key prefix of all objects.
     pub prefix: Option<String>,
-    /// Its region.
     pub region: Option<String>,
-    /// URL of a service that is not AWS' own.
+    /// The URL of an S3-compatible service.
     pub endpoint: Option<String>,
-    /// The bucket stands in the path and not in the host name.
+    /// Whether to use path-style addressing instead of virtual-hosted style.
     pub path_style: Option<bool>,
     /// Certificates to trust, in PEM.
     pub ca_pem: Option<String>,
 }
 
-/// The keys of backups, as a person writes it.
+/// The encryption attributes before validation.
 #[derive(Clone, Debug, Default)]
 pub struct Keys {
-    /// Recipients of `age`.
+    /// age recipients.
     pub recipients: Vec<String>,
-    /// A KMS key.
     pub kms_key_id: Option<String>,
-    /// URL of a KMS that is not AWS' own.
+    /// A custom KMS endpoint URL.
     pub kms_endpoint: Option<String>,
 }
 
-/// Where a backup goes, and its encryption.
+/// The validated storage and encryption of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
-    /// The bucket, if copies go to one.
     pub s3: Option<S3>,
-    /// The directory, if copies go to one.
     pub directory: Option<String>,
-    /// Their encryption.
     pub encryption: Encryption,
 }
 
 impl Destination {
-    /// Reads what a person writes; problems are collected.
+    /// Validates the configuration and adds any errors to `problems`.
     pub fn read(
         s3: Option<&S3Config>,
         directory: Option<String>,
@@ -55,8 +49,9 @@ impl Destination {
         if s3.is_none() && directory.is_none() {
             problems.error(
                 &[],
-                "Backups go nowhere",
-                "Add an s3 block, or a directory. Copies in a directory alone are lost with its machine.",
+                "No backup destination",
+                "Add an `s3` block or set `directory`. Backups that are only in a directory are \
+                 lost with their host.",
             );
         }
         Some(Self {
@@ -67,18 +62,19 @@ impl Destination {
     }
 }
 
-/// The region that services have which are not AWS' own.
+/// The default region for S3-compatible services.
 const REGION: &str = "us-east-1";
 
 impl S3Config {
-    /// The bucket with all defaults; problems are collected.
+    /// Applies the defaults and adds any errors to `problems`.
     pub fn checked(&self, problems: &mut Problems) -> S3 {
         let bucket = &self.bucket;
         let plain =
             |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b".-".contains(&byte);
         if !(3..=63).contains(&bucket.len()) || !bucket.bytes().all(plain) {
             let detail = format!(
-                "\"{bucket}\" is not 3 to 63 lower-case letters, digits, dots and hyphens."
+                "\"{bucket}\" is not a valid bucket name. Use 3 to 63 lowercase letters, digits, \
+                 dots and hyphens."
             );
             problems.error(&["s3", "bucket"], "Invalid bucket", detail);
         }
@@ -86,7 +82,8 @@ impl S3Config {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
         if !prefix.bytes().all(plain) || prefix.contains("//") {
             let detail = format!(
-                "\"{prefix}\" is not a path of letters, digits, dots, hyphens and underscores."
+                "\"{prefix}\" is not a valid prefix. Use a path of letters, digits, dots, \
+                 hyphens and underscores."
             );
             problems.error(&["s3", "prefix"], "Invalid prefix", detail);
         }
@@ -94,8 +91,8 @@ impl S3Config {
             check_url(&["s3", "endpoint"], url, problems);
         }
         if self.region.is_none() && self.endpoint.is_none() {
-            let detail = "Say in which region the bucket is, such as region = \"eu-central-1\".";
-            problems.error(&["s3", "region"], "No region", detail);
+            let detail = "Set the bucket's region, for example region = \"eu-central-1\".";
+            problems.error(&["s3", "region"], "Missing region", detail);
         }
         S3 {
             bucket: bucket.clone(),
@@ -113,7 +110,8 @@ impl S3Config {
 }
 
 impl Keys {
-    /// Encryption of what goes to `s3`, or to a directory if there is none; problems are collected.
+    /// Returns the encryption for backups in `s3`, or in a directory if `s3` is `None`. Adds any
+    /// errors to `problems`.
     pub fn checked(&self, s3: Option<&S3>, problems: &mut Problems) -> Option<Encryption> {
         match (&self.kms_key_id, self.recipients.is_empty()) {
             (None, false) => Some(Encryption::Recipients(self.recipients.clone())),
@@ -129,14 +127,15 @@ impl Keys {
             }
             (given, _) => {
                 let summary = if given.is_some() {
-                    "Two kinds of keys"
+                    "Conflicting encryption settings"
                 } else {
                     "Backups would not be encrypted"
                 };
                 problems.error(
                     &["recipients"],
                     summary,
-                    "Give either recipients, whose identities `age-keygen` makes and you keep off the hosts, or kms_key_id.",
+                    "Set exactly one of `recipients` and `kms_key_id`. Generate a recipient with \
+                     `age-keygen`, and keep its private key off the hosts.",
                 );
                 None
             }
@@ -145,7 +144,7 @@ impl Keys {
 }
 
 impl Kms {
-    /// A key by id, ARN or alias. An ARN names its region; any other key is in that of the bucket.
+    /// A key by ID, ARN or alias. The region is that of the ARN, or else that of the bucket.
     pub fn of(key_id: &str, endpoint: Option<String>, s3: Option<&S3>) -> Self {
         // arn:aws:kms:REGION:ACCOUNT:key/ID
         let arn = key_id.strip_prefix("arn:");
@@ -165,7 +164,8 @@ fn check_url(place: &[&str], url: &str, problems: &mut Problems) {
         .strip_prefix("https://")
         .or_else(|| url.strip_prefix("http://"));
     if rest.is_none_or(|rest| rest.is_empty() || rest.contains(char::is_whitespace)) {
-        let detail = format!("\"{url}\" is no URL, such as https://minio.example:9000.");
+        let detail =
+            format!("\"{url}\" is not a valid URL. Use the form https://minio.example:9000.");
         problems.error(place, "Invalid URL", detail);
     }
 }

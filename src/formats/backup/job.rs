@@ -1,4 +1,4 @@
-//! What the helper on a host needs to know for its backups.
+//! The configuration that the helper reads to run a backup schedule.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,59 +7,57 @@ use crate::{
     name::{Name, NodeKey},
 };
 
-/// Format of jobs that this build writes.
+/// The job format that this version writes.
 pub const FORMAT: u32 = 1;
 
-/// The backups of one cluster, as one of its hosts takes them. It holds no secrets.
+/// One host's configuration for backing up one cluster. It contains no secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
-    /// [`FORMAT`].
     pub format: u32,
     /// Name of the schedule.
     pub name: Name,
-    /// Name of the cluster.
     pub cluster: Name,
-    /// Its uid.
+    /// The cluster's UID.
     pub cluster_id: String,
-    /// The name that its members look for in certificates of clients.
+    /// The name that the cluster's members require in client certificates.
     pub client_name: String,
     /// Node key of this host.
     pub node: NodeKey,
-    /// How many nodes come before this one. It waits that much longer where a store cannot pick one of them.
+    /// This node's position among the nodes. Staggers the hosts if the store lacks conditional
+    /// writes.
     pub order: u32,
-    /// All members.
     pub members: Vec<Member>,
-    /// The name in their server certificates; empty for their addresses.
+    /// The name to verify in the members' server certificates. If empty, their addresses are
+    /// verified.
     pub server_name: String,
-    /// What this host logs in to them with.
+    /// The client certificate for connecting to the members.
     pub tls: Tls,
-    /// Configuration file of the member here.
+    /// The configuration file of the local member.
     pub configuration_file: String,
-    /// Encryption of the snapshots.
     pub encryption: Encryption,
-    /// The bucket, if copies go to one.
     pub s3: Option<S3>,
-    /// The directory on this host, if copies go to one.
+    /// The directory on this host for local copies.
     pub directory: Option<String>,
-    /// What is deleted, where this host may do so: always in its directory, in the bucket if it is named for it.
+    /// Applies to the local directory, and to the bucket if `cleans_bucket` is set.
     pub retention: Retention,
-    /// Whether this host deletes expired copies in the bucket.
+    /// Whether this host deletes expired backups from the bucket.
     pub cleans_bucket: bool,
-    /// The file with secrets; none if there are none.
+    /// The path of the [`Secrets`] file, if there are any secrets.
     pub secrets_file: Option<String>,
-    /// Changes when they do.
+    /// Changes whenever the secrets change.
     #[serde(default)]
     pub secrets_version: Option<i64>,
-    /// Of a CA, which is saved instead of a cluster, the directory.
+    /// If set, the job backs up the CA in this directory instead of a cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_directory: Option<String>,
-    /// Days after which this host restores the newest backup again, to see that it can be; none if it never does.
+    /// Days between restore tests on this host; `None` disables them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rehearsal_days: Option<u32>,
 }
 
 impl Job {
-    /// SHA-256 of what only a backup can prove right: destinations, keys and the version of the credentials.
+    /// SHA-256 of the settings that only a successful backup can verify: destinations, keys and the
+    /// secrets version.
     pub fn fingerprint(&self) -> String {
         let settings = (
             &self.s3,
@@ -67,27 +65,22 @@ impl Job {
             &self.encryption,
             self.secrets_version,
         );
-        sha256(&serde_json::to_vec(&settings).expect("texts and numbers are JSON"))
+        sha256(&serde_json::to_vec(&settings).expect("plain data serializes to JSON"))
     }
 }
 
-/// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its node key.
     pub node: NodeKey,
-    /// Its client URL.
+    /// The client URL.
     pub url: String,
 }
 
-/// Paths of certificates on the host.
+/// Paths of TLS files on the host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tls {
-    /// The root certificate.
     pub ca_file: String,
-    /// The client certificate.
     pub certificate_file: String,
-    /// Its key.
     pub key_file: String,
 }
 
@@ -101,74 +94,67 @@ pub enum Encryption {
     Kms(Kms),
 }
 
-/// A KMS key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kms {
-    /// Id, ARN or alias.
+    /// The key's ID, ARN or alias.
     pub key_id: String,
-    /// Region of the service.
     pub region: String,
-    /// URL of the service, if it is not AWS' own.
+    /// A custom endpoint URL.
     pub endpoint: Option<String>,
-    /// Certificates to trust beside those of the system, in PEM.
+    /// CA certificates to trust in addition to the system's, in PEM.
     pub ca_pem: Option<String>,
 }
 
-/// A bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct S3 {
-    /// Its name.
     pub bucket: String,
-    /// Empty, or what all paths begin with; ends with a slash.
+    /// The key prefix of all objects. It is empty or ends with a slash.
     pub prefix: String,
-    /// Its region.
     pub region: String,
-    /// URL of the service, if it is not AWS' own.
+    /// The URL of an S3-compatible service.
     pub endpoint: Option<String>,
-    /// The bucket stands in the path and not in the host name.
+    /// Whether to use path-style addressing instead of virtual-hosted style.
     pub path_style: bool,
-    /// Certificates to trust beside those of the system, in PEM.
+    /// CA certificates to trust in addition to the system's, in PEM.
     pub ca_pem: Option<String>,
 }
 
 /// How long backups are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
-    /// Older ones are deleted.
+    /// Backups older than this are deleted.
     pub days: u32,
-    /// But for the newest ones, of which at least one stays.
+    /// The number of newest backups to keep regardless of age. At least one is always kept.
     pub keep_last: usize,
 }
 
-/// What one logs in to a bucket with. Code that holds one must not print it.
+/// AWS credentials. They must never be printed.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Credentials {
-    /// Which key it is; no secret.
     pub access_key_id: String,
-    /// Its secret part.
     pub secret_access_key: String,
 }
 
-/// What stands in the file with secrets. Code that holds one must not print it.
+/// The content of a schedule's secrets file. It must never be printed.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Secrets {
-    /// For the bucket and for KMS; the host's own role if there is none.
+    /// Credentials for the bucket and KMS. Defaults to the host's own role.
     #[serde(flatten)]
     pub writing: Option<Credentials>,
-    /// For deleting what has expired; the former if there is none.
+    /// Credentials for deleting expired backups. Defaults to `writing`.
     #[serde(default)]
     pub deleting: Option<Credentials>,
-    /// For reading; the first if there is none.
+    /// Credentials for restore tests. Defaults to `writing`.
     #[serde(default)]
     pub reading: Option<Credentials>,
-    /// What opens backups that no KMS key guards.
+    /// The age private key that decrypts backups that are not encrypted with KMS.
     #[serde(default)]
     pub identity: Option<String>,
-    /// URL that is called after a backup was verified.
+    /// The URL to call after a verified backup.
     pub success_url: Option<String>,
-    /// URL that is called when one has failed.
+    /// The URL to call after a failed backup.
     pub failure_url: Option<String>,
-    /// URL that is called after a rehearsal went well.
+    /// The URL to call after a successful restore test.
     #[serde(default)]
     pub rehearsal_url: Option<String>,
 }

@@ -1,12 +1,12 @@
-//! A KMS key for backups: its permissions, and what is not as it should be.
+//! The KMS key for backups: validation, key policy and drift.
 
 use serde_json::{Value, json};
 
 use crate::problem::Problems;
 
-/// What an account may do with its key: look after it, and read no backup.
-const CARE: [&str; 15] = [
-    // No grants: they would open backups without a trace in the policy.
+/// The actions that let the account administer the key without being able to decrypt backups.
+const ADMIN_ACTIONS: [&str; 15] = [
+    // `kms:CreateGrant` is omitted: a grant could allow decryption without showing in the policy.
     "kms:CreateAlias",
     "kms:Describe*",
     "kms:Enable*",
@@ -24,52 +24,51 @@ const CARE: [&str; 15] = [
     "kms:RotateKeyOnDemand",
 ];
 
-/// Days within which KMS can give back a key that is deleted (its API reference, `ScheduleKeyDeletion`).
-const WINDOW: std::ops::RangeInclusive<i64> = 7..=30;
-/// Days between two rotations (`EnableKeyRotation`).
-const ROTATION: std::ops::RangeInclusive<i64> = 90..=2560;
+/// The waiting period in days that `ScheduleKeyDeletion` accepts (KMS API reference).
+const DELETION_WINDOW_DAYS: std::ops::RangeInclusive<i64> = 7..=30;
+/// The rotation period in days that `EnableKeyRotation` accepts.
+const ROTATION_PERIOD_DAYS: std::ops::RangeInclusive<i64> = 90..=2560;
 
-/// A key as it should be.
+/// The desired state of a key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BackupKey {
-    /// Its name, without `alias/`.
+    /// The alias, without the `alias/` prefix.
     pub alias: String,
     /// ARNs of the backup writers.
     pub encrypters: Vec<String>,
     /// ARNs of the backup readers.
     pub decrypters: Vec<String>,
-    /// Days between two rotations.
     pub rotation_days: i64,
-    /// Days within which a deletion can be taken back.
+    /// Days during which a deletion can be cancelled.
     pub deletion_days: i64,
 }
 
-/// A key as its service has it.
+/// The observed state of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeenKey {
-    /// Its ARN.
     pub arn: String,
-    /// `Enabled`, or in which way it cannot be used.
+    /// The KMS key state, such as `Enabled`.
     pub state: String,
-    /// Its policy, as JSON.
+    /// The key policy, as JSON.
     pub policy: String,
-    /// Days between two rotations; none if there is none.
+    /// `None` if rotation is disabled.
     pub rotation_days: Option<i64>,
 }
 
 impl BackupKey {
-    /// Collects what is wrong with it.
+    /// Adds any validation errors to `problems`.
     pub fn check(&self, problems: &mut Problems) {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/_-".contains(&byte);
         let is_reserved = self.alias.starts_with("aws/") || self.alias.starts_with("alias/");
         let alias = &self.alias;
         if alias.is_empty() || alias.len() > 250 || !alias.bytes().all(plain) || is_reserved {
-            let detail = "Choose 1 to 250 letters, digits, hyphens, underscores and slashes, without \"alias/\" in front.";
+            let detail = "Use 1 to 250 letters, digits, hyphens, underscores and slashes, without the \
+             \"alias/\" prefix.";
             problems.error(&["alias"], "Invalid alias", detail);
         }
         if self.decrypters.is_empty() {
-            let detail = "Name the principals that restore, such as your CI role: no other principal can decrypt with this key, not even \
-                          an administrator of the account.";
+            let detail = "List the principals that run restores, such as your CI role. No other principal can \
+             decrypt with this key, not even an account administrator.";
             problems.error(
                 &["decrypters"],
                 "No principal could decrypt the backups",
@@ -82,40 +81,41 @@ impl BackupKey {
         ] {
             for arn in arns.iter().filter(|arn| !arn.starts_with("arn:")) {
                 let detail = format!(
-                    "\"{arn}\" is no ARN of a role or user, such as arn:aws:iam::111122223333:role/etcd."
+                    "\"{arn}\" is not the ARN of a role or user, such as \
+                     arn:aws:iam::111122223333:role/etcd."
                 );
-                problems.error(&[attribute], "Not an ARN", detail);
+                problems.error(&[attribute], "Invalid ARN", detail);
             }
         }
         let limits = [
-            ("rotation_days", self.rotation_days, ROTATION),
-            ("deletion_days", self.deletion_days, WINDOW),
+            ("rotation_days", self.rotation_days, ROTATION_PERIOD_DAYS),
+            ("deletion_days", self.deletion_days, DELETION_WINDOW_DAYS),
         ];
         for (attribute, days, allowed) in limits {
             if !allowed.contains(&days) {
                 let (least, most) = (allowed.start(), allowed.end());
-                let detail = format!("KMS takes {least} to {most}.");
+                let detail = format!("KMS accepts {least} to {most} days.");
                 problems.error(&[attribute], "Invalid number of days", detail);
             }
         }
     }
 
-    /// Its policy, for the account that the key is in.
+    /// The key policy for the account that owns `key_arn`.
     pub fn policy(&self, key_arn: &str) -> Value {
         // arn:PARTITION:kms:REGION:ACCOUNT:key/ID
         let parts: Vec<&str> = key_arn.split(':').collect();
         let part = |index: usize| parts.get(index).copied().unwrap_or_default();
         let account = format!("arn:{}:iam::{}:root", part(1), part(4));
-        let allow = |name: &str, who: &[String], actions: &[&str]| {
+        let allow = |name: &str, principals: &[String], actions: &[&str]| {
             json!({
                 "Sid": name,
                 "Effect": "Allow",
-                "Principal": { "AWS": who },
+                "Principal": { "AWS": principals },
                 "Action": actions,
                 "Resource": "*",
             })
         };
-        let mut statements = vec![allow("LookAfter", &[account], &CARE)];
+        let mut statements = vec![allow("LookAfter", &[account], &ADMIN_ACTIONS)];
         if !self.encrypters.is_empty() {
             let actions = ["kms:Encrypt", "kms:DescribeKey"];
             statements.push(allow("BackUp", &self.encrypters, &actions));
@@ -125,24 +125,26 @@ impl BackupKey {
         json!({ "Version": "2012-10-17", "Statement": statements })
     }
 
-    /// What is not as it should be, in sentences.
-    pub fn drift(&self, seen: &SeenKey) -> Vec<String> {
+    /// Describes each difference from the desired state.
+    pub fn drift(&self, observed: &SeenKey) -> Vec<String> {
         let mut drift = Vec::new();
-        match seen.state.as_str() {
+        match observed.state.as_str() {
             "Enabled" => {}
             "PendingDeletion" => {
                 drift.push(
-                    "the key will be deleted, and every backup that it guards with it".to_owned(),
+                    "the key is pending deletion, which will make all backups encrypted with it \
+                     unreadable"
+                        .to_owned(),
                 );
             }
             state => drift.push(format!("the key cannot be used: its state is {state}")),
         }
-        let found: Option<Value> = serde_json::from_str(&seen.policy).ok();
-        if found.map(sorted) != Some(sorted(self.policy(&seen.arn))) {
+        let found: Option<Value> = serde_json::from_str(&observed.policy).ok();
+        if found.map(normalize) != Some(normalize(self.policy(&observed.arn))) {
             drift.push("the key policy differs from the configured one".to_owned());
         }
-        match seen.rotation_days {
-            None => drift.push("the key is never rotated".to_owned()),
+        match observed.rotation_days {
+            None => drift.push("key rotation is disabled".to_owned()),
             Some(days) if days != self.rotation_days => {
                 drift.push(format!("the key is rotated every {days} days"));
             }
@@ -152,11 +154,11 @@ impl BackupKey {
     }
 }
 
-/// A policy in one form: KMS gives lists of one back as the one, and in any order.
-fn sorted(value: Value) -> Value {
+/// Normalizes a policy. KMS returns lists in any order, and a one-element list as a scalar.
+fn normalize(value: Value) -> Value {
     match value {
         Value::Array(items) => {
-            let mut items: Vec<Value> = items.into_iter().map(sorted).collect();
+            let mut items: Vec<Value> = items.into_iter().map(normalize).collect();
             items.sort_by_key(ToString::to_string);
             match items.as_mut_slice() {
                 [only] => only.take(),
@@ -165,7 +167,11 @@ fn sorted(value: Value) -> Value {
         }
         Value::Object(members) => {
             let members = members.into_iter();
-            Value::Object(members.map(|(name, value)| (name, sorted(value))).collect())
+            Value::Object(
+                members
+                    .map(|(name, value)| (name, normalize(value)))
+                    .collect(),
+            )
         }
         plain => plain,
     }
@@ -187,7 +193,7 @@ mod tests {
         }
     }
 
-    fn seen() -> SeenKey {
+    fn observed() -> SeenKey {
         SeenKey {
             arn: ARN.to_owned(),
             state: "Enabled".to_owned(),
@@ -197,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_cannot_decrypt_and_the_account_can_read_nothing() {
+    fn the_key_policy_denies_decryption_to_hosts_and_administrators() {
         let policy = key().policy(ARN);
         let of = |name: &str| {
             let mut statements = policy["Statement"].as_array().expect("a list").iter();
@@ -211,48 +217,54 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_changed_is_drift() {
-        assert_eq!(key().drift(&seen()), [""; 0]);
-        // As KMS gives it back.
-        let one = seen().policy.replace(
+    fn external_changes_are_drift() {
+        assert_eq!(key().drift(&observed()), [""; 0]);
+        // KMS returns a one-element list as a scalar.
+        let one = observed().policy.replace(
             "[\"arn:aws:iam::111122223333:role/ci\"]",
             "\"arn:aws:iam::111122223333:role/ci\"",
         );
-        assert_ne!(one, seen().policy);
+        assert_ne!(one, observed().policy);
         assert_eq!(
             key().drift(&SeenKey {
                 policy: one,
-                ..seen()
+                ..observed()
             }),
             [""; 0]
         );
         let changed = SeenKey {
             state: "PendingDeletion".to_owned(),
-            policy: seen().policy.replace("role/ci", "role/everybody"),
+            policy: observed().policy.replace("role/ci", "role/everybody"),
             rotation_days: None,
-            ..seen()
+            ..observed()
         };
         assert_eq!(key().drift(&changed).len(), 3);
     }
 
     #[test]
-    fn a_key_that_nobody_can_use_is_refused() {
-        let told = |change: fn(&mut BackupKey)| {
+    fn rejects_invalid_keys() {
+        let summaries_after = |change: fn(&mut BackupKey)| {
             let (mut key, mut problems) = (key(), Problems::default());
             change(&mut key);
             key.check(&mut problems);
             let summaries = problems.0.into_iter().map(|problem| problem.summary);
             summaries.collect::<Vec<_>>().join(", ")
         };
-        assert_eq!(told(|_| {}), "");
+        assert_eq!(summaries_after(|_| {}), "");
         assert_eq!(
-            told(|key| key.decrypters.clear()),
+            summaries_after(|key| key.decrypters.clear()),
             "No principal could decrypt the backups"
         );
-        assert_eq!(told(|key| key.encrypters[0].clear()), "Not an ARN");
-        assert_eq!(told(|key| key.deletion_days = 1), "Invalid number of days");
         assert_eq!(
-            told(|key| key.alias = "alias/a".to_owned()),
+            summaries_after(|key| key.encrypters[0].clear()),
+            "Invalid ARN"
+        );
+        assert_eq!(
+            summaries_after(|key| key.deletion_days = 1),
+            "Invalid number of days"
+        );
+        assert_eq!(
+            summaries_after(|key| key.alias = "alias/a".to_owned()),
             "Invalid alias"
         );
     }

@@ -1,39 +1,39 @@
-//! What is written beside each snapshot.
+//! The metadata file that is stored beside each snapshot.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// Format of manifests that this build writes; a newer one is not read.
+/// The manifest format that this version writes. Newer formats are rejected.
 pub const FORMAT: u32 = 1;
 
-/// About one snapshot, without secrets. All sizes are in bytes.
+/// The metadata of one snapshot. It contains no secrets. All sizes are in bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// [`FORMAT`].
     pub format: u32,
-    /// Version of the program that wrote it.
+    /// The version of the provider or helper that wrote it.
     pub written_by: String,
-    /// Name of the cluster.
     pub cluster: String,
-    /// Its uid.
+    /// The cluster's UID.
     pub cluster_id: String,
-    /// The name that its members look for in certificates of clients: a restored cluster keeps it, and lets them in.
+    /// The name that the members require in client certificates. A restored cluster keeps it, so
+    /// that existing clients can still connect.
     pub client_name: String,
     /// Node key of the member that it was read from.
     pub member: String,
-    /// When the snapshot began, in milliseconds since 1970, by the clock of that host.
+    /// When the snapshot started, in Unix milliseconds by that host's clock.
     pub taken_ms: i64,
     /// Version of etcd on that member.
     pub etcd_version: String,
-    /// The snapshot holds this revision, and perhaps later ones: the stream does not say where it ends.
+    /// A lower bound: the snapshot stream does not report its exact revision.
     pub revision_at_least: i64,
-    /// Number of keys at that revision; none if they were not counted.
+    /// The number of keys at that revision, if they were counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<i64>,
     /// Size of the database, without the checksum at its end.
     pub size: u64,
-    /// SHA-256 of the database, hex: what etcd itself appends to it. It is not the checksum of any file.
+    /// SHA-256 of the database in hex, as etcd appends it to the snapshot. It is not the checksum
+    /// of any file.
     pub sha256: String,
     /// What `sha256sum` prints for the decrypted snapshot; empty in manifests before 0.2.2.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -45,14 +45,14 @@ pub struct Manifest {
     pub object_size: u64,
     /// How it was encrypted.
     pub sealed: Sealed,
-    /// `quota-backend-bytes` and `max-request-bytes` of the member, where its configuration has them: a cluster with
-    /// smaller ones cannot take the data back.
+    /// The member's `quota-backend-bytes` and `max-request-bytes`, if set. A cluster with lower
+    /// limits may be unable to hold the data.
     pub limits: BTreeMap<String, u64>,
 }
 
 impl Manifest {
-    /// What is known of every backup before it is taken. The store adds sizes, checksum and encryption when it has
-    /// written it.
+    /// A manifest with the fields that are known before the backup starts. The store fills in
+    /// sizes, checksums and encryption.
     pub fn draft(cluster: &str, cluster_id: &str, member: &str, taken_ms: i64) -> Self {
         Self {
             format: FORMAT,
@@ -76,19 +76,19 @@ impl Manifest {
     }
 }
 
-/// Encryption of a snapshot. It is an `age` file in both cases.
+/// How a snapshot is encrypted. Both variants are age files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Sealed {
     /// Encrypted to these recipients.
     Recipients(Vec<String>),
-    /// Encrypted with a KMS key: it guards an identity that was made for this snapshot alone.
+    /// Encrypted to a one-time age identity, which is in turn encrypted with a KMS key.
     Kms {
         /// ARN of the key.
         key_id: String,
-        /// The identity as KMS encrypted it, in base64.
+        /// The KMS-encrypted identity, in base64.
         identity: String,
-        /// The encryption context, which KMS wants to hear again.
+        /// The encryption context, which KMS requires for decryption.
         context: BTreeMap<String, String>,
     },
 }

@@ -1,4 +1,4 @@
-//! Backups: what their files are called, what is written beside them, and which of them may go.
+//! Backup formats: jobs, file names, manifests and retention.
 
 mod destination;
 mod files;

@@ -1,4 +1,4 @@
-//! What the files of a backup are called.
+//! The file names of a backup.
 
 use time::{
     OffsetDateTime, format_description::StaticFormatDescription, macros::format_description,
@@ -6,23 +6,23 @@ use time::{
 
 use crate::name::Name;
 
-/// Where hosts say which of them takes the next backup, below the folder of a cluster.
+/// The subfolder of a cluster's folder in which hosts claim the next backup.
 pub const CLAIMS: &str = "claims/";
 
 const DAY: StaticFormatDescription = format_description!("[year]/[month]/");
 const INSTANT: StaticFormatDescription =
     format_description!("[year][month][day]T[hour][minute][second]Z");
 
-/// Backups that `etcd_snapshot` takes stand under this name instead of that of a schedule.
+/// The schedule name of backups that `etcd_snapshot` takes.
 pub const SNAPSHOT_NAME: &str = "snapshot";
-/// The same for the last one of a cluster that is removed.
+/// The schedule name of the final backup before a cluster is destroyed.
 pub const FINAL_NAME: &str = "final";
 
-/// Ending of the encrypted snapshot.
+/// The suffix of the encrypted snapshot.
 const SNAPSHOT: &str = ".db.age";
-/// Ending of the word that it was restored once.
+/// The suffix of the marker of a successful restore test.
 const REHEARSED: &str = ".rehearsed";
-/// Ending of what is said about it.
+/// The suffix of the manifest.
 const MANIFEST: &str = ".json";
 
 /// The folder of a cluster in a bucket or directory. `prefix` is empty or ends with a slash.
@@ -30,21 +30,23 @@ pub fn folder(prefix: &str, cluster: &Name) -> String {
     format!("{prefix}{cluster}/")
 }
 
-/// A backup in the folder of its cluster: `2026/12/20261221T093000Z-0123456789abcdef-k8s`.
+/// A backup in its cluster's folder: `2026/12/20261221T093000Z-0123456789abcdef-k8s`.
 ///
-/// The uid keeps clusters apart that had the same name one after the other, and schedules delete only what is theirs.
+/// The UID separates successive clusters with the same name. The schedule name ensures that a
+/// schedule deletes only its own backups.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BackupName {
-    /// When it was taken, in seconds since 1970.
+    /// In Unix seconds.
     pub taken_s: i64,
-    /// Uid of its cluster.
+    /// The cluster's UID.
     pub cluster_id: String,
     /// The schedule that took it.
     pub schedule: String,
 }
 
 impl BackupName {
-    /// Reads the name of a snapshot or manifest, below the folder of its cluster. Gives whether it is the manifest.
+    /// Parses the path of a snapshot or manifest, relative to the cluster's folder. The flag is
+    /// true for a manifest.
     pub fn parse(path: &str) -> Option<(Self, bool)> {
         let (stem, is_manifest) = match path.strip_suffix(MANIFEST) {
             Some(stem) => (stem, true),
@@ -64,7 +66,11 @@ impl BackupName {
     fn stem(&self) -> String {
         let taken = OffsetDateTime::from_unix_timestamp(self.taken_s);
         let taken = taken.unwrap_or(OffsetDateTime::UNIX_EPOCH);
-        let text = |format| taken.format(format).expect("every instant has these parts");
+        let text = |format| {
+            taken
+                .format(format)
+                .expect("the format is valid for every timestamp")
+        };
         format!(
             "{}{}-{}-{}",
             text(DAY),
@@ -79,17 +85,17 @@ impl BackupName {
         format!("{}{SNAPSHOT}", self.stem())
     }
 
-    /// Says that it was restored, and how.
+    /// The marker of a successful restore test.
     pub fn rehearsed(&self) -> String {
         format!("{}{REHEARSED}", self.stem())
     }
 
-    /// Says why a rehearsal could not restore it.
+    /// The marker of a failed restore test, which contains the error.
     pub fn unrestored(&self) -> String {
         format!("{}.unrestored", self.stem())
     }
 
-    /// What is said about it. It is written last, so a backup that has one is whole.
+    /// The manifest. It is written last, so its presence means that the backup is complete.
     pub fn manifest(&self) -> String {
         format!("{}{MANIFEST}", self.stem())
     }
@@ -100,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_lead_back_to_what_they_were_made_of() {
+    fn names_round_trip() {
         let name = BackupName {
             taken_s: 1_797_845_400,
             cluster_id: "0123456789abcdef".to_owned(),

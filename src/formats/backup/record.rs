@@ -1,36 +1,35 @@
-//! How the backups of a schedule went on one host.
+//! The status of a backup schedule on one host.
 
 use serde::{Deserialize, Serialize};
 
-/// Format of records that this build writes.
+/// The record format that this version writes.
 pub const FORMAT: u32 = 1;
 
-/// Written by the helper after each run. All instants are in milliseconds since 1970.
+/// Written by the helper after each run. Timestamps are in Unix milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// [`FORMAT`].
     pub format: u32,
-    /// When the newest backup that this host knows of was taken, by any host; 0 for none.
+    /// When the newest backup known to this host was taken, by any host; 0 if there is none.
     pub verified_ms: i64,
-    /// Where it lies.
+    /// The location of that backup.
     pub object: String,
-    /// [`Job::fingerprint`](super::Job::fingerprint) at the last run that went well.
+    /// [`Job::fingerprint`](super::Job::fingerprint) at the last successful run.
     #[serde(default)]
     pub fingerprint: String,
-    /// What went wrong in that run and cost no backup, in sentences.
+    /// Problems in that run that did not prevent the backup.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// Runs that failed since the last one that went well.
+    /// The number of consecutive failed runs.
     pub failures: u32,
-    /// Why the last one failed.
+    /// The error of the last failed run.
     pub error: String,
-    /// When a backup was last restored here to see that it can be; 0 for never.
+    /// When a restore test last succeeded on this host; 0 if never.
     #[serde(default)]
     pub rehearsed_ms: i64,
-    /// Why the last one could not be.
+    /// The error of the last restore test, if it failed.
     #[serde(default)]
     pub rehearsal_error: String,
-    /// SHA-256 of what is saved only when it changes: the keys of a CA.
+    /// SHA-256 of the CA archive, which is backed up only when it changes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub content: String,
 }

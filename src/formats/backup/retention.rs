@@ -1,4 +1,4 @@
-//! Which files of a cluster may be deleted.
+//! Decides which of a cluster's backup files have expired.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,21 +9,22 @@ use super::{
 
 const DAY_S: i64 = 24 * 3600;
 
-/// What a file in a directory ends with while it is written.
+/// The suffix of a local file that is still being written.
 pub const UNFINISHED: &str = ".part";
 
-/// A file below the folder of a cluster.
+/// A file in a cluster's folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
-    /// Its path below that folder.
+    /// Relative to that folder.
     pub path: String,
     /// In bytes.
     pub size: u64,
-    /// When it was written, in seconds since 1970, by the clock of the store.
+    /// The modification time in Unix seconds, by the store's clock.
     pub written_s: i64,
 }
 
-/// Backups that are whole, the newest first: their manifest was written last, after the store had confirmed them.
+/// The complete backups and their sizes, newest first. A backup is complete if it has a manifest,
+/// which is written after the store confirms the snapshot.
 pub fn complete(files: &[Listed]) -> Vec<(BackupName, u64)> {
     let mut parts: BTreeMap<BackupName, (Option<u64>, bool)> = BTreeMap::new();
     for file in files {
@@ -36,22 +37,21 @@ pub fn complete(files: &[Listed]) -> Vec<(BackupName, u64)> {
             }
         }
     }
-    let whole = parts.into_iter().rev();
-    whole
+    let complete_backups = parts.into_iter().rev();
+    complete_backups
         .filter_map(|(name, (size, has_manifest))| Some((name, size.filter(|_| has_manifest)?)))
         .collect()
 }
 
-/// How the last rehearsal of a backup went.
+/// The result of a backup's last restore test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rehearsed {
-    /// It was restored then, in seconds since 1970.
+    /// It succeeded at this time, in Unix seconds.
     At(i64),
-    /// It could not be restored.
     Failed,
 }
 
-/// The whole backups that were rehearsed, by the newer of the notes beside each.
+/// The restore test result of each complete backup that has one. The newer marker wins.
 pub fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, Rehearsed> {
     let written: BTreeMap<&String, i64> = files
         .iter()
@@ -71,12 +71,11 @@ pub fn rehearsed(files: &[Listed]) -> BTreeMap<BackupName, Rehearsed> {
     complete(files).into_iter().filter_map(verdict).collect()
 }
 
-/// Whose backups are looked at.
+/// The cluster and schedule whose backups are pruned.
 #[derive(Clone, Copy, Debug)]
 pub struct Owner<'a> {
-    /// Uid of the cluster.
+    /// The cluster's UID.
     pub cluster_id: &'a str,
-    /// Name of the schedule.
     pub schedule: &'a str,
 }
 
@@ -94,38 +93,42 @@ impl Owner<'_> {
     }
 }
 
-/// Files of a schedule that may go. The newest whole backups stay however old they are, and at least one does; those of
-/// others are not looked at.
+/// The files of one schedule that can be deleted. The newest `keep_last` complete backups (at least
+/// one) are kept regardless of age. Files of other owners are ignored.
 pub fn expired(
     files: &[Listed],
     owner: Owner<'_>,
     now_s: i64,
     retention: &Retention,
 ) -> Vec<String> {
-    let whole = complete(files).into_iter().map(|(name, _)| name);
-    let whole: Vec<BackupName> = whole.filter(|name| owner.has(name)).collect();
-    let mut kept: BTreeSet<&BackupName> = whole.iter().take(retention.keep_last.max(1)).collect();
-    // The last one that is known to restore stays too: all later ones may be unusable.
+    let complete_backups = complete(files).into_iter().map(|(name, _)| name);
+    let complete_backups: Vec<BackupName> =
+        complete_backups.filter(|name| owner.has(name)).collect();
+    let mut kept: BTreeSet<&BackupName> = complete_backups
+        .iter()
+        .take(retention.keep_last.max(1))
+        .collect();
+    // Also keep the newest backup that passed a restore test: all later ones may be unusable.
     let rehearsed = rehearsed(files);
     kept.extend(
-        whole
+        complete_backups
             .iter()
             .find(|name| matches!(rehearsed.get(name), Some(Rehearsed::At(_)))),
     );
     let oldest_s = now_s - i64::from(retention.days) * DAY_S;
-    let notes: BTreeMap<String, &BackupName> = whole
+    let markers: BTreeMap<String, &BackupName> = complete_backups
         .iter()
         .flat_map(|name| [(name.rehearsed(), name), (name.unrestored(), name)])
         .collect();
     let is_expired = |file: &&Listed| {
         let path = file.path.strip_suffix(UNFINISHED).unwrap_or(&file.path);
-        if let Some(name) = notes.get(path) {
+        if let Some(name) = markers.get(path) {
             return !kept.contains(name) && name.taken_s < oldest_s;
         }
         match BackupName::parse(path) {
             Some((name, _)) if !owner.has(&name) || kept.contains(&name) => false,
-            Some((name, _)) if whole.contains(&name) => name.taken_s < oldest_s,
-            // Left by a run that was cut off. One that is under way is younger.
+            Some((name, _)) if complete_backups.contains(&name) => name.taken_s < oldest_s,
+            // Left by an interrupted run. A run in progress is less than a day old.
             Some(_) => file.written_s < now_s - DAY_S,
             None => owner.has_claimed(path) && file.written_s < now_s - DAY_S,
         }
@@ -162,7 +165,7 @@ mod tests {
         }
     }
 
-    /// A backup of so many days ago.
+    /// The files of a backup taken `age_days` ago.
     fn backup(owner: Owner<'_>, age_days: i64) -> [Listed; 2] {
         let name = BackupName {
             taken_s: NOW - age_days * DAY_S,
@@ -180,26 +183,26 @@ mod tests {
     }
 
     #[test]
-    fn old_backups_go_and_the_newest_stay_however_old_they_are() {
+    fn deletes_old_backups_but_keeps_the_newest() {
         let files: Vec<Listed> = [200, 150, 120, 30]
             .into_iter()
             .flat_map(|age| backup(OURS, age))
             .collect();
-        let gone = |days, keep_last| {
+        let deleted = |days, keep_last| {
             let retention = Retention { days, keep_last };
             ages(&expired(&files, OURS, NOW, &retention))
         };
-        assert_eq!(gone(90, 0), [200, 200, 150, 150, 120, 120]);
-        assert_eq!(gone(90, 3), [200, 200]);
+        assert_eq!(deleted(90, 0), [200, 200, 150, 150, 120, 120]);
+        assert_eq!(deleted(90, 3), [200, 200]);
         assert_eq!(
-            gone(1, 0),
+            deleted(1, 0),
             [200, 200, 150, 150, 120, 120],
-            "the last one stays"
+            "the newest backup is kept"
         );
     }
 
     #[test]
-    fn another_cluster_of_the_name_and_another_schedule_keep_theirs() {
+    fn ignores_other_clusters_and_schedules() {
         let claim =
             |owner: Owner<'_>| format!("{CLAIMS}1-{}-{}.1", owner.cluster_id, owner.schedule);
         let mut files = Vec::from(backup(OURS, 1));
@@ -215,14 +218,14 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_without_a_manifest_is_no_backup() {
-        let [cut_off, _] = backup(OURS, 2);
-        let [under_way, _] = backup(OURS, 0);
+    fn a_snapshot_without_a_manifest_is_incomplete() {
+        let [interrupted, _] = backup(OURS, 2);
+        let [in_progress, _] = backup(OURS, 0);
         let claim = file(
             format!("{CLAIMS}1-{}-{}.1", OURS.cluster_id, OURS.schedule),
             2,
         );
-        let mut files = vec![cut_off.clone(), under_way, claim.clone()];
+        let mut files = vec![interrupted.clone(), in_progress, claim.clone()];
         files.extend(backup(OURS, 100));
         let found: Vec<i64> = complete(&files)
             .iter()
@@ -235,12 +238,12 @@ mod tests {
         };
         assert_eq!(
             expired(&files, OURS, NOW, &retention),
-            [cut_off.path, claim.path]
+            [interrupted.path, claim.path]
         );
     }
 
     #[test]
-    fn the_last_backup_that_was_restored_stays() {
+    fn keeps_the_newest_backup_that_passed_a_restore_test() {
         let mut files: Vec<Listed> = [200, 150, 120, 30]
             .into_iter()
             .flat_map(|age| backup(OURS, age))
@@ -252,7 +255,7 @@ mod tests {
                 .map(|(name, _)| file(name.rehearsed(), 110)),
         );
         files.push(file(names[1].0.unrestored(), 100));
-        let gone = expired(
+        let deleted = expired(
             &files,
             OURS,
             NOW,
@@ -261,7 +264,7 @@ mod tests {
                 keep_last: 1,
             },
         );
-        assert_eq!(ages(&gone), [200, 200, 120, 120]);
-        assert!(gone.contains(&names[1].0.unrestored()));
+        assert_eq!(ages(&deleted), [200, 200, 120, 120]);
+        assert!(deleted.contains(&names[1].0.unrestored()));
     }
 }

@@ -90,7 +90,7 @@ pub mod node_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Facts about the host in one round trip. Changes nothing.
+        /// Collects facts about the host in one round trip. Read-only.
         pub async fn observe(
             &mut self,
             request: impl tonic::IntoRequest<::messages::ObserveRequest>,
@@ -114,8 +114,8 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "Observe"));
             self.inner.unary(req, path, codec).await
         }
-        /// Takes a lock for as long as this helper lives, or until Unlock. Locks are `flock`s below
-        /// /run/etcd-node/locks, so they end with their holder.
+        /// Acquires a lock until Unlock is called or this helper exits. Locks are `flock`s under
+        /// /run/etcd-node/locks, so a dead holder never leaves a stale lock.
         pub async fn lock(
             &mut self,
             request: impl tonic::IntoRequest<::messages::LockRequest>,
@@ -181,8 +181,8 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "Ensure"));
             self.inner.unary(req, path, codec).await
         }
-        /// Receives a release archive (tar.gz) and lays its programs down below /opt. The first message is
-        /// the header, all others are bytes. Nothing is left behind when the checksum differs.
+        /// Receives a release archive (tar.gz) and installs its binaries under /opt. The first message is
+        /// the header; the rest are chunks. Nothing is installed if the checksum does not match.
         pub async fn install(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -233,7 +233,8 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "ControlUnit"));
             self.inner.unary(req, path, codec).await
         }
-        /// Undoes what the ledger says was made for `owner`, shared things when their last user goes.
+        /// Removes everything that the ledger records for `owner`. Shared items are removed with their
+        /// last owner.
         pub async fn remove(
             &mut self,
             request: impl tonic::IntoRequest<::messages::RemoveRequest>,
@@ -255,8 +256,8 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "Remove"));
             self.inner.unary(req, path, codec).await
         }
-        /// Makes the private key if it is absent and answers with a request for a certificate on it. The
-        /// key never leaves the host.
+        /// Generates the private key if it is missing, and returns a CSR for it. The key never leaves the
+        /// host.
         pub async fn create_certificate_request(
             &mut self,
             request: impl tonic::IntoRequest<::messages::CreateCertificateRequestRequest>,
@@ -283,7 +284,7 @@ pub mod node_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Puts a signed chain beside its key, after checking that they belong together.
+        /// Verifies that a signed chain matches its private key, and installs it.
         pub async fn install_certificate(
             &mut self,
             request: impl tonic::IntoRequest<::messages::InstallCertificateRequest>,
@@ -308,7 +309,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "InstallCertificate"));
             self.inner.unary(req, path, codec).await
         }
-        /// Runs the renewal that the timer would run, now.
+        /// Runs the timer's certificate renewal immediately.
         pub async fn renew_certificate(
             &mut self,
             request: impl tonic::IntoRequest<::messages::RenewCertificateRequest>,
@@ -333,7 +334,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "RenewCertificate"));
             self.inner.unary(req, path, codec).await
         }
-        /// Makes root, intermediate, provisioner key, passwords and ca.json of a CA where they are absent.
+        /// Creates any missing part of a CA: root, intermediate, provisioner key, passwords and ca.json.
         pub async fn initialise_ca(
             &mut self,
             request: impl tonic::IntoRequest<::messages::InitialiseCaRequest>,
@@ -358,7 +359,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "InitialiseCa"));
             self.inner.unary(req, path, codec).await
         }
-        /// Checks the names of a request, mints a one-time token and has the local step-ca sign it.
+        /// Validates the names in a CSR, mints a one-time token and has the local step-ca sign it.
         pub async fn sign(
             &mut self,
             request: impl tonic::IntoRequest<::messages::SignRequest>,
@@ -380,8 +381,9 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "Sign"));
             self.inner.unary(req, path, codec).await
         }
-        /// The keys of a CA on their way to another host. The helper there offers a key that exists in its memory alone; the
-        /// one here seals everything for that key; and the one there puts it in place. The provider carries it and can read nothing.
+        /// Transfers a CA's keys between hosts. The target helper offers an in-memory public key
+        /// (OfferKey), the source helper encrypts the CA to it (SealCa), and the target decrypts and
+        /// installs it (PlaceCa). The provider relays only ciphertext.
         pub async fn offer_key(
             &mut self,
             request: impl tonic::IntoRequest<::messages::OfferKeyRequest>,
@@ -450,7 +452,7 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "PlaceCa"));
             self.inner.unary(req, path, codec).await
         }
-        /// Enters a consumer into the CA's register without a signature.
+        /// Adds a consumer to the CA's register without signing anything.
         pub async fn enter_consumer(
             &mut self,
             request: impl tonic::IntoRequest<::messages::EnterConsumerRequest>,
@@ -475,7 +477,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "EnterConsumer"));
             self.inner.unary(req, path, codec).await
         }
-        /// Takes a consumer out of the CA's register.
+        /// Removes a consumer from the CA's register.
         pub async fn forget_consumer(
             &mut self,
             request: impl tonic::IntoRequest<::messages::ForgetConsumerRequest>,
@@ -646,7 +648,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "MoveLeader"));
             self.inner.unary(req, path, codec).await
         }
-        /// Gives a member other peer URLs in the list.
+        /// Replaces a member's peer URLs.
         pub async fn update_member(
             &mut self,
             request: impl tonic::IntoRequest<::messages::MemberRequest>,
@@ -671,7 +673,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "UpdateMember"));
             self.inner.unary(req, path, codec).await
         }
-        /// One piece of maintenance, asked of the local member.
+        /// Runs one maintenance operation on the local member.
         pub async fn maintain(
             &mut self,
             request: impl tonic::IntoRequest<::messages::MaintainRequest>,
@@ -721,7 +723,7 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "Compact"));
             self.inner.unary(req, path, codec).await
         }
-        /// Looks for content of the v2 API in the data of a member, which may run. Changes nothing.
+        /// Checks a member's data for v2 API content. Read-only; the member may be running.
         pub async fn find_v2_content(
             &mut self,
             request: impl tonic::IntoRequest<::messages::FindV2ContentRequest>,
@@ -746,7 +748,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "FindV2Content"));
             self.inner.unary(req, path, codec).await
         }
-        /// Moves a data directory of the owner aside; its member must be stopped.
+        /// Moves one of the owner's data directories aside. Its member must be stopped.
         pub async fn set_data_aside(
             &mut self,
             request: impl tonic::IntoRequest<::messages::SetDataAsideRequest>,
@@ -771,7 +773,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "SetDataAside"));
             self.inner.unary(req, path, codec).await
         }
-        /// Takes over a member that another tool runs. What was done before is not done again.
+        /// Takes over a member that another tool manages. Completed steps are skipped.
         pub async fn take_over(
             &mut self,
             request: impl tonic::IntoRequest<::messages::TakeOverRequest>,
@@ -796,7 +798,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "TakeOver"));
             self.inner.unary(req, path, codec).await
         }
-        /// Switches off a job that another tool runs for etcd.
+        /// Disables a scheduled etcd job that another tool installed.
         pub async fn retire_job(
             &mut self,
             request: impl tonic::IntoRequest<::messages::RetireJobRequest>,
@@ -821,8 +823,8 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "RetireJob"));
             self.inner.unary(req, path, codec).await
         }
-        /// Reads a snapshot from a healthy member, a follower if there is one. What it is comes first, then its bytes, which
-        /// end with their SHA-256.
+        /// Streams a snapshot from a healthy member, preferably a follower. The first message is the
+        /// metadata; the rest are chunks. The snapshot ends with its SHA-256.
         pub async fn read_snapshot(
             &mut self,
             request: impl tonic::IntoRequest<::messages::ReadSnapshotRequest>,
@@ -847,7 +849,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "ReadSnapshot"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Takes one backup into a directory here, as a schedule does.
+        /// Takes one backup into a directory on this host, in the same format as a schedule.
         pub async fn back_up(
             &mut self,
             request: impl tonic::IntoRequest<::messages::BackUpRequest>,
@@ -869,7 +871,7 @@ pub mod node_client {
             req.extensions_mut().insert(GrpcMethod::new("etcd_node.v1.Node", "BackUp"));
             self.inner.unary(req, path, codec).await
         }
-        /// Reads such a snapshot and keeps it here, instead of the former ones.
+        /// Takes a snapshot and stores it on this host, replacing earlier ones.
         pub async fn keep_snapshot(
             &mut self,
             request: impl tonic::IntoRequest<::messages::KeepSnapshotRequest>,
@@ -894,7 +896,7 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "KeepSnapshot"));
             self.inner.unary(req, path, codec).await
         }
-        /// Receives the snapshot of a database and checks it. The first message is the header, all others are bytes.
+        /// Receives a snapshot and verifies it. The first message is the header; the rest are chunks.
         pub async fn stage_snapshot(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -921,7 +923,8 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "StageSnapshot"));
             self.inner.client_streaming(req, path, codec).await
         }
-        /// Makes a data directory out of a snapshot that lies here, for a member that has none. Its unit must be stopped.
+        /// Creates a member's data directory from a staged snapshot. The member must have no data, and its
+        /// unit must be stopped.
         pub async fn restore_data(
             &mut self,
             request: impl tonic::IntoRequest<::messages::RestoreDataRequest>,
@@ -946,8 +949,8 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "RestoreData"));
             self.inner.unary(req, path, codec).await
         }
-        /// Finds the container engine that builds would use. Changes nothing. ENGINE_UNAVAILABLE says why
-        /// there is none.
+        /// Finds the container engine that builds would use. Read-only. Fails with ENGINE_UNAVAILABLE and
+        /// the reason if there is none.
         pub async fn probe_engine(
             &mut self,
             request: impl tonic::IntoRequest<::messages::ProbeEngineRequest>,
@@ -972,8 +975,8 @@ pub mod node_client {
                 .insert(GrpcMethod::new("etcd_node.v1.Node", "ProbeEngine"));
             self.inner.unary(req, path, codec).await
         }
-        /// Runs an image builder in a container, tells how it goes, and sends what it made. Nothing of it stays.
-        /// It ends with its caller.
+        /// Runs an image builder in a container, and streams its progress and then its output file. The
+        /// build is cancelled if the caller disconnects, and leaves nothing behind.
         pub async fn build_image(
             &mut self,
             request: impl tonic::IntoRequest<::messages::BuildImageRequest>,

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-/// How long a backup may take beside what its size needs.
+/// The time limit of a backup, before the allowance for its size.
 pub(super) const BASE: Duration = Duration::from_mins(2);
 
 pub(super) struct Done {
     pub(super) text: String,
     pub(super) taken_ms: i64,
     pub(super) place: String,
-    /// This host took it, or found that it is still current.
+    /// Whether this host took the backup or confirmed that it is current.
     pub(super) is_ours: bool,
-    /// SHA-256 of what is saved only when it changes; else empty.
+    /// SHA-256 of the CA archive; empty for a cluster backup.
     pub(super) content: String,
-    /// What went wrong and cost no backup, in sentences.
+    /// Problems that did not prevent the backup.
     pub(super) warnings: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! The keys of a CA, saved when they have changed.
+//! Backs up a CA's keys when they change.
 
 use std::time::Instant;
 
@@ -10,15 +10,15 @@ use tokio::sync::mpsc;
 use super::{
     attempt::{BASE, Done},
     claim::{self, Turn},
-    destination::{directory, of_store, open},
+    destination::{directory, open, store_failure},
     job,
 };
 use crate::{
     clock, failure::Failed, files::root::Root, pki::ca, proto::failure::Kind, state::ledger::Ledger,
 };
 
-/// Saves the CA in `ca_directory` as a tar archive, in the same form as a snapshot: its checksum comes at its end, which
-/// tar does not read.
+/// Backs up the CA in `ca_directory` as a tar archive. Like a snapshot, the archive is followed by
+/// its checksum, which tar ignores.
 pub(super) async fn attempt(
     root: &Root,
     job: &Job,
@@ -26,12 +26,12 @@ pub(super) async fn attempt(
     is_forced: bool,
     ca_directory: &str,
 ) -> Result<Done, Failed> {
-    let (began, taken_ms) = (Instant::now(), clock::now_ms());
-    let place = root.wanted(ca_directory)?;
-    // The newest backup must be one of a CA that works: it is what a lost one is brought back from.
+    let (started, taken_ms) = (Instant::now(), clock::now_ms());
+    let place = root.checked_path(ca_directory)?;
+    // A lost CA is restored from the newest backup, so never back up a CA that cannot sign.
     let packed = tokio::task::spawn_blocking(move || {
-        ca::trial(&place).map_err(|why| {
-            let message = format!("the CA cannot sign, so it is not saved: {why}");
+        ca::test_signing(&place).map_err(|why| {
+            let message = format!("the CA was not backed up because it cannot sign: {why}");
             Failed::new(Kind::CaUnavailable, "backup", message)
         })?;
         ca::pack(&place)
@@ -42,7 +42,7 @@ pub(super) async fn attempt(
     let content = hex::encode(sum);
     let bucket = open(job, secrets.writing.as_ref())
         .await
-        .map_err(of_store)?;
+        .map_err(store_failure)?;
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
     let directory = directory(root, job);
     let places = Places {
@@ -60,27 +60,27 @@ pub(super) async fn attempt(
     };
     let before = job::load_record(root, &job.name);
     let is_saved = before.content == content && before.fingerprint == job.fingerprint();
-    if is_saved && !is_forced && is_there(&places, &folder, &before.object).await? {
-        let text = format!("nothing has changed since {}", before.object);
-        // A standby does not know whether the active node has something newer.
-        let signs = !ca::stands_by(&Ledger::load(root)?, ca_directory);
+    if is_saved && !is_forced && backup_exists(&places, &folder, &before.object).await? {
+        let text = format!("the CA is unchanged since {}", before.object);
+        // A standby cannot know whether the active node has newer keys.
+        let signs = !ca::is_standby(&Ledger::load(root)?, ca_directory);
         return Ok(done(text, before.object, signs));
     }
-    let asked = bucket.as_ref().filter(|_| !is_forced);
-    let turn = claim::turn(root, asked, &folder, job, taken_ms, BASE).await;
-    let turn = turn.map_err(of_store)?;
+    let claim_bucket = bucket.as_ref().filter(|_| !is_forced);
+    let turn = claim::turn(root, claim_bucket, &folder, job, taken_ms, BASE).await;
+    let turn = turn.map_err(store_failure)?;
     if let Turn::Taken(name) = &turn
-        && !job::must_prove(root, job)
+        && !job::must_verify_settings(root, job)
     {
         let place = places.path(name);
-        let text = format!("another host has saved it: {place}");
+        let text = format!("another host has already backed up the CA: {place}");
         return Ok(done(text, place, false));
     }
-    let (sender, pieces) = mpsc::channel(2);
+    let (sender, chunks) = mpsc::channel(2);
     let size = packed.expose().len() as u64;
-    for piece in [packed.expose().to_vec(), sum.as_ref().to_vec()] {
-        // Both fit.
-        let _ = sender.send(piece).await;
+    for chunk in [packed.expose().to_vec(), sum.as_ref().to_vec()] {
+        // The channel has capacity for both.
+        let _ = sender.send(chunk).await;
     }
     drop((sender, packed));
     let credentials = secrets.writing.as_ref();
@@ -99,35 +99,35 @@ pub(super) async fn attempt(
         &job.encryption,
         credentials,
         draft,
-        pieces,
+        chunks,
     );
-    let written = written.await.map_err(of_store);
+    let written = written.await.map_err(store_failure);
     let lost = written
         .as_ref()
         .map_or(true, |written| written.lost.is_some());
     if let (true, Turn::Ours(claim), Some(bucket)) = (lost, &turn, &bucket) {
-        claim::give_up(bucket, claim).await;
+        claim::release(bucket, claim).await;
     }
     let written = written?;
     if let Some(error) = written.lost {
-        return Err(of_store(error));
+        return Err(store_failure(error));
     }
     let path = places.path(&written.name);
     let text = format!(
-        "saved the CA in {:.1} s: {path}",
-        began.elapsed().as_secs_f64()
+        "backed up the CA in {:.1} s: {path}",
+        started.elapsed().as_secs_f64()
     );
 
     Ok(done(text, path, true))
 }
 
-/// Whether the newest backup still lies there. A person may have emptied the store.
-async fn is_there(places: &Places<'_>, folder: &str, object: &str) -> Result<bool, Failed> {
+/// Whether the newest backup still exists. A user may have emptied the store.
+async fn backup_exists(places: &Places<'_>, folder: &str, object: &str) -> Result<bool, Failed> {
     match (places.bucket, places.directory) {
         (Some(bucket), _) => {
             let start = format!("s3://{}/", bucket.name());
             let path = object.strip_prefix(&start).unwrap_or(folder);
-            let found = bucket.list(path).await.map_err(of_store)?;
+            let found = bucket.list(path).await.map_err(store_failure)?;
             Ok(!found.is_empty())
         }
         _ => Ok(std::path::Path::new(object).exists()),

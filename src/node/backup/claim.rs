@@ -1,7 +1,8 @@
-//! Which host of a cluster takes the backup of a moment.
+//! Elects the host that takes each scheduled backup.
 //!
-//! Every host has the timer. The first that makes the claim of this moment in the bucket takes the backup; the others
-//! wait for it, and take over if it fails or dies. A writer of backups cannot read them, so the list must tell all.
+//! Every host runs the timer. The first to create the claim object for this minute takes the
+//! backup. The others wait, and take over if it fails or dies. The credentials for writing cannot
+//! read objects, so all state is encoded in object names.
 
 use std::time::Duration;
 
@@ -12,34 +13,35 @@ use tokio::time::{Instant, sleep};
 use super::report;
 use crate::files::root::Root;
 
-/// Between two reads of the list while another host works.
-const PAUSE: Duration = Duration::from_secs(5);
+/// The polling interval while another host takes the backup.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The same in the beginning: most backups are small.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
+/// The first interval is shorter, because most backups are small.
+const FIRST_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How much longer than the one before it a host waits where a store cannot pick one of them.
-const TURN: Duration = Duration::from_secs(20);
+/// The delay between successive hosts if the store lacks conditional writes.
+const STAGGER: Duration = Duration::from_secs(20);
 
-/// A failed holder says so by another claim with this ending.
+/// The suffix of the object with which a claim's holder reports failure.
 const FAILED: &str = "failed";
 
-/// What the log says of [`Turn::Unclaimed`].
-const UNCLAIMED: &str =
-    "the store has no conditional writes: hosts take turns, and a slow backup may be taken twice";
+/// The log message for [`Turn::Unclaimed`].
+const UNCLAIMED: &str = "the store does not support conditional writes: hosts start at staggered times, and a slow \
+     backup may be taken twice";
 
-/// Which host takes it.
+/// The result of the election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Turn {
-    /// This host does, by the claim of this path.
+    /// This host holds the claim at this path.
     Ours(String),
-    /// This host does: no bucket was asked, or it cannot pick one and no host before this one has taken it.
+    /// This host takes the backup without a claim: either no bucket was consulted, or it lacks
+    /// conditional writes and no earlier host has taken the backup.
     Unclaimed,
-    /// Another host has taken it.
+    /// Another host has taken the backup.
     Taken(BackupName),
 }
 
-/// Whose turn the backup of the moment `now_ms` is. Without a bucket to ask, every host takes its own.
+/// Runs the election for the minute of `now_ms`. Without a bucket, every host takes its own backup.
 pub(super) async fn turn(
     root: &Root,
     bucket: Option<&Bucket>,
@@ -58,7 +60,8 @@ pub(super) async fn turn(
     Ok(turn)
 }
 
-/// Waits until a host is chosen for the backup of the minute `minute_s`. `limit` is how long a host may need for one.
+/// Waits until this host is elected for `minute_s` or another has finished. `limit` is how long a
+/// holder may take.
 async fn claim(
     bucket: &Bucket,
     folder: &str,
@@ -76,8 +79,8 @@ async fn claim(
                 ..file
             })
             .collect();
-        let whole = complete(&files).into_iter().map(|(name, _)| name);
-        Ok(whole
+        let backups = complete(&files).into_iter().map(|(name, _)| name);
+        Ok(backups
             .filter(|name| name.cluster_id == job.cluster_id && name.schedule == job.name.as_str())
             .find(|name| name.taken_s >= minute_s))
     };
@@ -95,24 +98,25 @@ async fn claim(
             .await?
             == Created::New
         {
-            // A store that makes it twice picks no host: the hosts go one after the other.
-            let picks = bucket.create(&claim, Vec::new()).await? == Created::Exists;
-            if !picks && job.order > 0 {
-                sleep(TURN * job.order).await;
+            // If creating the claim succeeds twice, the store ignores the condition, so stagger the
+            // hosts.
+            let is_exclusive = bucket.create(&claim, Vec::new()).await? == Created::Exists;
+            if !is_exclusive && job.order > 0 {
+                sleep(STAGGER * job.order).await;
                 if let Some(name) = taken().await? {
                     return Ok(Turn::Taken(name));
                 }
             }
-            return Ok(if picks {
+            return Ok(if is_exclusive {
                 Turn::Ours(claim)
             } else {
                 Turn::Unclaimed
             });
         }
-        let (seen, mut pause) = (Instant::now(), FIRST_PAUSE);
-        while seen.elapsed() < limit {
+        let (since, mut pause) = (Instant::now(), FIRST_POLL_INTERVAL);
+        while since.elapsed() < limit {
             sleep(pause).await;
-            pause = PAUSE;
+            pause = POLL_INTERVAL;
             if let Some(name) = taken().await? {
                 return Ok(Turn::Taken(name));
             }
@@ -124,15 +128,15 @@ async fn claim(
     }
 }
 
-/// Lets another host take over at once.
-pub(super) async fn give_up(bucket: &Bucket, claim: &str) {
-    // Without it, the others wait until the time of this claim is over.
+/// Releases a claim, so that another host can take over immediately.
+pub(super) async fn release(bucket: &Bucket, claim: &str) {
+    // If this fails, the other hosts wait until the claim times out.
     let _ = bucket
         .create(&format!("{claim}.{FAILED}"), Vec::new())
         .await;
 }
 
-/// Where the names of the backups of a day begin.
+/// The name prefix of all backups of one day.
 fn day(at_s: i64) -> String {
     let name = BackupName {
         taken_s: at_s,
@@ -154,7 +158,7 @@ mod tests {
     const MINUTE_S: i64 = 1_797_845_400;
 
     #[test]
-    fn the_backups_of_a_day_begin_alike() {
+    fn backups_of_one_day_share_a_prefix() {
         assert_eq!(day(MINUTE_S), "2026/12/20261221");
     }
 
@@ -200,11 +204,11 @@ mod tests {
             secret_access_key: "secret".to_owned(),
         };
         let bucket = Bucket::open(&settings, Some(&credentials)).await;
-        bucket.expect("nothing is asked yet")
+        bucket.expect("opening a bucket sends no request")
     }
 
     #[tokio::test]
-    async fn one_host_takes_a_backup_and_the_others_learn_of_it() {
+    async fn one_host_takes_the_backup_and_the_others_find_it() {
         let cloud = Cloud::start();
         let bucket = bucket(&cloud).await;
         let long = Duration::from_mins(1);
@@ -233,15 +237,15 @@ mod tests {
         let (long, short) = (Duration::from_mins(1), Duration::from_millis(1));
         let take = async |node, limit| claim(&bucket, "k8s/", &job(node), MINUTE_S, limit).await;
         let Ok(Turn::Ours(first)) = take("1", long).await else {
-            panic!("nobody else is there");
+            panic!("the first claim must succeed");
         };
-        give_up(&bucket, &first).await;
+        release(&bucket, &first).await;
         let second = take("2", long).await;
         assert!(
             matches!(&second, Ok(Turn::Ours(claim)) if *claim != first),
             "{second:?}"
         );
-        // That one dies without a word, and its time is over.
+        // The second holder dies without releasing its claim, which then times out.
         let third = take("3", short).await;
         assert!(
             matches!(&third, Ok(Turn::Ours(_))) && third != second,

@@ -15,14 +15,14 @@ pub(super) async fn open(
     }
 }
 
-/// The directory of a job for backups of its cluster.
+/// The local directory for this cluster's backups.
 pub(super) fn directory(root: &Root, job: &Job) -> Option<Directory> {
     let path = root.at(job.directory.as_ref()?);
     Some(Directory::new(path.join(job.cluster.as_str())))
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it stands in `map_err`")]
-pub(super) fn of_store(error: store::Error) -> Failed {
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+pub(super) fn store_failure(error: store::Error) -> Failed {
     let kind = if error.is_transient() {
         Kind::NotYet
     } else {

@@ -1,4 +1,4 @@
-//! The files of a schedule on this host.
+//! Reads and writes a backup schedule's files on this host.
 
 use std::fs;
 
@@ -16,7 +16,7 @@ use crate::{
     proto::failure::Kind,
 };
 
-/// What to do, and what to log in with.
+/// Loads a schedule's job and secrets.
 pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
     let path = formats::backup::job_file(name);
     let job: Option<Job> = record::read(&root.at(&path), JOB_FORMAT)?;
@@ -24,36 +24,37 @@ pub(super) fn load(root: &Root, name: &Name) -> Result<(Job, Secrets), Failed> {
         Failed::new(
             Kind::NotFound,
             &path,
-            format!("there is no backup schedule {name} on this host"),
+            format!("backup schedule {name} does not exist on this host"),
         )
-        .hint("See those that there are with `etcd-node status`.")
+        .hint("Run `etcd-node status` to list the schedules.")
     })?;
     let Some(path) = &job.secrets_file else {
         return Ok((job, Secrets::default()));
     };
     let place = root.at(path);
     let text = fs::read(&place).map_err(|error| Failed::io("reading", &place, &error))?;
-    // The error of the parser would quote what it met.
+    // The parser's error could quote a secret.
     let secrets = serde_json::from_slice(&text).map_err(|_| {
-        Failed::new(Kind::BrokenFile, path, format!("{path} cannot be read"))
-            .hint("The next apply writes it anew.")
+        Failed::new(Kind::BrokenFile, path, format!("{path} cannot be parsed"))
+            .hint("The next apply rewrites it.")
     })?;
     Ok((job, secrets))
 }
 
-/// The record of runs, for the provider.
+/// Loads the status record that the provider reads.
 pub(super) fn load_record(root: &Root, name: &Name) -> formats::backup::Record {
     let read = record::read(&root.at(&record_file(name)), formats::backup::RECORD_FORMAT);
     read.ok().flatten().unwrap_or_default()
 }
 
-/// Whether no run on this host has gone well with these destinations, keys and credentials.
+/// Whether no run has succeeded on this host with the current destinations, keys and credentials.
 pub(super) fn is_changed(root: &Root, job: &Job) -> bool {
     load_record(root, &job.name).fingerprint != job.fingerprint()
 }
 
-/// Whether this host proves them by a backup of its own: one that is there already may have used the former ones.
-pub(super) fn must_prove(root: &Root, job: &Job) -> bool {
+/// Whether this host must take its own backup to verify changed settings. An existing backup may
+/// have used the previous ones.
+pub(super) fn must_verify_settings(root: &Root, job: &Job) -> bool {
     job.order == 0 && is_changed(root, job)
 }
 

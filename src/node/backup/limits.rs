@@ -1,4 +1,4 @@
-//! Limits of the member on this host that a restored cluster needs too.
+//! Reads the local member's size limits, which a restored cluster must match.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -7,7 +7,8 @@ use crate::files::bounded;
 /// Keys of etcd's configuration file.
 const KEYS: [&str; 2] = ["max-request-bytes", "quota-backend-bytes"];
 
-/// What its configuration file sets, in bytes. What it does not name is etcd's default.
+/// The limits in bytes that the configuration file sets. Unset limits have etcd's defaults and are
+/// omitted.
 pub(super) fn read(configuration: &Path) -> BTreeMap<String, u64> {
     let text = bounded::read(configuration)
         .map(|file| file.bytes)
@@ -26,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_what_a_configuration_sets() {
+    fn reads_only_the_limits_that_are_set() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("etcd.yaml");
         std::fs::write(

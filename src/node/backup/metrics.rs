@@ -1,4 +1,4 @@
-//! How backups go, for Prometheus: what the collector for text files of its `node_exporter` reads.
+//! Backup metrics for the textfile collector of Prometheus' `node_exporter`.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,6 @@ use crate::{
     files::{atomic, record::root_ids, root::Root},
 };
 
-/// One figure of a schedule; its name says the unit.
 struct Gauge {
     name: &'static str,
     help: &'static str,
@@ -21,12 +20,12 @@ fn gauges(job: &Job, record: &Record) -> Vec<Gauge> {
     let mut gauges = vec![
         gauge(
             "etcd_backup_failures",
-            "Backups in a row that failed on this host.",
+            "Number of consecutive failed backups on this host.",
             record.failures.into(),
         ),
         gauge(
             "etcd_backup_timestamp_seconds",
-            "When the newest backup was taken that this host knows of.",
+            "Time of the newest backup known to this host.",
             record.verified_ms / 1000,
         ),
     ];
@@ -34,12 +33,12 @@ fn gauges(job: &Job, record: &Record) -> Vec<Gauge> {
         gauges.extend([
             gauge(
                 "etcd_backup_rehearsal_interval_seconds",
-                "How often this host restores a backup to see that it can be.",
+                "Interval between restore tests on this host.",
                 i64::from(days) * 86_400,
             ),
             gauge(
                 "etcd_backup_rehearsal_timestamp_seconds",
-                "When a backup was last restored to see that it can be.",
+                "Time of the last successful restore test.",
                 record.rehearsed_ms / 1000,
             ),
         ]);
@@ -47,7 +46,7 @@ fn gauges(job: &Job, record: &Record) -> Vec<Gauge> {
     gauges
 }
 
-/// The text format of Prometheus. Names hold nothing that would end a label.
+/// Renders the Prometheus text format. Validated names need no escaping in labels.
 fn text(job: &Job, record: &Record) -> String {
     let mut text = String::new();
     for Gauge { name, help, value } in gauges(job, record) {
@@ -60,12 +59,12 @@ fn text(job: &Job, record: &Record) -> String {
     text
 }
 
-/// Writes the figures of a schedule where any user on the host can read them.
+/// Writes a schedule's metrics to a world-readable file.
 pub(super) fn write(root: &Root, job: &Job, record: &Record) -> Result<(), Failed> {
     let path = root.at(&metrics_file(&job.name));
     if let Some(directory) = path.parent() {
         let made = std::fs::create_dir_all(directory);
-        made.map_err(|error| Failed::io("making", directory, &error))?;
+        made.map_err(|error| Failed::io("creating", directory, &error))?;
     }
     atomic::write(&path, text(job, record).as_bytes(), root_ids(), 0o644)
 }

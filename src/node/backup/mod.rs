@@ -1,4 +1,4 @@
-//! Backups, as timers run them: one host of a cluster takes each, and the store confirms it.
+//! Scheduled backups. One host of the cluster takes each backup, and the store confirms it.
 
 mod attempt;
 mod ca;

@@ -1,4 +1,4 @@
-//! A backup that was restored once is one. The newest is restored into a member of its own, which is thrown away.
+//! Restore tests (rehearsals): restores the newest backup into a temporary member.
 
 use std::{
     fs,
@@ -21,7 +21,7 @@ use store::{Bucket, Checked, Guarded, Kms, Opened};
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
 
 use super::{
-    destination::{of_store, open},
+    destination::{open, store_failure},
     source,
 };
 use crate::{
@@ -35,31 +35,30 @@ use crate::{
     system::command,
 };
 
-/// Where it happens. A run that was cut off leaves it to the next one.
-const PLACE: &str = "/var/lib/etcd-node/rehearsal";
+/// The working directory. The next run cleans up after an interrupted one.
+const WORK_DIRECTORY: &str = "/var/lib/etcd-node/rehearsal";
 
-/// Largest manifest, in bytes.
-const MANIFEST: u64 = 1 << 20;
+const MAX_MANIFEST_BYTES: u64 = 1 << 20;
 
-/// Bytes that are read at once.
-const PIECE: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
-/// For a member of its own: the file, the database, a log of 64 MiB.
+/// Disk space that the temporary member needs: two copies of the data (snapshot and database) and
+/// one WAL segment.
 const COPIES: u64 = 2;
-const LOG: u64 = 64 << 20;
+const WAL_BYTES: u64 = 64 << 20;
 
-/// For the whole, beside what its size needs; and bytes in a second that every way has.
+/// The time limit of one restore before the allowance for its size, and the lowest expected
+/// throughput.
 const BASE: Duration = Duration::from_mins(5);
-const SLOWEST: u64 = 2 << 20;
+const MIN_BYTES_PER_SECOND: u64 = 2 << 20;
 
-/// Between two questions whether the member serves.
-const PAUSE: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Heap of etcd's programs, so that the member beside them has its memory.
-const HEAP: (&str, &str) = ("GOMEMLIMIT", "512MiB");
+/// Caps the heap of etcd and etcdutl, to leave memory for the production member.
+const MEMORY_LIMIT: (&str, &str) = ("GOMEMLIMIT", "512MiB");
 
-/// Options that say which member it is and where it listens.
-const OWN: [&str; 8] = [
+/// Prefixes of the options that identify a member or set its addresses and paths.
+const IDENTITY_OPTIONS: [&str; 8] = [
     "name:",
     "data-dir:",
     "wal-dir:",
@@ -70,119 +69,124 @@ const OWN: [&str; 8] = [
     "log-rotation",
 ];
 
-/// What came of it.
 pub(super) enum Outcome {
-    /// It can be restored.
     Restored(String),
-    /// The cluster needs all its hosts now. The next run tries again.
+    /// The cluster is degraded and should not get extra load. The next run tries again.
     Postponed(String),
 }
 
-/// Restores the newest backup of a job.
-///
-/// # Errors
-/// It cannot be restored, or that cannot be found out.
+/// Tests the newest backup of a job. Fails if the restore fails or cannot be attempted.
 pub(super) async fn rehearse(root: &Root, job: &Job, secrets: &Secrets) -> Result<Outcome, Failed> {
-    let programs = match &job.ca_directory {
+    let binaries = match &job.ca_directory {
         Some(_) => None,
         None => match source::all(root, &source::request(job)).await {
             Ok(source) => Some(format!("/opt/etcd/{}", source.fact.version)),
-            Err(why) => return Ok(Outcome::Postponed(format!("the rehearsal waits: {why}"))),
+            Err(why) => {
+                return Ok(Outcome::Postponed(format!(
+                    "the restore test was postponed: {why}"
+                )));
+            }
         },
     };
     let credentials = secrets.reading.as_ref().or(secrets.writing.as_ref());
-    let bucket = open(job, credentials).await.map_err(of_store)?;
-    let bucket = bucket.ok_or_else(|| Failed::invalid("rehearsal", "there is no bucket"))?;
+    let bucket = open(job, credentials).await.map_err(store_failure)?;
+    let bucket =
+        bucket.ok_or_else(|| Failed::invalid("rehearsal", "a restore test requires a bucket"))?;
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
-    let whole = complete(&bucket.list(&folder).await.map_err(of_store)?);
-    let mut names = whole.into_iter().map(|(name, _)| name);
+    let backups = complete(&bucket.list(&folder).await.map_err(store_failure)?);
+    let mut names = backups.into_iter().map(|(name, _)| name);
     let name = names
         .find(|name| name.cluster_id == job.cluster_id && name.schedule == job.name.as_str())
-        .ok_or_else(|| Failed::new(Kind::NotFound, "rehearsal", "there is no backup"))?;
+        .ok_or_else(|| Failed::new(Kind::NotFound, "rehearsal", "there is no backup to test"))?;
     let found = Box::pin(restore(
         root,
         job,
         secrets,
         (&bucket, &folder, &name),
-        programs,
+        binaries,
     ))
     .await;
-    // The key for reading may not write.
+    // The credentials for reading may lack write access.
     if let Ok(Some(bucket)) = open(job, secrets.writing.as_ref()).await {
-        note(&bucket, &folder, &name, job, &found).await;
+        write_marker(&bucket, &folder, &name, job, &found).await;
     }
     Ok(Outcome::Restored(format!(
-        "restored {} to see that it can be: {}",
+        "restore test of {} passed: {}",
         name.snapshot(),
         found?
     )))
 }
 
-/// Restores one backup with the etcd in the directory `programs`, or a CA without one. Gives what it found.
+/// Restores one backup with the etcd binaries in `binaries`, or a CA backup if that is `None`.
+/// Returns a summary.
 async fn restore(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
     (bucket, folder, name): (&Bucket, &str, &BackupName),
-    programs: Option<String>,
+    binaries: Option<String>,
 ) -> Result<String, Failed> {
     let path = format!("{folder}{}", name.manifest());
-    let manifest = bucket.read(&path, MANIFEST).await.map_err(of_store)?;
+    let manifest = bucket
+        .read(&path, MAX_MANIFEST_BYTES)
+        .await
+        .map_err(store_failure)?;
     let manifest: Manifest = serde_json::from_slice(&manifest)
-        .map_err(|error| damaged(&path, &format!("it cannot be read: {error}")))?;
+        .map_err(|error| damaged(&path, &format!("the manifest cannot be parsed: {error}")))?;
     if manifest.cluster_id != job.cluster_id {
-        return Err(damaged(&path, "it is of another cluster"));
+        return Err(damaged(&path, "the backup belongs to a different cluster"));
     }
-    let place = root.at(PLACE).join(job.name.as_str());
+    let place = root.at(WORK_DIRECTORY).join(job.name.as_str());
     let prepared = prepare(&place, manifest.size);
     // The backup is restored twice.
-    let limit = 2 * (BASE + Duration::from_secs(manifest.size / SLOWEST));
-    let trial = Trial {
+    let limit = 2 * (BASE + Duration::from_secs(manifest.size / MIN_BYTES_PER_SECOND));
+    let test = RestoreTest {
         root,
         job,
         place: &place,
         manifest: &manifest,
     };
-    let tried = async {
+    let result = async {
         prepared?;
         let identity = identity(job, secrets, &manifest).await?;
         let path = format!("{folder}{}", name.snapshot());
-        trial.fetch(bucket, &path, identity).await?;
-        match &programs {
-            Some(programs) => trial.run(programs).await,
-            None => trial.sign().await,
+        test.fetch(bucket, &path, identity).await?;
+        match &binaries {
+            Some(binaries) => test.run(binaries).await,
+            None => test.sign().await,
         }
     };
-    let tried = timeout(limit, Box::pin(tried)).await.unwrap_or_else(|_| {
-        let message = format!("it was not done within {} s", limit.as_secs());
+    let result = timeout(limit, Box::pin(result)).await.unwrap_or_else(|_| {
+        let message = format!("the restore test timed out after {} s", limit.as_secs());
         Err(Failed::new(Kind::Deadline, "rehearsal", message))
     });
     let _ = fs::remove_dir_all(&place);
-    tried
+    result
 }
 
-/// Removes what a run that was cut off has left: it is the data, and not encrypted.
-pub(super) fn forget(root: &Root, schedule: &Name) {
-    let _ = fs::remove_dir_all(root.at(PLACE).join(schedule.as_str()));
+/// Removes what an interrupted run left behind, which includes unencrypted data.
+pub(super) fn clean_up(root: &Root, schedule: &Name) {
+    let _ = fs::remove_dir_all(root.at(WORK_DIRECTORY).join(schedule.as_str()));
 }
 
 fn damaged(what: &str, why: &str) -> Failed {
     Failed::new(Kind::ChecksumMismatch, what, format!("{what}: {why}"))
 }
 
-/// An empty place for it, if there is room.
+/// Creates an empty working directory and checks the free space.
 fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
     let _ = fs::remove_dir_all(place);
     let made = fs::DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(place);
-    made.map_err(|error| Failed::io("making", place, &error))?;
-    let (needed, free) = (size * COPIES + LOG, disk_space::free_bytes(place));
+    made.map_err(|error| Failed::io("creating", place, &error))?;
+    let (needed, free) = (size * COPIES + WAL_BYTES, disk_space::free_bytes(place));
     if free / 2 < needed {
         let (needed, free) = (needed >> 20, free >> 20);
         let message = format!(
-            "a rehearsal takes {needed} MiB, at most half of what is free, which is {free}"
+            "the restore test needs {needed} MiB, but may use at most half of the {free} MiB \
+             that are free"
         );
         let place = place.display().to_string();
         return Err(Failed::new(Kind::DiskFull, place, message));
@@ -190,7 +194,7 @@ fn prepare(place: &Path, size: u64) -> Result<(), Failed> {
     Ok(())
 }
 
-/// What opens the backup.
+/// The age private key that decrypts the backup.
 async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<Secret, Failed> {
     let identity = match (&manifest.sealed, &job.encryption) {
         (
@@ -206,8 +210,8 @@ async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<S
                 key_id: key_id.clone(),
                 secret: identity.clone(),
             };
-            let kms = Kms::open(kms, credentials).await.map_err(of_store)?;
-            Some(kms.reveal(&guarded, context).await.map_err(of_store)?)
+            let kms = Kms::open(kms, credentials).await.map_err(store_failure)?;
+            Some(kms.reveal(&guarded, context).await.map_err(store_failure)?)
         }
         _ => secrets.identity.clone(),
     };
@@ -215,15 +219,15 @@ async fn identity(job: &Job, secrets: &Secrets, manifest: &Manifest) -> Result<S
         Failed::new(
             Kind::NotFound,
             "rehearsal",
-            "there is no identity that opens the backup",
+            "no age identity is configured to decrypt the backup",
         )
-        .hint("Give it as rehearsal.identity, with another secrets_version.")
+        .hint("Set `rehearsal.identity` and change `secrets_version`.")
     })?;
     Ok(Secret::new(identity.into_bytes()))
 }
 
-/// Writes beside the backup what was found. The backup is good without it.
-async fn note(
+/// Stores the result beside the backup. A failure to do so is ignored.
+async fn write_marker(
     bucket: &Bucket,
     folder: &str,
     name: &BackupName,
@@ -234,36 +238,36 @@ async fn note(
         Ok(found) => (name.rehearsed(), found.clone()),
         Err(failed) => (name.unrestored(), failed.to_string()),
     };
-    let said = serde_json::json!({
+    let marker = serde_json::json!({
         "format": 1,
         "node": job.node,
         "at": clock::text(clock::now_ms()),
         "found": found,
     });
     let _ = bucket
-        .replace(&format!("{folder}{path}"), said.to_string().into_bytes())
+        .replace(&format!("{folder}{path}"), marker.to_string().into_bytes())
         .await;
 }
 
-struct Trial<'a> {
+struct RestoreTest<'a> {
     root: &'a Root,
     job: &'a Job,
     place: &'a Path,
     manifest: &'a Manifest,
 }
 
-impl Trial<'_> {
+impl RestoreTest<'_> {
     fn snapshot(&self) -> PathBuf {
         self.place.join("snapshot.db")
     }
 
-    /// Decrypts the backup into a file, and compares it with its manifest.
+    /// Decrypts the backup into a file and verifies it against its manifest.
     async fn fetch(&self, bucket: &Bucket, path: &str, identity: Secret) -> Result<(), Failed> {
-        let pieces = bucket.pieces(path).await.map_err(of_store)?;
+        let chunks = bucket.pieces(path).await.map_err(store_failure)?;
         let place = self.snapshot();
         let written = spawn_blocking(move || {
             let identity = String::from_utf8_lossy(identity.expose());
-            let mut content = Opened::new(pieces, &identity).map_err(|error| error.to_string())?;
+            let mut content = Opened::new(chunks, &identity).map_err(|error| error.to_string())?;
             write(&mut content, &place).map_err(|error| error.to_string())
         });
         let written = written.await;
@@ -272,32 +276,32 @@ impl Trial<'_> {
             .and_then(Checked::finish)
             .map_err(|why| damaged(path, &why))?;
         if content.sha256 != self.manifest.sha256 || content.size != self.manifest.size {
-            let why = "it holds something else than its manifest says";
+            let why = "the content does not match the manifest's checksum or size";
             return Err(damaged(path, why));
         }
         Ok(())
     }
 
-    /// Signs with the keys of a CA.
+    /// Tests a CA backup by signing with its keys.
     async fn sign(&self) -> Result<String, Failed> {
         let snapshot = self.snapshot();
-        let tried = spawn_blocking(move || {
+        let result = spawn_blocking(move || {
             let packed = fs::read(&snapshot).map(Secret::new);
-            ca::try_packed(&packed.map_err(|error| Failed::io("reading", &snapshot, &error))?)
+            ca::test_archive(&packed.map_err(|error| Failed::io("reading", &snapshot, &error))?)
         });
-        tried
+        result
             .await
             .map_err(|error| Failed::internal("rehearsal", error))??;
-        Ok("its keys sign, and lead to the root".to_owned())
+        Ok("its keys can sign and chain to the root".to_owned())
     }
 
     /// Restores twice. The flags of a real restore compact the revision that the manifest describes, so the comparison
     /// needs a restore without them.
-    async fn run(&self, programs: &str) -> Result<String, Failed> {
-        let (fact, keys) = self.serve(programs, &[]).await?;
+    async fn run(&self, binaries: &str) -> Result<String, Failed> {
+        let (fact, keys) = self.serve(binaries, &[]).await?;
         let found = compare(&fact, keys, self.manifest)?;
         let flags = revision_flags(REVISION_BUMP);
-        let (fact, _) = self.serve(programs, &flags).await.map_err(|mut failed| {
+        let (fact, _) = self.serve(binaries, &flags).await.map_err(|mut failed| {
             failed.0.message = format!(
                 "the backup is intact, but restoring it with {} (etcd 3.5.10 or later) failed: {failed}",
                 flags.join(" ")
@@ -314,11 +318,11 @@ impl Trial<'_> {
         Ok(found)
     }
 
-    /// Restores with these extra flags and runs a member on the data, with the options and certificates of the one on this
-    /// host, on the loopback address. Returns its status, and its number of keys at the revision of the manifest.
+    /// Restores with the extra `flags` and starts a member on loopback, with the local member's
+    /// options and certificates. Returns its status and its key count at the manifest's revision.
     async fn serve(
         &self,
-        programs: &str,
+        binaries: &str,
         flags: &[String],
     ) -> Result<(EtcdFact, Option<i64>), Failed> {
         let [client, peer] =
@@ -327,7 +331,7 @@ impl Trial<'_> {
         let data = self.place.join("data");
         let path = |path: &Path| path.display().to_string();
         let (etcdutl, words) = (
-            format!("{programs}/etcdutl"),
+            format!("{binaries}/etcdutl"),
             [
                 "snapshot".to_owned(),
                 "restore".to_owned(),
@@ -341,7 +345,7 @@ impl Trial<'_> {
         let words = [words.as_slice(), flags].concat();
         let restored = spawn_blocking(move || {
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            command::run_with(&etcdutl, &words, &[HEAP], BASE * 10)
+            command::run_with(&etcdutl, &words, &[MEMORY_LIMIT], BASE * 10)
         });
         restored
             .await
@@ -350,20 +354,20 @@ impl Trial<'_> {
         let text = fs::read_to_string(&configuration)
             .map_err(|error| Failed::io("reading", &configuration, &error))?;
         let client = format!("https://127.0.0.1:{client}");
-        let text = configured(&text, &path(&data), &client, &peer);
+        let text = standalone_configuration(&text, &path(&data), &client, &peer);
         let file = self.place.join("conf.yaml");
         fs::write(&file, text).map_err(|error| Failed::io("writing", &file, &error))?;
-        let mut member = Command::new(format!("{programs}/etcd"));
+        let mut member = Command::new(format!("{binaries}/etcd"));
         let mut member = member
             .arg(format!("--config-file={}", path(&file)))
             .env_clear()
-            .env(HEAP.0, HEAP.1)
+            .env(MEMORY_LIMIT.0, MEMORY_LIMIT.1)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .kill_on_drop(true)
             .spawn()
-            .map_err(|error| Failed::io("starting", Path::new(programs), &error))?;
+            .map_err(|error| Failed::io("starting", Path::new(binaries), &error))?;
         let query = EtcdQuery {
             endpoint: client,
             ca_path: self.job.tls.ca_file.clone(),
@@ -375,14 +379,14 @@ impl Trial<'_> {
         };
         let fact = loop {
             if let Ok(Some(status)) = member.try_wait() {
-                let message = format!("a member with its data ends: {status}");
+                let message = format!("etcd exited on the restored data: {status}");
                 return Err(Failed::new(Kind::ProgramFailed, "rehearsal", message));
             }
             let fact = observe::member(self.root, &query).await;
             if fact.linearizable {
                 break fact;
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         };
         let keys = source::count_keys(self.root, &query, self.manifest.revision_at_least).await;
         let _ = member.kill().await;
@@ -391,17 +395,19 @@ impl Trial<'_> {
     }
 }
 
-/// Whether a member has what the manifest promises.
+/// Verifies the restored member's revision and key count against the manifest.
 fn compare(fact: &EtcdFact, keys: Option<i64>, manifest: &Manifest) -> Result<String, Failed> {
-    let (found, promised) = (fact.revision, manifest.revision_at_least);
-    if found < promised {
-        let message = format!("it holds revision {found}, and its manifest promises {promised}");
+    let (found, expected) = (fact.revision, manifest.revision_at_least);
+    if found < expected {
+        let message =
+            format!("the restored data has revision {found}, but the manifest records {expected}");
         return Err(Failed::new(Kind::ChecksumMismatch, "rehearsal", message));
     }
-    let served = format!("a member served its data, at revision {found}");
+    let served = format!("a temporary member served the data at revision {found}");
     match keys.zip(manifest.keys) {
-        Some((keys, promised)) if keys != promised => {
-            let message = format!("it holds {keys} keys, and its manifest promises {promised}");
+        Some((keys, expected)) if keys != expected => {
+            let message =
+                format!("the restored data has {keys} keys, but the manifest records {expected}");
             Err(Failed::new(Kind::ChecksumMismatch, "rehearsal", message))
         }
         Some((keys, _)) => Ok(format!("{served}, with all {keys} keys")),
@@ -416,27 +422,26 @@ fn write(content: &mut impl Read, place: &Path) -> io::Result<Checked> {
         .create_new(true)
         .mode(0o600)
         .open(place)?;
-    let (mut checked, mut piece) = (Checked::default(), vec![0; PIECE]);
+    let (mut checked, mut chunk) = (Checked::default(), vec![0; CHUNK_BYTES]);
     loop {
-        let count = content.read(&mut piece)?;
+        let count = content.read(&mut chunk)?;
         if count == 0 {
             return Ok(checked);
         }
-        checked.take(&piece[..count]);
-        file.write_all(&piece[..count])?;
+        checked.take(&chunk[..count]);
+        file.write_all(&chunk[..count])?;
     }
 }
 
-/// Two free ports of the loopback address.
 fn free_ports() -> io::Result<[u16; 2]> {
     let listen = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
     let (one, other) = (listen()?, listen()?);
     Ok([one.local_addr()?.port(), other.local_addr()?.port()])
 }
 
-/// The configuration of a member, for one that is alone on the loopback address.
-fn configured(text: &str, data: &str, client: &str, peer: &str) -> String {
-    let is_own = |line: &&str| OWN.iter().any(|name| line.starts_with(name));
+/// Adapts a member's configuration for a single-member cluster on loopback.
+fn standalone_configuration(text: &str, data: &str, client: &str, peer: &str) -> String {
+    let is_own = |line: &&str| IDENTITY_OPTIONS.iter().any(|name| line.starts_with(name));
     let kept = text.lines().filter(|line| !is_own(line));
     let kept: String = kept.flat_map(|line| [line, "\n"]).collect();
     format!(
@@ -450,12 +455,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rehearsal_has_the_options_of_the_member_and_nothing_of_its_place() {
+    fn the_temporary_member_keeps_the_options_but_not_the_identity() {
         let text = "name: \"etcd-k8s-1\"\ndata-dir: \"/var/lib/etcd/etcd-k8s-1\"\nlisten-metrics-urls: \"http://10.0.1.11:2381\"\n\
                     initial-cluster-state: existing\nquota-backend-bytes: 2147483648\nclient-transport-security:\n  \
                     client-cert-auth: true\n";
-        let configured = configured(text, "/x", "https://127.0.0.1:1", "https://127.0.0.1:2");
-        assert!(!configured.contains("k8s") && !configured.contains("10.0.1.11"));
-        assert!(configured.ends_with("quota-backend-bytes: 2147483648\nclient-transport-security:\n  client-cert-auth: true\n"));
+        let standalone_configuration =
+            standalone_configuration(text, "/x", "https://127.0.0.1:1", "https://127.0.0.1:2");
+        assert!(
+            !standalone_configuration.contains("k8s")
+                && !standalone_configuration.contains("10.0.1.11")
+        );
+        assert!(standalone_configuration.ends_with("quota-backend-bytes: 2147483648\nclient-transport-security:\n  client-cert-auth: true\n"));
     }
 }

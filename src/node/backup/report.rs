@@ -1,4 +1,4 @@
-//! What a run tells: its log, its record, and the monitoring URLs.
+//! Reports the result of a run to the log, the status record and the monitoring URLs.
 
 use std::{
     fs,
@@ -15,11 +15,11 @@ use formats::{
 use super::{attempt::Done, job, metrics};
 use crate::{clock, files::root::Root};
 
-/// From this size on, in bytes, a log makes room for the next one. One old log is kept.
-const LOG_SIZE: u64 = 1 << 20;
+/// The size at which the log is rotated. One old log is kept.
+const MAX_LOG_BYTES: u64 = 1 << 20;
 
-/// Pauses before a URL is called again.
-const PAUSES: [Duration; 3] = [
+/// The delays between attempts to call a URL.
+const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_secs(1),
     Duration::from_secs(5),
     Duration::from_secs(20),
@@ -28,7 +28,7 @@ const PAUSES: [Duration; 3] = [
 /// Adds a line to the log of the schedule.
 pub(super) fn log(root: &Root, name: &Name, text: &str) {
     let path = root.at(&log_file(name));
-    if fs::metadata(&path).is_ok_and(|facts| facts.len() >= LOG_SIZE) {
+    if fs::metadata(&path).is_ok_and(|facts| facts.len() >= MAX_LOG_BYTES) {
         let _ = fs::rename(&path, path.with_added_extension("1"));
     }
     if let Some(directory) = path.parent() {
@@ -42,7 +42,7 @@ pub(super) fn log(root: &Root, name: &Name, text: &str) {
         clock::text(clock::now_ms()),
         text.replace('\n', " ")
     );
-    // The journal of the unit has the same.
+    // Errors are ignored, because the unit's journal has the same line.
     let _ = fs::OpenOptions::new()
         .create(true)
         .append(true)
@@ -51,7 +51,7 @@ pub(super) fn log(root: &Root, name: &Name, text: &str) {
         .and_then(|mut file| file.write_all(line.as_bytes()));
 }
 
-/// What the provider sees of the last run.
+/// Records the result of a backup for the provider.
 pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
     let before = job::load_record(root, &job.name);
     let record = match result {
@@ -74,7 +74,7 @@ pub(super) fn record(root: &Root, job: &Job, result: Result<&Done, &str>) {
     write(root, job, record);
 }
 
-/// The same of the last rehearsal.
+/// Records the result of a restore test.
 pub(super) fn rehearsed(root: &Root, job: &Job, failed: Option<&str>) {
     let before = job::load_record(root, &job.name);
     let rehearsed_ms = match failed {
@@ -89,7 +89,7 @@ pub(super) fn rehearsed(root: &Root, job: &Job, failed: Option<&str>) {
     write(root, job, record);
 }
 
-/// The first rehearsal waits for the timer: no apply needs to ask for it.
+/// Records that the first restore test is left to the timer, so that no further apply requests it.
 pub(super) fn postponed(root: &Root, job: &Job) {
     let days = job.rehearsal_days.unwrap_or_default();
     let record = Record {
@@ -109,13 +109,13 @@ fn write(root: &Root, job: &Job, record: Record) {
         log(
             root,
             &job.name,
-            &format!("the record of this run was not written: {failed}"),
+            &format!("the status of this run could not be saved: {failed}"),
         );
     }
 }
 
-/// Calls the monitoring URL, if there is one. `None` if it went well or there is none; it is a secret, so nothing of
-/// it is told.
+/// Calls the success or failure URL, if it is set. Returns the error, which never contains the
+/// secret URL.
 pub(super) async fn ping(secrets: &Secrets, is_success: bool) -> Option<String> {
     let url = if is_success {
         &secrets.success_url
@@ -124,10 +124,10 @@ pub(super) async fn ping(secrets: &Secrets, is_success: bool) -> Option<String> 
     };
     let why = call(url.as_ref()).await?;
     let which = if is_success { "success" } else { "failure" };
-    Some(format!("the URL for {which} cannot be called: {why}"))
+    Some(format!("calling the {which} URL failed: {why}"))
 }
 
-/// Calls a URL, and again if it does not answer. Gives why it failed, if it did.
+/// Calls a URL with retries. Returns the last error if all attempts fail.
 pub(super) async fn call(url: Option<&String>) -> Option<String> {
     let url = url?;
     let client = match store::web::client(Duration::from_secs(10), None) {
@@ -135,7 +135,7 @@ pub(super) async fn call(url: Option<&String>) -> Option<String> {
         Err(error) => return Some(error.to_string()),
     };
     let mut why = String::new();
-    for pause in std::iter::once(Duration::ZERO).chain(PAUSES) {
+    for pause in std::iter::once(Duration::ZERO).chain(RETRY_DELAYS) {
         tokio::time::sleep(pause).await;
         match client
             .get(url)
@@ -144,7 +144,7 @@ pub(super) async fn call(url: Option<&String>) -> Option<String> {
             .await
         {
             Ok(answer) if answer.status().is_success() => return None,
-            Ok(answer) => why = format!("it answers {}", answer.status()),
+            Ok(answer) => why = format!("the server returned {}", answer.status()),
             Err(error) => why = crate::failure::chain(&error.without_url()),
         }
     }

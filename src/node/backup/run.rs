@@ -1,4 +1,4 @@
-//! One run of a schedule, from the question whose turn it is to the answer of the store.
+//! One run of a backup schedule: election, snapshot, upload, pruning and restore test.
 
 use std::time::{Duration, Instant};
 
@@ -13,11 +13,11 @@ use super::{
     attempt::{BASE, Done},
     ca,
     claim::{self, Turn},
-    destination::{directory, of_store, open},
+    destination::{directory, open, store_failure},
     job, prune,
     rehearse::{self, Outcome},
     report,
-    snapshot::{self, PIECES},
+    snapshot::{self, BUFFERED_CHUNKS},
     source::{self, Source},
 };
 use crate::{
@@ -28,15 +28,13 @@ use crate::{
     state::lock,
 };
 
-/// Bytes in a second that every way to a store has.
-const SLOWEST: u64 = 2 << 20;
-/// Bytes that copies leave free for the log of a member: its five files of 64 MiB, and the next one.
-const RESERVE: u64 = 384 << 20;
+/// The lowest expected throughput to a store.
+const MIN_BYTES_PER_SECOND: u64 = 2 << 20;
+/// Space that local copies leave free for a member's WAL: five 64 MiB segments and the next one.
+const WAL_RESERVE_BYTES: u64 = 384 << 20;
 
-/// Takes a backup of the schedule `name`, if it is the turn of this host, or in any case if `is_forced`.
-///
-/// # Errors
-/// What failed, and what a person can do.
+/// Takes a backup for the schedule `name` if this host is elected, or unconditionally if
+/// `is_forced`.
 pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
@@ -44,14 +42,14 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     let _lock = lock_schedule(&root, &name)
         .await
         .map_err(|failed| with_hint(&failed))?;
-    rehearse::forget(&root, &name);
+    rehearse::clean_up(&root, &name);
     let is_changed = job::is_changed(&root, &job);
-    // Before the backup, which may need the room.
-    let uncleaned = prune::directory(&root, &job);
+    // Prune first, because the backup may need the space.
+    let prune_warning = prune::directory(&root, &job);
     let mut result = Box::pin(attempt(&root, &job, &secrets, is_forced)).await;
     let (text, is_ours) = match &mut result {
         Ok(done) => {
-            done.warnings.extend(uncleaned);
+            done.warnings.extend(prune_warning);
             done.warnings
                 .extend(Box::pin(prune::bucket(&root, &job, &secrets)).await);
             for warning in &done.warnings {
@@ -73,16 +71,16 @@ pub async fn run(name: &str, is_forced: bool) -> Result<String, String> {
     if result.is_err() {
         return Err(text);
     }
-    match rehearsal(&root, &job, &secrets, is_changed).await {
+    match rehearse_if_due(&root, &job, &secrets, is_changed).await {
         Some(Ok(rehearsed)) => Ok(format!("{text}\n{rehearsed}\n")),
         Some(Err(why)) => Err(why),
         None => Ok(format!("{text}\n")),
     }
 }
 
-/// Restores the newest backup, if keys or credentials have changed, or if its own timer has not within an hour of its time.
-/// One that could not be restored is tried again each time.
-async fn rehearsal(
+/// Runs a restore test if the keys or credentials changed, the previous test failed, or the test's
+/// own timer is more than an hour overdue.
+async fn rehearse_if_due(
     root: &Root,
     job: &Job,
     secrets: &Secrets,
@@ -100,10 +98,7 @@ async fn rehearsal(
     Some(rehearse_now(root, job, secrets).await)
 }
 
-/// Restores the newest backup of the schedule `name`, to see that it can be.
-///
-/// # Errors
-/// Why it cannot be.
+/// Runs a restore test of the newest backup of the schedule `name`.
 pub async fn rehearse(name: &str) -> Result<String, String> {
     let name = Name::parse(name).map_err(|error| error.to_string())?;
     let root = Root::host();
@@ -111,43 +106,43 @@ pub async fn rehearse(name: &str) -> Result<String, String> {
     let _lock = lock_schedule(&root, &name)
         .await
         .map_err(|failed| with_hint(&failed))?;
-    let said = rehearse_now(&root, &job, &secrets).await?;
-    Ok(format!("{said}\n"))
+    let summary = rehearse_now(&root, &job, &secrets).await?;
+    Ok(format!("{summary}\n"))
 }
 
 async fn rehearse_now(root: &Root, job: &Job, secrets: &Secrets) -> Result<String, String> {
     let before = job::load_record(root, &job.name);
     let result = Box::pin(rehearse::rehearse(root, job, secrets)).await;
-    let (said, is_restored) = match result {
+    let (summary, is_restored) = match result {
         Ok(Outcome::Restored(text)) => (Ok(text), true),
         Ok(Outcome::Postponed(text)) => (Ok(text), false),
         Err(failed) => (Err(with_hint(&failed)), false),
     };
-    let (Ok(text) | Err(text)) = &said;
+    let (Ok(text) | Err(text)) = &summary;
     report::log(root, &job.name, text);
     let is_first = before.rehearsed_ms == 0;
-    if is_first && !is_restored && said.is_ok() {
+    if is_first && !is_restored && summary.is_ok() {
         report::postponed(root, job);
     }
-    if is_restored || said.is_err() {
-        let why = said.as_ref().err().map(String::as_str);
+    if is_restored || summary.is_err() {
+        let why = summary.as_ref().err().map(String::as_str);
         report::rehearsed(root, job, why);
     }
     if is_restored && let Some(why) = report::call(secrets.rehearsal_url.as_ref()).await {
         report::log(
             root,
             &job.name,
-            &format!("the URL for rehearsals cannot be called: {why}"),
+            &format!("calling the restore test URL failed: {why}"),
         );
     }
-    said
+    summary
 }
 
 fn with_hint(failed: &Failed) -> String {
     format!("{failed}. {}", failed.0.hint).trim().to_owned()
 }
 
-/// Two runs on one host would both be this host's turn.
+/// Serializes the runs of a schedule on this host.
 async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
     let (root, lock) = (root.clone(), format!("backup/{name}"));
     let taken = tokio::task::spawn_blocking(move || lock::take(&root, &lock, "backup", BASE));
@@ -156,17 +151,18 @@ async fn lock_schedule(root: &Root, name: &Name) -> Result<lock::Lock, Failed> {
         .map_err(|error| Failed::internal("backup", error))?
 }
 
-/// Takes one backup into the directory of a job that no schedule has. Nothing there is deleted.
-///
-/// # Errors
-/// What failed. Then there is none.
+/// Takes a single backup into a local directory, outside any schedule. Nothing is pruned.
 pub(crate) async fn once(root: &Root, request: &BackUpRequest) -> Result<BackUpResponse, Failed> {
-    let job: Job = serde_json::from_str(&request.job)
-        .map_err(|error| Failed::invalid("BackUp", format!("the job cannot be read: {error}")))?;
+    let job: Job = serde_json::from_str(&request.job).map_err(|error| {
+        Failed::invalid(
+            "BackUp",
+            format!("the backup job cannot be parsed: {error}"),
+        )
+    })?;
     let directory = job.directory.as_deref().unwrap_or_default();
-    root.wanted(directory)?;
+    root.checked_path(directory)?;
     let source = source::find(root, &source::request(&job)).await?;
-    check_room(
+    check_free_space(
         root,
         &job,
         u64::try_from(source.fact.database_size_bytes).unwrap_or_default(),
@@ -174,7 +170,7 @@ pub(crate) async fn once(root: &Root, request: &BackUpRequest) -> Result<BackUpR
     let written = Box::pin(take(root, &job, &Secrets::default(), None, "", &source)).await?;
     Ok(BackUpResponse {
         path: format!("{directory}/{}/{}", job.cluster, written.name.snapshot()),
-        manifest: serde_json::to_string(&written.manifest).expect("texts and numbers are JSON"),
+        manifest: serde_json::to_string(&written.manifest).expect("plain data serializes to JSON"),
     })
 }
 
@@ -189,51 +185,58 @@ async fn attempt(
     }
     let bucket = open(job, secrets.writing.as_ref())
         .await
-        .map_err(of_store)?;
+        .map_err(store_failure)?;
     let source = source::find(root, &source::request(job)).await?;
     let size = u64::try_from(source.fact.database_size_bytes).unwrap_or_default();
-    let limit = BASE + Duration::from_secs(size / SLOWEST);
+    let limit = BASE + Duration::from_secs(size / MIN_BYTES_PER_SECOND);
     let folder = folder(job.s3.as_ref().map_or("", |s3| &s3.prefix), &job.cluster);
-    let must_prove = job::must_prove(root, job);
+    let must_verify_settings = job::must_verify_settings(root, job);
     let (mut warnings, mut job) = (Vec::new(), job.clone());
-    if let Err(failed) = check_room(root, &job, size) {
+    if let Err(failed) = check_free_space(root, &job, size) {
         if bucket.is_none() {
             return Err(failed);
         }
         warnings.push(format!(
-            "Backups go to the bucket alone: {}",
+            "The local copy was skipped, so the backup is only in the bucket: {}",
             with_hint(&failed)
         ));
         job.directory = None;
     }
     let job = &job;
-    let asked = bucket.as_ref().filter(|_| !is_forced);
-    // A holder ends itself after its limit, so no host takes over from one that still works.
-    let turn = claim::turn(root, asked, &folder, job, clock::now_ms(), limit + BASE / 4);
+    let claim_bucket = bucket.as_ref().filter(|_| !is_forced);
+    // A holder aborts at `limit`, so no host takes over from one that is still working.
+    let turn = claim::turn(
+        root,
+        claim_bucket,
+        &folder,
+        job,
+        clock::now_ms(),
+        limit + BASE / 4,
+    );
     let turn = match turn.await {
         Ok(turn) => turn,
-        // A copy on this host is better than none.
+        // The bucket is unavailable, but a local copy is better than none.
         Err(error) if job.directory.is_some() => {
-            let failed = of_store(error);
+            let failed = store_failure(error);
             let take = take(root, job, secrets, None, &folder, &source);
             let written = tokio::time::timeout(limit, Box::pin(take)).await;
             let written = written.ok().and_then(Result::ok);
-            let place = written.map(|written| local(root, job, &written.name));
-            return Err(beside(failed, place.as_deref()));
+            let place = written.map(|written| local_path(root, job, &written.name));
+            return Err(with_local_copy(failed, place.as_deref()));
         }
-        Err(error) => return Err(of_store(error)),
+        Err(error) => return Err(store_failure(error)),
     };
     if let Turn::Taken(name) = &turn
-        && !must_prove
+        && !must_verify_settings
     {
         let places = Places {
-            bucket: asked,
+            bucket: claim_bucket,
             folder: &folder,
             directory: None,
         };
         let place = places.path(name);
         return Ok(Done {
-            text: format!("another host has taken the backup of this moment: {place}"),
+            text: format!("another host has already taken this backup: {place}"),
             taken_ms: name.taken_s * 1000,
             place,
             is_ours: false,
@@ -241,27 +244,27 @@ async fn attempt(
             warnings,
         });
     }
-    let began = Instant::now();
+    let started = Instant::now();
     let take = take(root, job, secrets, bucket.as_ref(), &folder, &source);
     let taken = if let Ok(taken) = tokio::time::timeout(limit, Box::pin(take)).await {
         taken
     } else {
-        let message = format!("the backup was not done within {} s", limit.as_secs());
+        let message = format!("the backup timed out after {} s", limit.as_secs());
         Err(Failed::new(Kind::Deadline, job.cluster.as_str(), message))
     };
     if let (Err(_), Turn::Ours(claim), Some(bucket)) = (&taken, &turn, &bucket) {
-        claim::give_up(bucket, claim).await;
+        claim::release(bucket, claim).await;
     }
     let written = taken?;
     let place = match &bucket {
         Some(bucket) => format!("s3://{}/{folder}{}", bucket.name(), written.name.snapshot()),
-        None => local(root, job, &written.name),
+        None => local_path(root, job, &written.name),
     };
     let text = format!(
         "took a backup of {} bytes from member {} in {:.1} s: {place}",
         written.manifest.size,
         source.node,
-        began.elapsed().as_secs_f64(),
+        started.elapsed().as_secs_f64(),
     );
 
     Ok(Done {
@@ -274,37 +277,38 @@ async fn attempt(
     })
 }
 
-/// Refuses a copy of `size` bytes that would leave a member on the same disk no room to defragment and to write its log.
-fn check_room(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
+/// Fails if a local copy of `size` bytes would leave a member on the same disk too little space for
+/// defragmentation and its WAL.
+fn check_free_space(root: &Root, job: &Job, size: u64) -> Result<(), Failed> {
     let Some(directory) = &job.directory else {
         return Ok(());
     };
     let (needed, free) = (
-        2 * size + RESERVE,
+        2 * size + WAL_RESERVE_BYTES,
         disk_space::free_bytes(&root.at(directory)),
     );
     if free >= needed {
         return Ok(());
     }
     let message = format!(
-        "{directory} has {} MiB free, and a copy is written only with {}",
+        "{directory} has {} MiB free, but a local copy requires {} MiB",
         free >> 20,
         needed >> 20
     );
     Err(Failed::new(Kind::DiskFull, directory, message)
-        .hint("Make room there, or lower retention.days."))
+        .hint("Free up space there, or lower `retention.days`."))
 }
 
-/// Where the copy on this host lies.
-fn local(root: &Root, job: &Job, name: &BackupName) -> String {
+/// The path of the local copy.
+fn local_path(root: &Root, job: &Job, name: &BackupName) -> String {
     let path = directory(root, job).map(|directory| directory.path(&name.snapshot()));
     path.unwrap_or_default().display().to_string()
 }
 
-/// A failure of the bucket, with the copy that there is all the same.
-fn beside(mut failed: Failed, place: Option<&str>) -> Failed {
+/// Adds the path of the local copy, if there is one, to a bucket error.
+fn with_local_copy(mut failed: Failed, place: Option<&str>) -> Failed {
     if let Some(place) = place {
-        failed.0.message = format!("{failed}; this host alone has a copy, {place}");
+        failed.0.message = format!("{failed}; only a local copy was written: {place}");
     }
     failed
 }
@@ -323,7 +327,7 @@ async fn take(
         folder,
         directory: directory.as_ref(),
     };
-    let (sender, snapshot) = mpsc::channel(PIECES);
+    let (sender, snapshot) = mpsc::channel(BUFFERED_CHUNKS);
     let keys = source::count_keys(root, &source.query, source.fact.revision).await;
     let about = source.about(root, &job.configuration_file);
     let draft = Manifest {
@@ -341,7 +345,7 @@ async fn take(
         )
     };
     let (read, written) = tokio::join!(
-        snapshot::read(root, source, sender, |piece| piece),
+        snapshot::read(root, source, sender, |chunk| chunk),
         store::back_up(
             places,
             job.name.as_str(),
@@ -352,11 +356,11 @@ async fn take(
         )
     );
     read?;
-    let written = written.map_err(of_store)?;
+    let written = written.map_err(store_failure)?;
     match written.lost {
         Some(error) => {
-            let place = local(root, job, &written.name);
-            Err(beside(of_store(error), Some(&place)))
+            let place = local_path(root, job, &written.name);
+            Err(with_local_copy(store_failure(error), Some(&place)))
         }
         None => Ok(written),
     }

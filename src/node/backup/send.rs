@@ -1,11 +1,11 @@
-//! A snapshot on its way to the provider.
+//! Streams a snapshot to the provider.
 
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use super::{
-    snapshot::{self, PIECES},
+    snapshot::{self, BUFFERED_CHUNKS},
     source,
 };
 use crate::{
@@ -14,17 +14,14 @@ use crate::{
     proto::{ReadSnapshotRequest, ReadSnapshotResponse, read_snapshot_response::Part},
 };
 
-/// What the provider gets.
 pub(crate) type Stream = ReceiverStream<Result<ReadSnapshotResponse, Status>>;
 
-/// Begins a snapshot. It ends with its reader.
-///
-/// # Errors
-/// No member can give one.
+/// Starts streaming a snapshot, until it ends or the receiver is dropped. Fails if no member is
+/// healthy.
 pub(crate) async fn send(root: Root, request: &ReadSnapshotRequest) -> Result<Stream, Failed> {
     let source = source::find(&root, request).await?;
     let about = source.about(&root, &request.configuration_file);
-    let (sender, stream) = mpsc::channel(PIECES);
+    let (sender, stream) = mpsc::channel(BUFFERED_CHUNKS);
     tokio::spawn(async move {
         let message = |part| Ok(ReadSnapshotResponse { part: Some(part) });
         if sender.send(message(Part::Source(about))).await.is_err() {

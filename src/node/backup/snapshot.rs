@@ -1,4 +1,4 @@
-//! A snapshot as a member sends it.
+//! Reads a snapshot stream from a member.
 
 use std::time::Duration;
 
@@ -12,20 +12,17 @@ use crate::{
     proto::failure::Kind,
 };
 
-/// Longest silence in the stream.
-const SILENCE: Duration = Duration::from_mins(1);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Pieces of 32 KiB that wait for the receiver.
-pub(super) const PIECES: usize = 32;
+/// How many 32 KiB chunks are buffered for the receiver.
+pub(super) const BUFFERED_CHUNKS: usize = 32;
 
-/// Reads a snapshot and hands it on in pieces, each as `wrap` makes it, until the receiver is gone.
-///
-/// # Errors
-/// The stream broke off.
+/// Reads a snapshot and sends each chunk, converted by `wrap`, until the stream ends or the
+/// receiver is dropped.
 pub(crate) async fn read<T>(
     root: &Root,
     source: &Source,
-    pieces: mpsc::Sender<T>,
+    chunks: mpsc::Sender<T>,
     wrap: impl Fn(Vec<u8>) -> T,
 ) -> Result<(), Failed> {
     let query = &source.query;
@@ -33,26 +30,23 @@ pub(crate) async fn read<T>(
     let failed = |error: &etcd_client::Error| etcd_failed(query, error);
     let mut stream = client.snapshot().await.map_err(|error| failed(&error))?;
     loop {
-        let next = tokio::time::timeout(SILENCE, stream.message()).await;
+        let next = tokio::time::timeout(IDLE_TIMEOUT, stream.message()).await;
         let next = next.map_err(|_| {
-            let message = format!(
-                "member {} fell silent in the middle of its snapshot",
-                source.node
-            );
+            let message = format!("the snapshot stream from member {} stalled", source.node);
             Failed::new(Kind::Deadline, &query.endpoint, message)
         })?;
         let next = next.map_err(|error| {
             let message = format!(
-                "the snapshot of member {} broke off: {}",
+                "the snapshot stream from member {} was interrupted: {}",
                 source.node,
                 failed(&error)
             );
             Failed::new(Kind::NotYet, &query.endpoint, message)
         });
         match next? {
-            Some(piece) if piece.blob().is_empty() => {}
-            // The other end goes only when the file is no longer wanted, and says why itself.
-            Some(piece) if pieces.send(wrap(piece.blob().to_vec())).await.is_err() => return Ok(()),
+            Some(chunk) if chunk.blob().is_empty() => {}
+            // The receiver closes only if it has failed, and reports its own error.
+            Some(chunk) if chunks.send(wrap(chunk.blob().to_vec())).await.is_err() => return Ok(()),
             Some(_) => {}
             None => return Ok(()),
         }

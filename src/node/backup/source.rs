@@ -1,4 +1,4 @@
-//! Which member a snapshot is read from.
+//! Chooses the member to take a snapshot from.
 
 use formats::backup::Job;
 use futures::future::join_all;
@@ -11,23 +11,21 @@ use crate::{
     proto::{EtcdFact, EtcdQuery, ReadSnapshotRequest, SnapshotSource, failure::Kind},
 };
 
-/// Limit for the questions to a member, in milliseconds.
-const ASK_MS: u32 = 3000;
-/// Limit for the beginning of the stream: a member that writes much answers late.
-const STREAM_MS: u32 = 60_000;
+const PROBE_TIMEOUT_MS: u32 = 3000;
+/// The timeout for opening the stream. A member under heavy write load responds slowly.
+const STREAM_TIMEOUT_MS: u32 = 60_000;
 
-/// A member that can give a snapshot.
+/// A candidate member.
 #[derive(Debug)]
 pub(crate) struct Source {
     pub(super) node: String,
-    /// How it is called for the stream.
+    /// The connection settings for the snapshot stream.
     pub(super) query: EtcdQuery,
     pub(super) fact: EtcdFact,
 }
 
 impl Source {
-    /// What is known of its snapshot before it comes. The limits are those of the member on this host, whose
-    /// configuration file is given.
+    /// The snapshot's metadata. The limits are read from the local member's configuration file.
     pub(super) fn about(&self, root: &Root, configuration_file: &str) -> SnapshotSource {
         SnapshotSource {
             node: self.node.clone(),
@@ -41,7 +39,7 @@ impl Source {
     }
 }
 
-/// How a backup job asks for a snapshot.
+/// Builds the snapshot request for a backup job.
 pub(super) fn request(job: &Job) -> ReadSnapshotRequest {
     let members = job.members.iter().map(|member| {
         let query = EtcdQuery {
@@ -62,7 +60,8 @@ pub(super) fn request(job: &Job) -> ReadSnapshotRequest {
     }
 }
 
-/// How many keys a member has at a revision; none if that is compacted, or if etcd's authentication forbids the question.
+/// Counts the keys at `revision`. Returns `None` if the revision is compacted or etcd's RBAC denies
+/// the request.
 pub(super) async fn count_keys(root: &Root, query: &EtcdQuery, revision: i64) -> Option<i64> {
     let mut client = observe::Client::connect(root, query).await.ok()?.0;
     let all = etcd_client::GetOptions::new()
@@ -72,28 +71,25 @@ pub(super) async fn count_keys(root: &Root, query: &EtcdQuery, revision: i64) ->
     Some(client.get("", Some(all)).await.ok()?.count())
 }
 
-/// All members at once.
-async fn ask(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source> {
-    let asked = request.members.iter().map(|(node, query)| async move {
+/// Probes all members concurrently.
+async fn probe_members(root: &Root, request: &ReadSnapshotRequest) -> Vec<Source> {
+    let probes = request.members.iter().map(|(node, query)| async move {
         let with_limit = |timeout_ms| EtcdQuery {
             timeout_ms,
             ..query.clone()
         };
         Source {
             node: node.clone(),
-            fact: observe::member(root, &with_limit(ASK_MS)).await,
-            query: with_limit(STREAM_MS),
+            fact: observe::member(root, &with_limit(PROBE_TIMEOUT_MS)).await,
+            query: with_limit(STREAM_TIMEOUT_MS),
         }
     });
-    join_all(asked).await
+    join_all(probes).await
 }
 
-/// The member on this host, if all are healthy: only then it can be spared for a while.
-///
-/// # Errors
-/// Why it cannot be.
+/// Chooses a member only if all members are healthy. Otherwise returns the reason.
 pub(super) async fn all(root: &Root, request: &ReadSnapshotRequest) -> Result<Source, String> {
-    let sources = ask(root, request).await;
+    let sources = probe_members(root, request).await;
     for source in &sources {
         if let Some(why) = fault(&source.fact) {
             return Err(format!("member {} is not healthy: {why}", source.node));
@@ -102,24 +98,25 @@ pub(super) async fn all(root: &Root, request: &ReadSnapshotRequest) -> Result<So
     choose(sources, &request.node)
 }
 
-/// A healthy member: a follower before the leader, which has more to do, and the one on this host before others.
+/// Chooses a healthy member. Prefers a follower, because the leader is busier, and then the local
+/// member.
 pub(crate) async fn find(root: &Root, request: &ReadSnapshotRequest) -> Result<Source, Failed> {
     let cluster = &request.cluster;
-    choose(ask(root, request).await, &request.node).map_err(|why| {
-        let message = format!("no member of {cluster} can give a snapshot: {why}");
+    choose(probe_members(root, request).await, &request.node).map_err(|why| {
+        let message = format!("no member of cluster {cluster} can provide a snapshot: {why}");
         Failed::new(Kind::NotYet, cluster, message)
-            .hint("See the cluster with `tofu plan`, and the journal of its units.")
+            .hint("Run a plan to see the cluster's status, and check the members' journals.")
     })
 }
 
-fn choose(mut sources: Vec<Source>, here: &str) -> Result<Source, String> {
+fn choose(mut sources: Vec<Source>, local_node: &str) -> Result<Source, String> {
     sources.sort_by(|one, other| one.node.cmp(&other.node));
     let (healthy, others): (Vec<_>, Vec<_>) = sources
         .into_iter()
         .partition(|source| fault(&source.fact).is_none());
     let rank = |source: &Source| {
         let fact = &source.fact;
-        (fact.leader_id == fact.member_id, source.node != here)
+        (fact.leader_id == fact.member_id, source.node != local_node)
     };
     healthy.into_iter().min_by_key(rank).ok_or_else(|| {
         let faults = others.iter().map(|source| {
@@ -130,15 +127,18 @@ fn choose(mut sources: Vec<Source>, here: &str) -> Result<Source, String> {
     })
 }
 
-/// Why a member gives no reliable snapshot.
+/// Why a member cannot provide a reliable snapshot.
 fn fault(fact: &EtcdFact) -> Option<String> {
     let is_corrupt = |alarm: &crate::proto::EtcdAlarm| {
-        // etcd 3.5 names no member, so each may be the one.
+        // etcd 3.5 raises the alarm without a member ID, so any member may be the corrupt one.
         alarm.kind == "CORRUPT" && [0, fact.member_id].contains(&alarm.member_id)
     };
     if !fact.denied.is_empty() {
-        let way = "see \"Authentication of etcd is turned on\" in the guide \"On call\"";
-        Some(format!("it takes the role root ({}), {way}", fact.denied))
+        let guide = "see \"Authentication of etcd is turned on\" in the guide \"On call\"";
+        Some(format!(
+            "snapshots require the root role ({}); {guide}",
+            fact.denied
+        ))
     } else if !fact.reachable {
         Some(fact.error.clone())
     } else if fact.is_learner {
@@ -146,7 +146,7 @@ fn fault(fact: &EtcdFact) -> Option<String> {
     } else if fact.alarms.iter().any(is_corrupt) {
         Some("its data is corrupt".to_owned())
     } else if !fact.linearizable {
-        Some(format!("it sees no quorum ({})", fact.linearizable_error))
+        Some(format!("it has no quorum ({})", fact.linearizable_error))
     } else {
         None
     }
@@ -173,12 +173,12 @@ mod tests {
         }
     }
 
-    fn chosen(sources: Vec<Source>, here: &str) -> Result<String, String> {
-        choose(sources, here).map(|source| source.node)
+    fn chosen(sources: Vec<Source>, local_node: &str) -> Result<String, String> {
+        choose(sources, local_node).map(|source| source.node)
     }
 
     #[test]
-    fn a_follower_gives_the_snapshot_and_the_nearest_one_if_there_are_several() {
+    fn prefers_a_follower_and_then_the_local_member() {
         let all = || {
             ["a", "b", "c"]
                 .iter()
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_whose_data_may_be_wrong_gives_none() {
+    fn rejects_members_whose_data_may_be_wrong() {
         let bad = vec![
             source("a", 1, |fact| {
                 fact.reachable = false;
@@ -210,15 +210,16 @@ mod tests {
             }),
             source("d", 4, |fact| fact.linearizable = false),
         ];
-        let why = chosen(bad, "a").expect_err("none is healthy");
+        let why = chosen(bad, "a").expect_err("no member is healthy");
         assert_eq!(
             why,
-            "a: connection refused; b: it is a learner; c: its data is corrupt; d: it sees no quorum ()"
+            "a: connection refused; b: it is a learner; c: its data is corrupt; d: it has no \
+             quorum ()"
         );
     }
 
     #[test]
-    fn an_alarm_that_names_no_member_rules_out_all() {
+    fn an_alarm_without_a_member_id_rules_out_all_members() {
         let alarms = vec![EtcdAlarm {
             member_id: 0,
             kind: "CORRUPT".to_owned(),
@@ -234,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_denies_the_role_root_gives_none() {
+    fn rejects_a_member_that_denies_the_root_role() {
         let denied = "permission denied".to_owned();
         let fact = EtcdFact {
             reachable: true,
@@ -242,6 +243,6 @@ mod tests {
             denied,
             ..EtcdFact::default()
         };
-        assert!(fault(&fact).is_some_and(|why| why.contains("role root")));
+        assert!(fault(&fact).is_some_and(|why| why.contains("root role")));
     }
 }

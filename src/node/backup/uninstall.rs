@@ -10,13 +10,13 @@ use formats::{
 use super::rehearse;
 use crate::{failure::Failed, files::root::Root};
 
-/// Removes what backups wrote down here by themselves, when their schedule goes.
+/// Removes the log, status and metrics of `owner`, if it is a backup schedule.
 pub(crate) fn forget(root: &Root, owner: &str) -> Result<(), Failed> {
     let name = owner
         .strip_prefix("etcd_backup_schedule/")
         .and_then(|name| Name::parse(name).ok());
     let Some(name) = name else { return Ok(()) };
-    rehearse::forget(root, &name);
+    rehearse::clean_up(root, &name);
     let log = log_file(&name);
     for path in [
         record_file(&name),

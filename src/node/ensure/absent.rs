@@ -1,4 +1,4 @@
-//! Files of an owner that are not wanted any more.
+//! Removes files that an owner no longer needs.
 
 use std::{fs, io, time::Duration};
 
@@ -6,18 +6,18 @@ use crate::{
     failure::Failed,
     files::{atomic, root::Root},
     proto::{Outcome, control_unit_request::Verb},
-    state::ledger::{ItemKind, Ledger, Standing},
+    state::ledger::{ItemKind, Ledger, Ownership},
     system::unit,
 };
 
-/// Only what the owner has may go.
+/// Checks that the owner may remove `path`.
 pub(super) fn check(root: &Root, ledger: &Ledger, owner: &str, path: &str) -> Result<(), Failed> {
-    let there = fs::symlink_metadata(root.wanted(path)?).is_ok();
-    match ledger.standing(path, owner) {
-        Standing::Other(other) => Err(Failed::conflict(path, other)),
-        Standing::Unknown if there => Err(Failed::foreign(path)),
-        Standing::Unknown | Standing::Shared => Ok(()),
-        Standing::Own => {
+    let exists = fs::symlink_metadata(root.checked_path(path)?).is_ok();
+    match ledger.ownership(path, owner) {
+        Ownership::Other(other) => Err(Failed::conflict(path, other)),
+        Ownership::Unknown if exists => Err(Failed::unmanaged(path)),
+        Ownership::Unknown | Ownership::Shared => Ok(()),
+        Ownership::Own => {
             let kind = ledger
                 .owners
                 .get(owner)
@@ -26,7 +26,9 @@ pub(super) fn check(root: &Root, ledger: &Ledger, owner: &str, path: &str) -> Re
             match kind {
                 Some(ItemKind::Directory | ItemKind::Data) => Err(Failed::invalid(
                     path,
-                    format!("{path} is a directory; it goes with its owner"),
+                    format!(
+                        "{path} is a directory and can only be removed together with its owner"
+                    ),
                 )),
                 _ => Ok(()),
             }
@@ -34,10 +36,10 @@ pub(super) fn check(root: &Root, ledger: &Ledger, owner: &str, path: &str) -> Re
     }
 }
 
-/// A timer or what it starts ends in this time.
-const STOP: Duration = Duration::from_mins(1);
+const STOP_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Removes it, and then its entry: a run that is killed in between does it again.
+/// Removes the file and its ledger entry. The ledger is saved afterwards, so an interrupted run
+/// repeats the removal.
 pub(super) fn remove(
     root: &Root,
     ledger: &mut Ledger,
@@ -56,11 +58,11 @@ pub(super) fn remove(
         ledger.shared.remove(path);
     } else if let Some(entry) = ledger.owners.get_mut(owner) {
         let item = entry.items.remove(path);
-        // Without its file it would go on until the next boot.
+        // A unit whose file is deleted would keep running until the next boot.
         if item.is_some_and(|item| item.kind == ItemKind::Unit) {
             let name = path.rsplit('/').next().unwrap_or_default();
-            unit::order(name, Verb::Disable, false, STOP)?;
-            unit::order(name, Verb::Stop, false, STOP)?;
+            unit::apply_verb(name, Verb::Disable, false, STOP_TIMEOUT)?;
+            unit::apply_verb(name, Verb::Stop, false, STOP_TIMEOUT)?;
         }
     }
     let place = root.at(path);

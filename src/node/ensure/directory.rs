@@ -10,95 +10,98 @@ use crate::{
     failure::Failed,
     files::{atomic, ownership::Ids, record, root::Root, tree::Tree},
     proto::{Directory, Outcome, failure::Kind},
-    state::ledger::{ItemKind, Ledger, SharedKind, Standing},
+    state::ledger::{ItemKind, Ledger, Ownership, SharedKind},
     system::account,
 };
 
-pub(super) fn enter(
+pub(super) fn track(
     root: &Root,
     ledger: &mut Ledger,
     owner: &str,
     desired: &Directory,
 ) -> Result<(), Failed> {
-    let path = root.wanted(&desired.path)?;
+    let path = root.checked_path(&desired.path)?;
     if desired.data || !path.exists() {
-        super::mount::refuse_unmounted(root, &desired.path)?;
+        super::mount::check_mounted(root, &desired.path)?;
     }
     let found = fs::symlink_metadata(&path).ok();
     if found.as_ref().is_some_and(Metadata::is_symlink) {
-        // Not "move it away": the data of a member may lie behind it.
-        let message = format!("{} is a link, and must be a directory", desired.path);
-        let hint = "Replace it by a bind mount of its target, with an entry in /etc/fstab.";
+        // Do not advise moving the link away: it may point to a member's data.
+        let message = format!(
+            "{} is a symbolic link, but must be a directory",
+            desired.path
+        );
+        let hint = "Replace it with a bind mount of its target, and add the mount to /etc/fstab.";
         return Err(Failed::new(Kind::Foreign, &desired.path, message).hint(hint));
     }
     if found.as_ref().is_some_and(|found| !found.is_dir()) {
-        return Err(Failed::foreign(&desired.path));
+        return Err(Failed::unmanaged(&desired.path));
     }
     if let Some(found) = found.as_ref().filter(|_| desired.shared) {
-        refuse_data_of_others(root, &desired.path, found)?;
+        check_not_unmanaged_data(root, &desired.path, found)?;
     }
-    match ledger.standing(&desired.path, owner) {
-        Standing::Other(other) => Err(Failed::conflict(&desired.path, other)),
-        Standing::Own | Standing::Unknown | Standing::Shared if desired.shared => {
+    match ledger.ownership(&desired.path, owner) {
+        Ownership::Other(other) => Err(Failed::conflict(&desired.path, other)),
+        Ownership::Own | Ownership::Unknown | Ownership::Shared if desired.shared => {
             ledger.share(root, owner, &desired.path, SharedKind::Directory, None);
             Ok(())
         }
-        Standing::Shared => Err(Failed::conflict(&desired.path, "several owners")),
-        Standing::Unknown if found.is_some() && is_populated(&path) => {
-            Err(Failed::foreign(&desired.path))
+        Ownership::Shared => Err(Failed::conflict(&desired.path, "several owners")),
+        Ownership::Unknown if found.is_some() && is_populated(&path) => {
+            Err(Failed::unmanaged(&desired.path))
         }
-        Standing::Own | Standing::Unknown => {
+        Ownership::Own | Ownership::Unknown => {
             let kind = if desired.data {
                 ItemKind::Data
             } else {
                 ItemKind::Directory
             };
-            ledger.enter(root, owner, &desired.path, kind, None);
+            ledger.track(root, owner, &desired.path, kind, None);
             Ok(())
         }
     }
 }
 
-/// Whether a directory holds anything but what its file system came with.
+/// Whether a directory contains anything other than `lost+found`.
 pub(crate) fn is_populated(path: &Path) -> bool {
     Tree::open(path).is_ok_and(|directory| directory.is_populated())
 }
 
-pub(super) fn make(root: &Root, ledger: &Ledger, desired: &Directory) -> Result<Outcome, Failed> {
+pub(super) fn create(root: &Root, ledger: &Ledger, desired: &Directory) -> Result<Outcome, Failed> {
     let path = root.at(&desired.path);
     let ids = account::ids(root, &desired.user, &desired.group)?;
     let Ok(found) = fs::symlink_metadata(&path) else {
-        make_parents(&path)?;
-        // Closed until it has its owner.
+        create_parents(&path)?;
+        // Keep it private until its ownership is set.
         DirBuilder::new()
             .mode(0o700)
             .create(&path)
-            .map_err(|error| Failed::io("making", &path, &error))?;
+            .map_err(|error| Failed::io("creating", &path, &error))?;
         atomic::protect_directory(&path, ids, desired.mode)?;
         return Ok(Outcome::Added);
     };
-    // The service cannot write what a person put back as root.
-    let content_was_given = desired.data && Tree::open(&path)?.give(ids)?;
-    let was_there_before_us = ledger
+    // The service cannot write to files that an operator restored as root.
+    let content_was_chowned = desired.data && Tree::open(&path)?.chown(ids)?;
+    let is_preexisting = ledger
         .shared
         .get(&desired.path)
         .is_some_and(|shared| !shared.made);
     if Ids::of(&found) == ids && found.mode() & 0o7777 == desired.mode {
-        return Ok(if content_was_given {
+        return Ok(if content_was_chowned {
             Outcome::Updated
         } else {
             Outcome::NotNeeded
         });
     }
-    if was_there_before_us {
-        return open_to_services(&path, &found);
+    if is_preexisting {
+        return secure_preexisting(&path, &found);
     }
     atomic::protect_directory(&path, ids, desired.mode)?;
     Ok(Outcome::Updated)
 }
 
-/// An etcd whose data lies in a directory that becomes root's would not start any more.
-pub(crate) fn refuse_data_of_others(
+/// Refuses to take over another etcd's data directory: that etcd could not start once root owns it.
+pub(crate) fn check_not_unmanaged_data(
     root: &Root,
     path: &str,
     found: &Metadata,
@@ -110,14 +113,15 @@ pub(crate) fn refuse_data_of_others(
     let user = account::user_name(root, found.uid());
     let message = format!("{path} is the data directory of another etcd, which runs as {user}");
     Err(Failed::new(Kind::Conflict, path, message).hint(format!(
-        "It could replace data of others in there. Move its data to a directory below {path}, and run `chown root \
-         {path}`."
+        "That user could replace other clusters' data in this directory. Move its data to a \
+         subdirectory of {path}, and run `chown root {path}`."
     )))
 }
 
-/// A directory that others made, and use too, keeps its group and mode, as far as services pass it and root alone can
-/// replace its contents: another user able to runs programs as root, or gets keys and data of others.
-pub(crate) fn open_to_services(path: &Path, found: &Metadata) -> Result<Outcome, Failed> {
+/// Adjusts a pre-existing shared directory as little as possible: services must be able to traverse
+/// it, and only root may write to it. Any other user with write access could run code as root, or
+/// obtain other users' keys and data.
+pub(crate) fn secure_preexisting(path: &Path, found: &Metadata) -> Result<Outcome, Failed> {
     let (root, before) = (record::root_ids(), found.mode() & 0o7777);
     let others = if found.gid() == root.gid {
         0o002
@@ -141,22 +145,22 @@ pub(crate) fn open_to_services(path: &Path, found: &Metadata) -> Result<Outcome,
     Ok(Outcome::Updated)
 }
 
-/// Makes the directories on the way to a path, root's and readable by all.
-pub(crate) fn make_parents(path: &Path) -> Result<(), Failed> {
+/// Creates the missing parents of `path`, owned by root and world-readable.
+pub(crate) fn create_parents(path: &Path) -> Result<(), Failed> {
     let Some(parent) = path.parent() else {
         return Ok(());
     };
     if parent.is_dir() {
         return Ok(());
     }
-    make_parents(parent)?;
+    create_parents(parent)?;
     DirBuilder::new()
         .mode(0o755)
         .create(parent)
         .and_then(|()| {
             use std::os::unix::fs::PermissionsExt;
-            // Whatever umask sudo left us.
+            // Override the umask inherited from sudo.
             fs::set_permissions(parent, fs::Permissions::from_mode(0o755))
         })
-        .map_err(|error| Failed::io("making", parent, &error))
+        .map_err(|error| Failed::io("creating", parent, &error))
 }

@@ -2,42 +2,42 @@
 
 use std::{fs, os::unix::fs::MetadataExt};
 
-use super::directory::make_parents;
+use super::directory::create_parents;
 use crate::{
     failure::Failed,
     files::{atomic, ownership::Ids, root::Root},
     proto::{File, Outcome},
-    state::ledger::{ItemKind, Ledger, SharedKind, Standing},
+    state::ledger::{ItemKind, Ledger, Ownership, SharedKind},
     system::account,
 };
 
-/// A file's owner.
+/// Whether a file has one owner or is shared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Tenure {
+pub(crate) enum Sharing {
     Own(ItemKind),
-    /// `follows`: its other users take new bytes over.
+    /// With `follows`, any owner may change the content for all owners.
     Shared {
         kind: SharedKind,
         follows: bool,
     },
 }
 
-/// A file as it should be.
 pub(crate) struct DesiredFile<'a> {
     pub(crate) path: &'a str,
     pub(crate) user: &'a str,
     pub(crate) group: &'a str,
     pub(crate) mode: u32,
     pub(crate) content: &'a [u8],
-    pub(crate) tenure: Tenure,
-    /// Only the helper changes it, so a hash reveals outside edits. A certificate renews itself.
+    pub(crate) sharing: Sharing,
+    /// Whether to record a hash to detect outside edits. False for certificates, which renewal
+    /// rewrites.
     pub(crate) is_hashed: bool,
 }
 
 impl<'a> From<&'a File> for DesiredFile<'a> {
     fn from(file: &'a File) -> Self {
-        let tenure = match (file.shared, file.unit) {
-            (true, unit) => Tenure::Shared {
+        let sharing = match (file.shared, file.unit) {
+            (true, unit) => Sharing::Shared {
                 kind: if unit {
                     SharedKind::Unit
                 } else {
@@ -45,8 +45,8 @@ impl<'a> From<&'a File> for DesiredFile<'a> {
                 },
                 follows: file.follows,
             },
-            (false, true) => Tenure::Own(ItemKind::Unit),
-            (false, false) => Tenure::Own(ItemKind::File),
+            (false, true) => Sharing::Own(ItemKind::Unit),
+            (false, false) => Sharing::Own(ItemKind::File),
         };
         Self {
             path: &file.path,
@@ -54,53 +54,57 @@ impl<'a> From<&'a File> for DesiredFile<'a> {
             group: &file.group,
             mode: file.mode,
             content: &file.content,
-            tenure,
+            sharing,
             is_hashed: true,
         }
     }
 }
 
-pub(super) fn enter(
+pub(super) fn track(
     root: &Root,
     ledger: &mut Ledger,
     owner: &str,
     desired: &DesiredFile<'_>,
 ) -> Result<(), Failed> {
-    let found = fs::symlink_metadata(root.wanted(desired.path)?).ok();
-    match (ledger.standing(desired.path, owner), desired.tenure) {
-        (Standing::Other(other), _) => return Err(Failed::conflict(desired.path, other)),
-        (Standing::Shared, Tenure::Own(_)) => {
+    let found = fs::symlink_metadata(root.checked_path(desired.path)?).ok();
+    match (ledger.ownership(desired.path, owner), desired.sharing) {
+        (Ownership::Other(other), _) => return Err(Failed::conflict(desired.path, other)),
+        (Ownership::Shared, Sharing::Own(_)) => {
             return Err(Failed::conflict(desired.path, "several owners"));
         }
-        (Standing::Own, Tenure::Shared { .. }) => {
+        (Ownership::Own, Sharing::Shared { .. }) => {
             return Err(Failed::conflict(desired.path, &format!("{owner} alone")));
         }
-        (Standing::Unknown, Tenure::Own(_)) if found.is_some() => {
-            return Err(Failed::foreign(desired.path));
+        (Ownership::Unknown, Sharing::Own(_)) if found.is_some() => {
+            return Err(Failed::unmanaged(desired.path));
         }
-        // A ledger that was lost knew it: what several use, the root of a CA say, is the same for all.
-        (Standing::Unknown, Tenure::Shared { .. }) if found.is_some() && !holds(root, desired) => {
-            return Err(Failed::foreign(desired.path));
+        // A shared file with identical content, such as a CA root, is adopted: it was probably
+        // recorded in a ledger that has been lost.
+        (Ownership::Unknown, Sharing::Shared { .. })
+            if found.is_some() && !has_content(root, desired) =>
+        {
+            return Err(Failed::unmanaged(desired.path));
         }
         _ if found.is_some_and(|found| found.is_dir()) => {
-            return Err(Failed::foreign(desired.path));
+            return Err(Failed::unmanaged(desired.path));
         }
         _ => {}
     }
     let sha256 = desired
         .is_hashed
         .then(|| ledger.fingerprint(desired.path, desired.content));
-    match desired.tenure {
-        Tenure::Own(kind) => ledger.enter(root, owner, desired.path, kind, sha256),
-        Tenure::Shared { kind, follows } => {
-            if !follows && let Some(other) = relying(ledger, owner, desired.path, sha256.as_deref())
+    match desired.sharing {
+        Sharing::Own(kind) => ledger.track(root, owner, desired.path, kind, sha256),
+        Sharing::Shared { kind, follows } => {
+            if !follows
+                && let Some(other) = dependent_owner(ledger, owner, desired.path, sha256.as_deref())
             {
                 return Err(Failed::relied_upon(desired.path, other));
             }
-            let is_known = ledger.standing(desired.path, owner) != Standing::Unknown;
+            let is_known = ledger.ownership(desired.path, owner) != Ownership::Unknown;
             ledger.share(root, owner, desired.path, kind, sha256);
-            // One that holds our very bytes was made by us, and goes with its last user: else the next CA of this
-            // name would meet the file of the former one.
+            // Treat an adopted file as created by the helper, so that it is removed with its last
+            // owner. Otherwise it would block the next CA with the same name.
             if let Some(shared) = ledger.shared.get_mut(desired.path) {
                 shared.made |= !is_known;
             }
@@ -109,16 +113,16 @@ pub(super) fn enter(
     Ok(())
 }
 
-/// Whether a file holds the desired content already.
-fn holds(root: &Root, desired: &DesiredFile<'_>) -> bool {
+/// Whether the file already has the desired content.
+fn has_content(root: &Root, desired: &DesiredFile<'_>) -> bool {
     let path = root.at(desired.path);
     let is_file = fs::symlink_metadata(&path).is_ok_and(|found| found.is_file());
     is_file && fs::read(&path).is_ok_and(|content| content == desired.content)
 }
 
-/// Another owner that has a shared file with other bytes than those of `sha256`: they may be what it
-/// trusts.
-fn relying<'a>(
+/// Returns another owner of the shared file if its recorded content differs from `sha256`. That
+/// owner may depend on the content, for example as a trust anchor.
+fn dependent_owner<'a>(
     ledger: &'a Ledger,
     owner: &str,
     path: &str,
@@ -134,17 +138,17 @@ pub(super) fn write(root: &Root, desired: &DesiredFile<'_>) -> Result<Outcome, F
     let path = root.at(desired.path);
     let ids = account::ids(root, desired.user, desired.group)?;
     let found = fs::symlink_metadata(&path).ok();
-    let is_right = found.as_ref().is_some_and(|found| {
+    let is_current = found.as_ref().is_some_and(|found| {
         found.is_file()
             && found.mode() & 0o7777 == desired.mode
             && Ids::of(found) == ids
             && found.len() == desired.content.len() as u64
             && fs::read(&path).is_ok_and(|content| content == desired.content)
     });
-    if is_right {
+    if is_current {
         return Ok(Outcome::NotNeeded);
     }
-    make_parents(&path)?;
+    create_parents(&path)?;
     atomic::write(&path, desired.content, ids, desired.mode)?;
     Ok(if found.is_some() {
         Outcome::Updated

@@ -1,7 +1,7 @@
-//! Users, directories, files and links brought to the desired state, and entered in the ledger.
+//! Brings users, directories, files and links to the desired state, and records them in the ledger.
 //!
-//! All items are checked and entered before the first is touched, and confirmed when all are done: a
-//! run that is killed in between is recognised as ours by the next one.
+//! All items are validated and recorded before the first is changed, and confirmed after the last.
+//! If a run is killed in between, the next one still recognizes its files as managed.
 
 mod absent;
 mod directory;
@@ -17,15 +17,17 @@ use crate::{
     files::root::Root,
     proto::{EnsureRequest, EnsureResponse, Item, Outcome, item::Item as Desired},
     state::{
-        ledger::{Ledger, Standing},
+        ledger::{Ledger, Ownership},
         lock,
     },
     system::{account, unit},
 };
 
-pub(crate) use directory::{is_populated, make_parents, open_to_services, refuse_data_of_others};
-pub(crate) use file::{DesiredFile, Tenure};
-pub(crate) use link::{enter as enter_link, make as make_link, version as program_version};
+pub(crate) use directory::{
+    check_not_unmanaged_data, create_parents, is_populated, secure_preexisting,
+};
+pub(crate) use file::{DesiredFile, Sharing};
+pub(crate) use link::{create as create_link, track as track_link, version as program_version};
 pub(crate) use timer_helper::{CURRENT, version as timer_helper_version};
 
 pub(crate) fn ensure(
@@ -41,7 +43,7 @@ pub(crate) fn ensure(
         port::claim(&mut ledger, &request.owner, &request.id, &request.ports)?;
     }
     for item in &request.items {
-        enter(root, &mut ledger, &request.owner, item)?;
+        track(root, &mut ledger, &request.owner, item)?;
     }
     if let Some(manifest) = &request.manifest {
         manifest.clone_into(&mut ledger.owner_mut(&request.owner, &request.id)?.manifest);
@@ -49,18 +51,18 @@ pub(crate) fn ensure(
     if ledger != before {
         ledger.save(root)?;
     }
-    let entered = ledger.clone();
+    let recorded = ledger.clone();
     let mut outcomes = Vec::new();
     let mut units_changed = false;
     for item in &request.items {
         let outcome = apply(root, &mut ledger, &request.owner, item)?;
-        units_changed |= outcome != Outcome::NotNeeded && is_unit(&entered, &request.owner, item);
+        units_changed |= outcome != Outcome::NotNeeded && is_unit(&recorded, &request.owner, item);
         outcomes.push(outcome.into());
     }
-    if ledger != entered {
+    if ledger != recorded {
         ledger.save(root)?;
     }
-    // Without the lock, so that several resources share one reload.
+    // Release the lock first, so that several resources can share one reload.
     drop(lock);
     let is_reload = |item: &Item| matches!(item.item, Some(Desired::Reload(_)));
     if let Some(at) = request.items.iter().position(is_reload) {
@@ -69,7 +71,7 @@ pub(crate) fn ensure(
     Ok(EnsureResponse { outcomes })
 }
 
-/// What an item is about, for the log.
+/// The item's name in the audit log.
 pub(crate) fn label(item: &Item) -> &str {
     match &item.item {
         Some(Desired::User(user)) => &user.name,
@@ -84,12 +86,12 @@ pub(crate) fn label(item: &Item) -> &str {
     }
 }
 
-/// Whether a path is an owner's alone.
+/// Whether `owner` is the sole owner of `path`.
 pub(crate) fn is_own(root: &Root, owner: &str, path: &str) -> Result<bool, Failed> {
-    Ok(Ledger::load(root)?.standing(path, owner) == Standing::Own)
+    Ok(Ledger::load(root)?.ownership(path, owner) == Ownership::Own)
 }
 
-/// Puts one file of an owner in place, with everything that [`ensure`] does for it.
+/// Like [`ensure`], for a single file.
 pub(crate) fn one_file(
     root: &Root,
     owner: &str,
@@ -101,14 +103,14 @@ pub(crate) fn one_file(
     let mut ledger = Ledger::load(root)?;
     let before = ledger.clone();
     ledger.owner_mut(owner, id)?;
-    file::enter(root, &mut ledger, owner, desired)?;
+    file::track(root, &mut ledger, owner, desired)?;
     if ledger != before {
         ledger.save(root)?;
     }
     let outcome = file::write(root, desired)?;
-    let entered = ledger.clone();
+    let recorded = ledger.clone();
     ledger.confirm(owner, desired.path);
-    if ledger != entered {
+    if ledger != recorded {
         ledger.save(root)?;
     }
     Ok(outcome)
@@ -125,44 +127,44 @@ fn is_unit(ledger: &Ledger, owner: &str, item: &Item) -> bool {
     }
 }
 
-/// Refuses what is not ours, and enters what is about to be.
-fn enter(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<(), Failed> {
+/// Checks that an item conflicts with nothing, and records it in the ledger.
+fn track(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<(), Failed> {
     match &item.item {
-        Some(Desired::User(user)) => account::enter(root, ledger, owner, user),
-        Some(Desired::Directory(desired)) => directory::enter(root, ledger, owner, desired),
-        Some(Desired::File(desired)) => file::enter(root, ledger, owner, &desired.into()),
-        Some(Desired::Link(desired)) => link::enter(root, ledger, owner, desired).map(|_| ()),
+        Some(Desired::User(user)) => account::track(root, ledger, owner, user),
+        Some(Desired::Directory(desired)) => directory::track(root, ledger, owner, desired),
+        Some(Desired::File(desired)) => file::track(root, ledger, owner, &desired.into()),
+        Some(Desired::Link(desired)) => link::track(root, ledger, owner, desired).map(|_| ()),
         Some(Desired::Absent(desired)) => absent::check(root, ledger, owner, &desired.path),
         Some(Desired::Owned(desired)) => ownership::check(root, ledger, owner, desired),
         Some(Desired::TimerHelper(_) | Desired::Reload(_)) => Ok(()),
-        None => Err(Failed::invalid(owner, "an item is empty")),
+        None => Err(Failed::invalid(owner, "the request contains an empty item")),
     }
 }
 
 fn apply(root: &Root, ledger: &mut Ledger, owner: &str, item: &Item) -> Result<Outcome, Failed> {
     match &item.item {
         Some(Desired::User(user)) => account::create(root, user),
-        Some(Desired::Directory(desired)) => directory::make(root, ledger, desired),
+        Some(Desired::Directory(desired)) => directory::create(root, ledger, desired),
         Some(Desired::File(desired)) => {
             let outcome = file::write(root, &desired.into())?;
             ledger.confirm(owner, &desired.path);
             Ok(outcome)
         }
         Some(Desired::Link(desired)) => {
-            // A foreign one was not entered.
-            match ledger.standing(&desired.path, owner) {
-                Standing::Own | Standing::Shared => link::make(root, desired),
-                Standing::Unknown | Standing::Other(_) => Ok(Outcome::NotNeeded),
+            // An unmanaged link was skipped and is not in the ledger.
+            match ledger.ownership(&desired.path, owner) {
+                Ownership::Own | Ownership::Shared => link::create(root, desired),
+                Ownership::Unknown | Ownership::Other(_) => Ok(Outcome::NotNeeded),
             }
         }
         Some(Desired::TimerHelper(_)) => timer_helper::point(root),
         Some(Desired::Absent(desired)) => absent::remove(root, ledger, owner, &desired.path),
-        Some(Desired::Owned(desired)) => ownership::give(root, desired),
+        Some(Desired::Owned(desired)) => ownership::chown(root, desired),
         Some(Desired::Reload(_)) | None => Ok(Outcome::NotNeeded),
     }
 }
 
-/// A run that was killed before its reload left files that systemd has not read.
+/// Reloads systemd if a unit file changed, or if an earlier run was killed before its reload.
 fn reload(ledger: &Ledger, owner: &str, units_changed: bool) -> Result<Outcome, Failed> {
     if !units_changed {
         let units: Vec<String> = ledger.units(owner).map(str::to_owned).collect();

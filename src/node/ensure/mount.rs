@@ -1,28 +1,33 @@
-//! Disks that should be mounted and are not.
+//! Detects disks that are in /etc/fstab but not mounted.
 
 use std::path::Path;
 
 use crate::{failure::Failed, files::root::Root, proto::failure::Kind};
 
-/// Refuses a directory below such a mount point: the next mount would hide it, and bring older data back.
-pub(super) fn refuse_unmounted(root: &Root, path: &str) -> Result<(), Failed> {
+/// Fails if `path` is under an unmounted mount point. The next mount would hide the new directory
+/// and expose older data.
+pub(super) fn check_mounted(root: &Root, path: &str) -> Result<(), Failed> {
     let read = |file| root.read_text(file).unwrap_or_default();
-    let (wanted, mounted) = (read("/etc/fstab"), read("/proc/self/mounts"));
-    let mut above = points(&wanted)
+    let (configured, mounted) = (read("/etc/fstab"), read("/proc/self/mounts"));
+    let mut ancestors = mount_points(&configured)
         .filter(|point| point.parent().is_some() && Path::new(path).starts_with(point));
-    let Some(point) = above.find(|point| !points(&mounted).any(|mounted| mounted == *point)) else {
+    let Some(point) =
+        ancestors.find(|point| !mount_points(&mounted).any(|mounted| mounted == *point))
+    else {
         return Ok(());
     };
     let point = point.display();
-    let message =
-        format!("{point} is in /etc/fstab and not mounted, and {path} belongs on that disk");
+    let message = format!(
+        "{point} is listed in /etc/fstab but is not mounted, and {path} belongs on that disk"
+    );
     Err(Failed::new(Kind::Conflict, path, message).hint(format!(
-        "Run `mount {point}` on this host. If the disk is gone, take it out of /etc/fstab. Then apply again."
+        "Run `mount {point}` on this host, or remove it from /etc/fstab if the disk is lost. \
+         Then apply again."
     )))
 }
 
-/// The second field of fstab(5).
-fn points(table: &str) -> impl Iterator<Item = &Path> {
+/// The mount points of a table in fstab(5) format.
+fn mount_points(table: &str) -> impl Iterator<Item = &Path> {
     let entries = table
         .lines()
         .filter(|line| !line.trim_start().starts_with('#'));
@@ -37,16 +42,16 @@ mod tests {
     use crate::test_host::TestHost;
 
     #[test]
-    fn no_data_directory_is_made_below_a_disk_that_is_not_mounted() {
+    fn rejects_a_directory_under_an_unmounted_disk() {
         let host = TestHost::new();
         host.write(
             "/etc/fstab",
             "/dev/a / ext4\n#/dev/b /srv ext4\n/dev/c /srv/etcd/ xfs\n",
         );
-        assert!(refuse_unmounted(host.root(), "/srv/etcd/etcd-a-1").is_err());
-        assert!(refuse_unmounted(host.root(), "/srv/etcd-wal/etcd-a-1").is_ok());
+        assert!(check_mounted(host.root(), "/srv/etcd/etcd-a-1").is_err());
+        assert!(check_mounted(host.root(), "/srv/etcd-wal/etcd-a-1").is_ok());
         host.write("/proc/self/mounts", "/dev/c /srv/etcd xfs rw 0 0\n");
-        assert!(refuse_unmounted(host.root(), "/srv/etcd/etcd-a-1").is_ok());
+        assert!(check_mounted(host.root(), "/srv/etcd/etcd-a-1").is_ok());
     }
 
     #[test]
@@ -54,6 +59,6 @@ mod tests {
         let host = TestHost::new();
         let table = b"# M\xfcller\n/dev/c /srv/etcd xfs\n";
         std::fs::write(host.root().at("/etc/fstab"), table).expect("a file");
-        assert!(refuse_unmounted(host.root(), "/srv/etcd/etcd-a-1").is_err());
+        assert!(check_mounted(host.root(), "/srv/etcd/etcd-a-1").is_err());
     }
 }

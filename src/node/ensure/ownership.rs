@@ -1,4 +1,4 @@
-//! Files of an owner that get another user and keep their content.
+//! Changes the user, group and mode of a managed file without changing its content.
 
 use std::{fs, os::unix::fs::MetadataExt};
 
@@ -6,7 +6,7 @@ use crate::{
     failure::Failed,
     files::{atomic, ownership::Ids, root::Root},
     proto::{Outcome, Owned},
-    state::ledger::{Ledger, Standing},
+    state::ledger::{Ledger, Ownership},
     system::account,
 };
 
@@ -16,16 +16,16 @@ pub(super) fn check(
     owner: &str,
     desired: &Owned,
 ) -> Result<(), Failed> {
-    let is_there = fs::symlink_metadata(root.wanted(&desired.path)?).is_ok();
-    match ledger.standing(&desired.path, owner) {
-        Standing::Other(other) => Err(Failed::conflict(&desired.path, other)),
-        Standing::Shared => Err(Failed::conflict(&desired.path, "several owners")),
-        Standing::Unknown if is_there => Err(Failed::foreign(&desired.path)),
-        Standing::Own | Standing::Unknown => Ok(()),
+    let exists = fs::symlink_metadata(root.checked_path(&desired.path)?).is_ok();
+    match ledger.ownership(&desired.path, owner) {
+        Ownership::Other(other) => Err(Failed::conflict(&desired.path, other)),
+        Ownership::Shared => Err(Failed::conflict(&desired.path, "several owners")),
+        Ownership::Unknown if exists => Err(Failed::unmanaged(&desired.path)),
+        Ownership::Own | Ownership::Unknown => Ok(()),
     }
 }
 
-pub(super) fn give(root: &Root, desired: &Owned) -> Result<Outcome, Failed> {
+pub(super) fn chown(root: &Root, desired: &Owned) -> Result<Outcome, Failed> {
     let path = root.at(&desired.path);
     let ids = account::ids(root, &desired.user, &desired.group)?;
     let Ok(found) = fs::symlink_metadata(&path) else {

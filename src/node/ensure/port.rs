@@ -1,20 +1,21 @@
-//! Ports that an owner claims.
+//! Records which owner uses which TCP ports.
 
 use crate::{failure::Failed, proto::failure::Kind, state::ledger::Ledger, system::port};
 
-/// Enters the claim, unless another owner has a port or a process that is not the owner's listens on
-/// it.
+/// Records the owner's claim. Fails if another owner claims one of the ports or another process
+/// listens on it.
 pub(super) fn claim(
     ledger: &mut Ledger,
     owner: &str,
     id: &str,
-    wanted: &[u32],
+    desired: &[u32],
 ) -> Result<(), Failed> {
     let mut ports = Vec::new();
-    for port in wanted {
+    for port in desired {
         let number = u16::try_from(*port).ok().filter(|port| *port != 0);
-        let number = number
-            .ok_or_else(|| Failed::invalid(port.to_string(), format!("{port} is not a port")))?;
+        let number = number.ok_or_else(|| {
+            Failed::invalid(port.to_string(), format!("{port} is not a valid port"))
+        })?;
         let other = ledger
             .owners
             .iter()
@@ -23,20 +24,20 @@ pub(super) fn claim(
             return Err(Failed::new(
                 Kind::Conflict,
                 port.to_string(),
-                format!("port {port} belongs to {name} on this host"),
+                format!("port {port} is claimed by {name} on this host"),
             )
             .hint("Choose another port."));
         }
         ports.push(number);
     }
-    let former = &ledger.owner_mut(owner, id)?.ports.clone();
+    let previous = &ledger.owner_mut(owner, id)?.ports.clone();
     let new: Vec<u32> = ports
         .iter()
-        .filter(|port| !former.contains(port))
+        .filter(|port| !previous.contains(port))
         .map(|port| u32::from(*port))
         .collect();
     for fact in port::facts(&new, ledger, &[]) {
-        // An adopted member listens already.
+        // An adopted member is already listening.
         let is_own = !fact.unit.is_empty() && ledger.units(owner).any(|unit| unit == fact.unit);
         if fact.listening && !is_own {
             let process = match (fact.process.as_str(), fact.unit.as_str()) {
@@ -47,9 +48,9 @@ pub(super) fn claim(
             return Err(Failed::new(
                 Kind::PortTaken,
                 fact.port.to_string(),
-                format!("{process} listens on port {}", fact.port),
+                format!("port {} is in use by {process}", fact.port),
             )
-            .hint("Stop it, or choose another port."));
+            .hint("Stop that process, or choose another port."));
         }
     }
     ports.sort_unstable();

@@ -1,4 +1,4 @@
-//! What is ours, what is not, and what a killed run leaves.
+//! Tests of ownership, conflicts and recovery from interrupted runs.
 
 use std::{
     fs,
@@ -103,17 +103,17 @@ fn recorded(host: &TestHost, path: &str) -> (String, String) {
         ..ObserveRequest::default()
     };
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let seen = runtime
+    let observed = runtime
         .block_on(observe::observe(host.root(), request))
         .expect("facts");
     (
-        seen.files[0].sha256.clone(),
-        seen.files[0].recorded_sha256.clone(),
+        observed.files[0].sha256.clone(),
+        observed.files[0].recorded_sha256.clone(),
     )
 }
 
 #[test]
-fn says_what_it_did_and_does_nothing_twice() {
+fn reports_outcomes_and_is_idempotent() {
     let host = TestHost::new();
     let items = || {
         vec![
@@ -143,7 +143,7 @@ fn says_what_it_did_and_does_nothing_twice() {
 }
 
 #[test]
-fn a_mode_that_somebody_changed_is_mended() {
+fn repairs_a_changed_mode() {
     let host = TestHost::new();
     put(
         &host,
@@ -160,11 +160,11 @@ fn a_mode_that_somebody_changed_is_mended() {
         A,
         vec![file(CONF, "one"), directory("/srv/a", false, true)],
     );
-    assert_eq!(outcomes.expect("mended"), [Outcome::Updated; 2]);
+    assert_eq!(outcomes.expect("repaired"), [Outcome::Updated; 2]);
 }
 
 #[test]
-fn a_directory_of_others_is_roots_to_write_and_services_pass_it() {
+fn a_preexisting_shared_directory_becomes_root_owned_and_traversable() {
     let host = TestHost::new();
     let path = host.root().at("/etc/etcd");
     fs::create_dir(&path).expect("a directory of the host");
@@ -188,7 +188,8 @@ fn a_directory_of_others_is_roots_to_write_and_services_pass_it() {
         assert_eq!(done.expect("entered"), [outcome]);
         assert_eq!(path.metadata().expect("there").mode() & 0o7777, after);
     }
-    // As another tool left it. Only root may give a directory away: the test has what systemd and its lab need.
+    // Simulate a directory that another tool left. Only root can chown, and the lab runs this test
+    // as root.
     chown(&path, Some(12345), Some(12345)).expect("given");
     let done = put(&host, A, vec![public.clone()]);
     assert_eq!(done.expect("entered"), [Outcome::Updated]);
@@ -197,7 +198,7 @@ fn a_directory_of_others_is_roots_to_write_and_services_pass_it() {
     let access = (found.uid(), found.gid(), found.mode() & 0o7777);
     assert_eq!(access, (root.uid, 12345, 0o755));
 
-    // An etcd that has its data there could not start any more.
+    // An etcd with its data in this directory could no longer start.
     chown(&path, Some(12345), None).expect("given");
     fs::create_dir(path.join("member")).expect("data");
     assert_eq!(kind(put(&host, A, vec![public])), Kind::Conflict);
@@ -205,7 +206,7 @@ fn a_directory_of_others_is_roots_to_write_and_services_pass_it() {
 }
 
 #[test]
-fn what_the_ledger_does_not_own_is_left_alone() {
+fn never_changes_unmanaged_paths() {
     let host = TestHost::new();
     host.write(CONF, "theirs");
     host.write("/srv/full/file", "theirs");
@@ -214,7 +215,7 @@ fn what_the_ledger_does_not_own_is_left_alone() {
     assert_eq!(
         kind(put(&host, A, vec![file(CONF, "theirs")])),
         Kind::Foreign,
-        "the same bytes too"
+        "even with identical content"
     );
     assert_eq!(
         kind(put(&host, A, vec![shared_file(CONF, "ours")])),
@@ -240,22 +241,22 @@ fn what_the_ledger_does_not_own_is_left_alone() {
 }
 
 #[test]
-fn what_several_use_is_taken_over_from_a_lost_ledger_if_it_is_the_same() {
+fn adopts_an_identical_shared_file_after_the_ledger_is_lost() {
     const ROOT: &str = "/etc/etcd/ssl/main-root_ca.crt";
     let host = TestHost::new();
     host.write(ROOT, "the root");
     let entered = put(&host, A, vec![shared_file(ROOT, "the root")]);
     assert_eq!(entered.expect("taken over"), [Outcome::Updated], "its mode");
     let ledger = Ledger::load(host.root()).expect("a ledger");
-    assert_eq!(ledger.standing(ROOT, A), Standing::Shared);
+    assert_eq!(ledger.ownership(ROOT, A), Ownership::Shared);
     assert!(
         ledger.made(ROOT),
-        "it goes with its last user, or the next CA of this name would meet it"
+        "it must be removed with its last owner, or it would block the next CA with this name"
     );
 }
 
 #[test]
-fn a_link_that_leads_where_ours_should_is_taken_over() {
+fn adopts_a_link_with_the_desired_target() {
     const WANTS: &str = "/etc/systemd/system/multi-user.target.wants/a.service";
     const UNIT: &str = "/etc/systemd/system/a.service";
     let host = TestHost::new();
@@ -263,22 +264,23 @@ fn a_link_that_leads_where_ours_should_is_taken_over() {
     fs::remove_file(host.root().at(UNIT)).expect("removed");
     let wants = host.root().at(WANTS);
     fs::create_dir_all(wants.parent().expect("a directory")).expect("a directory");
-    let lead = |target: &str| {
+    let point_to = |target: &str| {
         let _ = fs::remove_file(&wants);
         std::os::unix::fs::symlink(target, &wants).expect("a link");
     };
-    lead("/lib/systemd/system/a.service");
+    point_to("/lib/systemd/system/a.service");
     let entered = || put(&host, A, vec![link(WANTS, UNIT, false)]);
     assert_eq!(kind(entered()), Kind::Foreign);
-    // What `systemctl enable` makes, and what is left of a unit that a person removed by hand.
-    lead(UNIT);
+    // `systemctl enable` creates such a link, and it remains when an operator deletes the unit
+    // file.
+    point_to(UNIT);
     assert_eq!(entered().expect("ours"), [Outcome::NotNeeded]);
     let ledger = Ledger::load(host.root()).expect("a ledger");
-    assert!(ledger.made(WANTS), "it goes with its owner");
+    assert!(ledger.made(WANTS), "it is removed with its owner");
 }
 
 #[test]
-fn one_fault_stops_everything_before_anything_is_touched() {
+fn one_invalid_item_prevents_all_changes() {
     let host = TestHost::new();
     host.write("/etc/etcd/b.yaml", "theirs");
     let items = vec![file(CONF, "ours"), file("/etc/etcd/b.yaml", "ours")];
@@ -287,7 +289,7 @@ fn one_fault_stops_everything_before_anything_is_touched() {
 }
 
 #[test]
-fn an_empty_directory_may_be_used_and_a_mounted_one_too() {
+fn adopts_an_empty_directory_or_mount_point() {
     let host = TestHost::new();
     fs::create_dir_all(host.root().at("/srv/data/lost+found")).expect("a new file system");
     let outcomes = put(&host, A, vec![directory("/srv/data", false, true)]).expect("used");
@@ -330,24 +332,24 @@ fn a_shared_file_that_another_owner_relies_on_keeps_its_content() {
         })),
     };
     put(&host, A, vec![shared_file(path, "one"), follows("1")]).expect("made");
-    // Alone, it may change its mind.
+    // A sole owner may change the content.
     put(&host, A, vec![shared_file(path, "first"), follows("1")]).expect("its own");
     let failed = put(&host, B, vec![follows("2"), shared_file(path, "second")]);
     let failed = failed.expect_err("A relies on it");
     assert_eq!(failed.0.kind(), Kind::Conflict);
     assert!(failed.0.message.contains(A), "{failed}");
     assert_eq!(host.read(path), "first");
-    assert_eq!(host.read(issuer), "1", "nothing of it was done");
+    assert_eq!(host.read(issuer), "1", "no item was applied");
     put(&host, B, vec![shared_file(path, "first"), follows("2")]).expect("the same root");
     assert_eq!(host.read(issuer), "2");
-    // Edited by hand, it is mended to what both have.
+    // A manual edit is reverted to the content that both owners expect.
     host.write(path, "mine");
-    put(&host, A, vec![shared_file(path, "first")]).expect("mended");
+    put(&host, A, vec![shared_file(path, "first")]).expect("repaired");
     assert_eq!(host.read(path), "first");
 }
 
 #[test]
-fn shared_files_stay_until_the_last_user_wants_them_no_more() {
+fn removes_a_shared_file_with_its_last_owner() {
     let host = TestHost::new();
     let path = "/etc/etcd/issuers/main.json";
     put(&host, A, vec![shared_file(path, "{}")]).expect("made");
@@ -358,7 +360,7 @@ fn shared_files_stay_until_the_last_user_wants_them_no_more() {
     assert_eq!(
         kind(put(&host, B, vec![file(path, "{}")])),
         Kind::Conflict,
-        "not his alone"
+        "the file is shared"
     );
     assert_eq!(
         put(&host, A, vec![absent(path)]).expect("one less"),
@@ -374,7 +376,7 @@ fn shared_files_stay_until_the_last_user_wants_them_no_more() {
 }
 
 #[test]
-fn a_file_that_is_wanted_no_more_goes() {
+fn removes_a_file_that_is_no_longer_desired() {
     let host = TestHost::new();
     put(&host, A, vec![file(CONF, "a")]).expect("made");
     assert_eq!(
@@ -391,13 +393,13 @@ fn a_file_that_is_wanted_no_more_goes() {
 }
 
 #[test]
-fn what_a_killed_run_wrote_is_ours() {
+fn recognizes_files_of_an_interrupted_run() {
     let host = TestHost::new();
     put(&host, A, vec![file(CONF, "one")]).expect("made");
-    // Killed between the ledger and the file, and between the file and the ledger.
+    // Simulate a kill before and after the file is written.
     for written in [false, true] {
         let mut ledger = Ledger::load(host.root()).expect("a ledger");
-        file::enter(
+        file::track(
             host.root(),
             &mut ledger,
             A,
@@ -411,25 +413,25 @@ fn what_a_killed_run_wrote_is_ours() {
         let (sha256, recorded) = recorded(&host, CONF);
         assert_eq!(
             sha256, recorded,
-            "no drift that a person made: written {written}"
+            "an interrupted write is not drift (written: {written})"
         );
     }
     assert_eq!(
         put(&host, A, vec![file(CONF, "two")]).expect("ours"),
         [Outcome::NotNeeded],
-        "it is written; only the ledger has to say so"
+        "the file is current; only the ledger needs an update"
     );
     let (sha256, recorded) = recorded(&host, CONF);
     assert_eq!(
         (sha256.as_str(), recorded),
         (digest::bytes(b"two").as_str(), digest::bytes(b"two"))
     );
-    fs::write(host.root().at(CONF), "edited").expect("somebody edits it");
+    fs::write(host.root().at(CONF), "edited").expect("a manual edit");
     assert_ne!(self::recorded(&host, CONF).0, self::recorded(&host, CONF).1);
 }
 
 #[test]
-fn the_hash_of_a_secret_cannot_be_guessed_by() {
+fn the_recorded_hash_of_a_secret_is_not_its_plain_sha256() {
     let host = TestHost::new();
     let path = "/etc/etcd-node/secrets/a/token";
     put(&host, A, vec![file(path, "1234")]).expect("made");
@@ -444,7 +446,7 @@ fn the_hash_of_a_secret_cannot_be_guessed_by() {
 }
 
 #[test]
-fn ports_belong_to_one_owner_and_to_nobody_else_who_listens() {
+fn rejects_ports_that_are_claimed_or_in_use() {
     let host = TestHost::new();
     let claim = |owner: &str, ports: Vec<u32>| {
         let request = EnsureRequest {
@@ -459,10 +461,10 @@ fn ports_belong_to_one_owner_and_to_nobody_else_who_listens() {
     let failed = claim(A, vec![taken]).expect_err("we listen there");
     assert_eq!(failed.0.kind(), Kind::PortTaken);
     assert!(!failed.0.message.starts_with("another process"), "{failed}");
-    // Nothing listens below 1024 here.
+    // Nothing listens on these privileged ports in the lab.
     claim(A, vec![1, 2]).expect("free");
     assert_eq!(kind(claim(B, vec![2, 3])), Kind::Conflict);
-    claim(A, vec![1]).expect("one is given back");
+    claim(A, vec![1]).expect("port 2 is released");
     claim(B, vec![2, 3]).expect("free now");
     for bad in [0, 65_536] {
         assert_eq!(kind(claim(B, vec![bad])), Kind::InvalidRequest);
@@ -470,7 +472,7 @@ fn ports_belong_to_one_owner_and_to_nobody_else_who_listens() {
 }
 
 #[test]
-fn paths_that_leave_the_road_are_refused() {
+fn rejects_non_canonical_paths_and_malformed_requests() {
     let host = TestHost::new();
     for path in ["etc/a", "/etc/../root/a", "/etc//a", "/"] {
         for item in [

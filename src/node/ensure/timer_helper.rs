@@ -1,4 +1,5 @@
-//! The helper that timers use: a link into the cache, which only an apply moves, and only forward.
+//! The helper version that timers run: a link into the cache. Only an apply moves it, and never to
+//! an older version.
 
 use std::{
     fs::{self, Permissions},
@@ -8,7 +9,7 @@ use std::{
 
 use semver::Version;
 
-use super::directory::make_parents;
+use super::directory::create_parents;
 use crate::{
     failure::Failed,
     files::{atomic, digest, record, root::Root},
@@ -18,30 +19,30 @@ use crate::{
 
 /// Directory with the helper that timers use.
 pub(crate) const CURRENT: &str = "/opt/etcd-node/current";
-/// Helpers by SHA-256.
+/// Helper binaries, by SHA-256.
 const CACHE: &str = "/opt/etcd-node/cache";
 const NAME: &str = "etcd-node";
 
-/// Our own program, even when its file is gone.
-const OWN: &str = "/proc/self/exe";
+/// This process's binary, which is readable even after its file is deleted.
+const OWN_BINARY: &str = "/proc/self/exe";
 
-/// Points timers to this helper, unless they have a newer one.
+/// Points the timers to this helper, unless they already use a newer one.
 pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
     let is_newer = version(root)
-        .and_then(|there| {
+        .and_then(|installed| {
             Some((
-                Version::parse(&there).ok()?,
+                Version::parse(&installed).ok()?,
                 Version::parse(record::VERSION).ok()?,
             ))
         })
-        .is_some_and(|(there, own)| there > own);
+        .is_some_and(|(installed, own)| installed > own);
     if is_newer || is_running(root) {
         return Ok(Outcome::NotNeeded);
     }
-    let own = Path::new(OWN);
-    let sha256 = digest::program(own).map_err(|error| Failed::io("reading", own, &error))?;
+    let own = Path::new(OWN_BINARY);
+    let sha256 = digest::binary(own).map_err(|error| Failed::io("reading", own, &error))?;
     let directory = format!("{CACHE}/{sha256}");
-    keep(root, own, &format!("{directory}/{NAME}"))?;
+    ensure_cached(root, own, &format!("{directory}/{NAME}"))?;
     let current = root.at(CURRENT);
     let before = fs::read_link(&current).ok();
     if before.as_deref() == Some(Path::new(&directory)) {
@@ -55,14 +56,14 @@ pub(super) fn point(root: &Root) -> Result<Outcome, Failed> {
     })
 }
 
-/// Puts the program into the cache where it is not: an owner leaving the host may have taken the
-/// cache along while we ran.
-fn keep(root: &Root, own: &Path, path: &str) -> Result<(), Failed> {
+/// Copies the binary into the cache if it is missing. Removing the host's last owner may have
+/// deleted the cache while this process was running.
+fn ensure_cached(root: &Root, own: &Path, path: &str) -> Result<(), Failed> {
     let path = root.at(path);
     if path.exists() {
         return Ok(());
     }
-    make_parents(&path)?;
+    create_parents(&path)?;
     let scratch = path.with_extension("new");
     fs::copy(own, &scratch)
         .and_then(|_| fs::set_permissions(&scratch, Permissions::from_mode(0o755)))
@@ -71,10 +72,10 @@ fn keep(root: &Root, own: &Path, path: &str) -> Result<(), Failed> {
         .map_err(|error| Failed::io("writing", &path, &error))
 }
 
-/// Whether the helper of the timers is the very file that this process runs.
+/// Whether the timers' helper is the file that this process is running.
 fn is_running(root: &Root) -> bool {
     let of = |path: &Path| digest::Identity::of(path).ok();
-    of(Path::new(OWN)).is_some_and(|own| of(&root.at(CURRENT).join(NAME)) == Some(own))
+    of(Path::new(OWN_BINARY)).is_some_and(|own| of(&root.at(CURRENT).join(NAME)) == Some(own))
 }
 
 /// Version of the helper that timers use, if there is one.
@@ -98,13 +99,13 @@ mod tests {
     #[test]
     fn timers_never_get_an_older_helper() {
         let host = TestHost::new();
-        let there = format!("{CACHE}/there");
-        let path = format!("{there}/{NAME}");
+        let installed = format!("{CACHE}/there");
+        let path = format!("{installed}/{NAME}");
         let point_with = |version: &str| {
             let line = record::VERSION_LINE.replace(record::VERSION, version);
             host.program(&path, &format!("echo '{}'", line.trim()));
             let current = host.root().at(CURRENT);
-            atomic::link(&current, &host.root().at(&there).to_string_lossy()).expect("a link");
+            atomic::link(&current, &host.root().at(&installed).to_string_lossy()).expect("a link");
             let root = host.root().clone();
             let (found, outcome) = on_a_thread(move || (super::version(&root), point(&root)));
             assert_eq!(found.as_deref(), Some(version));

@@ -1,4 +1,5 @@
-//! Defragmentation by a timer: each host for its own member, when it is worth it and the others can do without it.
+//! Scheduled defragmentation. Each host defragments its own member, if enough space can be
+//! reclaimed and all other voters are healthy.
 
 use std::time::Duration;
 
@@ -14,28 +15,26 @@ use crate::{
     state::{audit_log, lock},
 };
 
-/// Free space that is worth the pause: a third of the file, and not less than etcd takes from the disk at once.
-const WORTH_PARTS: i64 = 3;
-const WORTH_BYTES: i64 = 64 << 20;
+/// A defragmentation must reclaim at least a third of the file, and at least 64 MiB.
+const MIN_FREE_DIVISOR: i64 = 3;
+const MIN_FREE_BYTES: i64 = 64 << 20;
 
-/// Limit for one defragmentation, in milliseconds: a large database takes minutes.
-const LIMIT_MS: u32 = 10 * 60 * 1000;
+/// A large database takes minutes to defragment.
+const TIMEOUT_MS: u32 = 10 * 60 * 1000;
 
-/// Gives the free space in the database of a member back to the disk. `configuration` is the member's file.
-///
-/// # Errors
-/// Why that failed. That it has to wait is no failure.
+/// Defragments the member with the configuration file `configuration`, if needed. A postponement is
+/// not an error.
 pub async fn run(configuration: &str) -> Result<String, String> {
     let root = Root::host();
     let text = root
-        .wanted(configuration)
+        .checked_path(configuration)
         .and_then(|path| bounded::read(&path).map_err(|error| Failed::io("reading", &path, &error)))
         .map_err(|failed| failed.0.message)?;
     let text = String::from_utf8_lossy(&text.bytes);
     let placed = placed(&text)
-        .ok_or_else(|| format!("{configuration} is no configuration of a member made here"))?;
-    let done = attempt(&root, &placed).await;
-    let (Ok(said) | Err(said)) = &done;
+        .ok_or_else(|| format!("{configuration} is not the configuration of a managed member"))?;
+    let result = attempt(&root, &placed).await;
+    let (Ok(summary) | Err(summary)) = &result;
     audit_log::add(
         &root,
         &audit_log::Line {
@@ -43,10 +42,10 @@ pub async fn run(configuration: &str) -> Result<String, String> {
             call: "defragment",
             owner: &member::owner(&placed.cluster),
             subject: &placed.member,
-            outcome: said,
+            outcome: summary,
         },
     );
-    done.map(|said| said + "\n")
+    result.map(|summary| summary + "\n")
 }
 
 async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
@@ -59,10 +58,10 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
         ..EtcdQuery::default()
     };
     let fact = observe::member(root, &own).await;
-    if let Some(why) = pointless(&fact) {
+    if let Some(why) = skip_reason(&fact) {
         return Ok(why);
     }
-    // A change of the cluster has this lock on all its hosts.
+    // An apply holds this lock on all hosts of the cluster.
     let (at, name) = (root.clone(), member::owner(&placed.cluster));
     let taken = spawn_blocking(move || lock::take(&at, &name, "defragmentation", Duration::ZERO));
     let _lock = match taken.await.map_err(|error| error.to_string())? {
@@ -98,16 +97,16 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
         let moved = move_leader(root, &request).await;
         moved.map_err(|failed| failed.0.message)?;
     }
-    let patient = EtcdQuery {
-        timeout_ms: LIMIT_MS,
+    let long_query = EtcdQuery {
+        timeout_ms: TIMEOUT_MS,
         ..own.clone()
     };
-    defragment(root, &patient)
+    defragment(root, &long_query)
         .await
         .map_err(|failed| failed.0.message)?;
     let after = observe::member(root, &own).await;
     Ok(format!(
-        "defragmented: {} MiB before, {} MiB now",
+        "defragmented from {} MiB to {} MiB",
         fact.database_size_bytes >> 20,
         after.database_size_bytes >> 20
     ))
@@ -118,24 +117,30 @@ async fn defragment(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
     client.defragment().await.map(|_| ()).map_err(failed)
 }
 
-/// It votes, sees a quorum, and its data is undisputed.
+/// Whether the member is a voter with quorum and no CORRUPT alarm.
 fn is_healthy(fact: &EtcdFact) -> bool {
     let is_corrupt = fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT");
     fact.reachable && fact.linearizable && !fact.is_learner && !is_corrupt
 }
 
-/// Why nothing is to be done; none if it is.
-fn pointless(fact: &EtcdFact) -> Option<String> {
+/// The reason to skip the defragmentation, if there is one.
+fn skip_reason(fact: &EtcdFact) -> Option<String> {
     if !is_healthy(fact) {
-        return Some("postponed: the member is not healthy itself".to_owned());
+        return Some("postponed: the local member is not healthy".to_owned());
     }
     if !fact.error.is_empty() {
         return Some(format!("postponed: {}", fact.error));
     }
     let (size, used) = (fact.database_size_bytes, fact.database_size_in_use_bytes);
     let free = size - used;
-    let is_worth_it = free >= WORTH_BYTES && free >= size / WORTH_PARTS;
-    (!is_worth_it).then(|| format!("not needed: {} of {} MiB are free", free >> 20, size >> 20))
+    let is_worth_it = free >= MIN_FREE_BYTES && free >= size / MIN_FREE_DIVISOR;
+    (!is_worth_it).then(|| {
+        format!(
+            "not needed: only {} of {} MiB can be reclaimed",
+            free >> 20,
+            size >> 20
+        )
+    })
 }
 
 #[cfg(test)]
@@ -143,9 +148,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_worth_a_pause_is_defragmented() {
-        let said = |size_mib: i64, used_mib: i64, linearizable| {
-            pointless(&EtcdFact {
+    fn defragments_only_if_enough_space_is_reclaimed() {
+        let summary = |size_mib: i64, used_mib: i64, linearizable| {
+            skip_reason(&EtcdFact {
                 reachable: true,
                 linearizable,
                 database_size_bytes: size_mib << 20,
@@ -153,23 +158,23 @@ mod tests {
                 ..EtcdFact::default()
             })
         };
-        assert_eq!(said(900, 500, true), None);
+        assert_eq!(summary(900, 500, true), None);
         for (size, used) in [(60, 1), (900, 700)] {
-            let said = said(size, used, true).expect("nothing to do");
-            assert!(said.starts_with("not needed"), "{said}");
+            let summary = summary(size, used, true).expect("nothing to do");
+            assert!(summary.starts_with("not needed"), "{summary}");
         }
-        assert!(said(900, 500, false).is_some_and(|said| said.starts_with("postponed")));
+        assert!(summary(900, 500, false).is_some_and(|summary| summary.starts_with("postponed")));
     }
 
     #[test]
     fn nothing_is_defragmented_without_the_member_list() {
-        let said = pointless(&EtcdFact {
+        let summary = skip_reason(&EtcdFact {
             reachable: true,
             linearizable: true,
             database_size_bytes: 900 << 20,
             error: "member list: timed out".to_owned(),
             ..EtcdFact::default()
         });
-        assert!(said.is_some_and(|said| said.starts_with("postponed")));
+        assert!(summary.is_some_and(|summary| summary.starts_with("postponed")));
     }
 }

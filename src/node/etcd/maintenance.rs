@@ -1,4 +1,4 @@
-//! Maintenance of a cluster, asked of the local member.
+//! Maintenance operations, sent to the local member.
 
 use etcd_client::{AlarmAction, AlarmOptions, AlarmType, CompactionOptions, DowngradeOptions};
 
@@ -12,20 +12,20 @@ use crate::{
     },
 };
 
-/// Does one piece of it; what was done before is done.
+/// Runs one operation. An operation that is already in effect returns `NotNeeded`.
 pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<Outcome, Failed> {
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     let mut maintenance = client.maintenance_client();
     if request.work() == Work::Downgrade {
-        // Asked again, etcd measures by the version that it is on the way to, and refuses.
+        // etcd validates a repeated request against the downgrade's target version, and rejects it.
         let status = client.status().await.map_err(&failed)?;
-        let on_the_way = status.downgrade_info().filter(|info| info.enabled());
-        if on_the_way.is_some_and(|info| info.target_version() == request.version) {
+        let in_progress = status.downgrade_info().filter(|info| info.enabled());
+        if in_progress.is_some_and(|info| info.target_version() == request.version) {
             return Ok(Outcome::NotNeeded);
         }
     }
-    // Texts of `api/v3rpc/rpctypes/error.go`.
-    let (downgrade, is_done) = match request.work() {
+    // The messages are from `api/v3rpc/rpctypes/error.go`.
+    let (downgrade, already_done_message) = match request.work() {
         Work::Defragment => {
             client.defragment().await.map_err(&failed)?;
             return Ok(Outcome::Updated);
@@ -48,7 +48,7 @@ pub(crate) async fn maintain(root: &Root, request: &MaintainRequest) -> Result<O
     };
     match maintenance.downgrade(downgrade).await.map_err(&failed) {
         Ok(_) => Ok(Outcome::Updated),
-        Err(failed) if failed.0.message.contains(is_done) => Ok(Outcome::NotNeeded),
+        Err(failed) if failed.0.message.contains(already_done_message) => Ok(Outcome::NotNeeded),
         Err(failed) => Err(failed),
     }
 }
@@ -95,7 +95,7 @@ pub(crate) async fn compact(
     })
 }
 
-/// Takes back all alarms of one kind.
+/// Clears all alarms of one kind.
 async fn disarm(
     client: &mut etcd_client::Client,
     kind: AlarmType,

@@ -1,4 +1,5 @@
-//! Membership changes, asked of the local member. Matched by id or exact peer URLs, never by name.
+//! Membership changes, sent to the local member. Members are matched by ID or exact peer URLs,
+//! never by name.
 
 use etcd_client::MemberAddOptions;
 
@@ -15,7 +16,7 @@ use crate::{
     system::unit,
 };
 
-/// A connection, and what to say when the member refuses.
+/// Returns a client, and a function that converts its errors.
 pub(crate) async fn connect<'a>(
     root: &Root,
     query: Option<&'a EtcdQuery>,
@@ -26,14 +27,15 @@ pub(crate) async fn connect<'a>(
     ),
     Failed,
 > {
-    let query = query.ok_or_else(|| Failed::invalid("etcd", "the member is not named"))?;
+    let query = query
+        .ok_or_else(|| Failed::invalid("etcd", "the request does not specify an etcd endpoint"))?;
     let client = Client::connect(root, query).await?.0;
     Ok((client, |error: etcd_client::Error| {
         etcd_failed(query, &error)
     }))
 }
 
-/// Adds peer URLs as a learner; the same URLs again are the same learner.
+/// Adds a learner. If a member with the same peer URLs exists, returns that member.
 pub(crate) async fn add_learner(
     root: &Root,
     request: &AddLearnerRequest,
@@ -41,16 +43,16 @@ pub(crate) async fn add_learner(
     if request.peer_urls.is_empty() {
         return Err(Failed::invalid(
             "peer_urls",
-            "a learner comes without peer URLs",
+            "the request has no peer URLs for the learner",
         ));
     }
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     let list = client.member_list().await.map_err(&failed)?;
-    let there = list
+    let existing = list
         .members()
         .iter()
-        .find(|member| is_same(member.peer_urls(), &request.peer_urls));
-    if let Some(member) = there {
+        .find(|member| same_urls(member.peer_urls(), &request.peer_urls));
+    if let Some(member) = existing {
         let members = list.members().iter().map(etcd_member).collect();
         return Ok(AddLearnerResponse {
             member_id: member.id(),
@@ -66,7 +68,7 @@ pub(crate) async fn add_learner(
         Failed::new(
             Kind::Etcd,
             "member add",
-            "etcd added a member without saying which",
+            "etcd added the member but did not return its ID",
         )
     })?;
     Ok(AddLearnerResponse {
@@ -75,8 +77,8 @@ pub(crate) async fn add_learner(
     })
 }
 
-/// Whether two lists hold the same URLs.
-fn is_same(left: &[String], right: &[String]) -> bool {
+/// Whether two lists contain the same URLs, in any order.
+fn same_urls(left: &[String], right: &[String]) -> bool {
     let sorted = |list: &[String]| {
         let mut list = list.to_vec();
         list.sort();
@@ -86,15 +88,15 @@ fn is_same(left: &[String], right: &[String]) -> bool {
     sorted(left) == sorted(right)
 }
 
-/// Lets a learner vote; one that votes already does.
+/// Promotes a learner. Does nothing if it is already a voter.
 pub(crate) async fn promote(root: &Root, request: &MemberRequest) -> Result<Outcome, Failed> {
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     let list = client.member_list().await.map_err(&failed)?;
-    let votes = list
+    let is_voter = list
         .members()
         .iter()
         .any(|member| member.id() == request.member_id && !member.is_learner());
-    if votes {
+    if is_voter {
         return Ok(Outcome::NotNeeded);
     }
     client
@@ -104,7 +106,7 @@ pub(crate) async fn promote(root: &Root, request: &MemberRequest) -> Result<Outc
     Ok(Outcome::Updated)
 }
 
-/// Takes a member out of the list; one that is not there is gone.
+/// Removes a member. Does nothing if it is already removed.
 pub(crate) async fn remove_member(root: &Root, request: &MemberRequest) -> Result<Outcome, Failed> {
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     match client
@@ -113,13 +115,13 @@ pub(crate) async fn remove_member(root: &Root, request: &MemberRequest) -> Resul
         .map_err(&failed)
     {
         Ok(_) => Ok(Outcome::Updated),
-        // Asked of etcd itself: the list of one member may be old.
+        // Rely on etcd's response, because the local member list may be stale.
         Err(failed) if failed.0.message.contains("member not found") => Ok(Outcome::NotNeeded),
         Err(failed) => Err(failed),
     }
 }
 
-/// Hands leadership to a member; must be asked of the leader.
+/// Transfers leadership to a member. Must be sent to the leader.
 pub(crate) async fn move_leader(root: &Root, request: &MemberRequest) -> Result<Outcome, Failed> {
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     if client.status().await.map_err(&failed)?.leader() == request.member_id {
@@ -132,7 +134,8 @@ pub(crate) async fn move_leader(root: &Root, request: &MemberRequest) -> Result<
     Ok(Outcome::Updated)
 }
 
-/// Gives a voter other peer URLs. Not a learner: etcd before 3.5.31 and 3.6.12 forgets that it is one.
+/// Replaces a voter's peer URLs. Learners are rejected, because etcd before 3.5.31 and 3.6.12 drops
+/// their learner flag on update.
 pub(crate) async fn update_member(root: &Root, request: &MemberRequest) -> Result<Outcome, Failed> {
     let (mut client, failed) = connect(root, request.etcd.as_ref()).await?;
     let list = client.member_list().await.map_err(&failed)?;
@@ -140,10 +143,10 @@ pub(crate) async fn update_member(root: &Root, request: &MemberRequest) -> Resul
     let member = members.find(|member| member.id() == request.member_id && !member.is_learner());
     let Some(member) = member else {
         let id = format!("{:x}", request.member_id);
-        let message = format!("no voting member has the id {id}");
+        let message = format!("no voting member has the ID {id}");
         return Err(Failed::new(Kind::NotFound, id, message));
     };
-    if is_same(member.peer_urls(), &request.peer_urls) {
+    if same_urls(member.peer_urls(), &request.peer_urls) {
         return Ok(Outcome::NotNeeded);
     }
     client
@@ -153,8 +156,8 @@ pub(crate) async fn update_member(root: &Root, request: &MemberRequest) -> Resul
     Ok(Outcome::Updated)
 }
 
-/// Moves a data directory of the owner aside; its unit must be down. Answers where to; nothing if
-/// there is nothing to move.
+/// Moves one of the owner's data directories aside. Its unit must be stopped. Returns the new path,
+/// or an empty string if there was nothing to move.
 pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Result<String, Failed> {
     let SetDataAsideRequest {
         owner,
@@ -171,7 +174,7 @@ pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Resu
         return Err(Failed::new(
             Kind::Foreign,
             path,
-            format!("{path} is not a data directory that was made for {owner}"),
+            format!("{path} is not a managed data directory of {owner}"),
         ));
     };
     unit::check_owner(&ledger, owner, unit)?;
@@ -179,7 +182,7 @@ pub(crate) fn set_data_aside(root: &Root, request: &SetDataAsideRequest) -> Resu
     if unit::is_up(&fact) {
         return Err(Failed::invalid(
             unit,
-            format!("{unit} is {}, not stopped", fact.active_state),
+            format!("{unit} must be stopped, but is {}", fact.active_state),
         ));
     }
     Ok(remove::set_aside(root, path, item.made, *now_ms)?.unwrap_or_default())
@@ -190,15 +193,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn peer_urls_are_the_same_in_any_order_and_only_whole() {
+    fn peer_urls_match_exactly_in_any_order() {
         let urls = |list: &[&str]| list.iter().map(|url| (*url).to_owned()).collect::<Vec<_>>();
         let both = urls(&["https://10.0.0.1:2380", "https://[fd00::1]:2380"]);
-        assert!(is_same(
+        assert!(same_urls(
             &both,
             &urls(&["https://[fd00::1]:2380", "https://10.0.0.1:2380"])
         ));
-        assert!(!is_same(&both, &urls(&["https://10.0.0.1:2380"])));
-        assert!(!is_same(
+        assert!(!same_urls(&both, &urls(&["https://10.0.0.1:2380"])));
+        assert!(!same_urls(
             &urls(&["https://10.0.0.1:2380"]),
             &urls(&["https://10.0.0.10:2380"])
         ));

@@ -1,7 +1,7 @@
-//! Data of a member out of a snapshot.
+//! Restores a member's data directory from a snapshot.
 //!
-//! The data directory belongs to the member's user, which could put a link anywhere in it. So everything that happens in
-//! there is done by programs that run as that user.
+//! The member's user owns the data directory and could plant symbolic links in it, so all work
+//! inside it is done by commands that run as that user.
 
 use std::{
     fs::{self, OpenOptions},
@@ -18,56 +18,57 @@ use crate::{
     backup, disk_space,
     failure::Failed,
     files::{atomic, ownership::Ids, root::Root},
-    install::{self, Pieces},
+    install::{self, Chunks},
     proto::{
         KeepSnapshotRequest, Outcome, RestoreDataRequest, RestoreDataResponse, StageHeader,
         StageSnapshotResponse, failure::Kind,
     },
     state::{
-        ledger::{ItemKind, Ledger, Standing},
+        ledger::{ItemKind, Ledger, Ownership},
         lock,
     },
     system::{account, command, unit},
 };
 
-/// Eight gigabytes on a slow disk, twice.
-const LIMIT: Duration = Duration::from_hours(1);
+/// Enough to process 8 GB twice on a slow disk.
+const TIMEOUT: Duration = Duration::from_hours(1);
 
-/// What etcd takes for the beginning of its log, in bytes (`wal.go`, `SegmentSizeBytes`).
-const LOG: u64 = 64 << 20;
+/// The space that etcd preallocates for its first WAL segment (`SegmentSizeBytes` in `wal.go`).
+const WAL_BYTES: u64 = 64 << 20;
 
-/// Where a data directory is made before it gets its name, below the directory that it is for.
+/// The subdirectory in which the data is restored before it is renamed into place.
 const UNFINISHED: &str = "restoring";
 
-/// Files that people take for a snapshot.
-const NO_SNAPSHOT: &str = "If the file is compressed, unpack it. A copy of member/snap/db has no \
-    checksum: append one by `{ cat db; openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise choose another backup.";
+/// The hint for files that are often mistaken for snapshots.
+const NOT_A_SNAPSHOT_HINT: &str = "If the file is compressed, decompress it. A copy of member/snap/db has no checksum; append one \
+ with `{ cat db; openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise, choose another \
+ backup.";
 
-/// Takes a snapshot, and keeps it only if it is whole.
+/// Receives a snapshot, and keeps it only if it passes verification.
 pub(crate) fn stage(
     root: &Root,
     header: &StageHeader,
-    mut pieces: Pieces,
+    mut chunks: Chunks,
     operator: &str,
 ) -> Result<StageSnapshotResponse, Failed> {
-    let place = root.wanted(&header.path)?;
+    let place = root.checked_path(&header.path)?;
     let ids = account::ids(root, &header.user, &header.group)?;
     let part = place.with_added_extension("part");
-    enter(root, header, operator)?;
+    track(root, header, operator)?;
     let failed = |error: &std::io::Error| Failed::io("writing", &place, error);
-    // It holds all that the cluster knows, so it stays private meanwhile.
+    // The snapshot contains all of the cluster's data, so it is private from the start.
     let mut options = OpenOptions::new();
     let options = options.write(true).create(true).truncate(true).mode(0o600);
     let mut file = options.open(&part).map_err(|error| failed(&error))?;
     atomic::protect_file(&part, ids, 0o400)?;
     let mut content = Checked::default();
     let written = loop {
-        match pieces.blocking_recv() {
+        match chunks.blocking_recv() {
             None => break Ok(()),
             Some(Err(error)) => break Err(error),
-            Some(Ok(piece)) => {
-                content.take(&piece);
-                if let Err(error) = file.write_all(&piece) {
+            Some(Ok(chunk)) => {
+                content.take(&chunk);
+                if let Err(error) = file.write_all(&chunk) {
                     break Err(error);
                 }
             }
@@ -89,7 +90,8 @@ pub(crate) fn stage(
     })
 }
 
-/// Has etcdutl read all of a snapshot: a checksum also fits a database that was damaged before it was saved.
+/// Has etcdutl read the whole snapshot, because the checksum also matches a database that was
+/// already corrupt when it was saved. Returns the storage version.
 fn storage_version(etcdutl: &str, ids: Ids, snapshot: &Path) -> Result<String, Failed> {
     if etcdutl.is_empty() {
         return Ok(String::new());
@@ -100,38 +102,36 @@ fn storage_version(etcdutl: &str, ids: Ids, snapshot: &Path) -> Result<String, F
         "--write-out=json",
         &snapshot.to_string_lossy(),
     ];
-    let status = command::run_as(ids, etcdutl, &words, LIMIT).map_err(|failed| {
-        failed.hint("If it calls the database damaged, choose another backup.")
+    let status = command::run_as(ids, etcdutl, &words, TIMEOUT).map_err(|failed| {
+        failed.hint("If etcdutl reports that the database is corrupt, choose another backup.")
     })?;
     let status: serde_json::Value = serde_json::from_str(&status).unwrap_or_default();
     Ok(status["version"].as_str().unwrap_or_default().to_owned())
 }
 
-/// Takes a snapshot from a member, and keeps it here instead of the former ones.
-///
-/// # Errors
-/// No member gives one, or it is not whole. Then the former ones stay.
+/// Takes a snapshot from a member and stores it on this host. Earlier snapshots are deleted only
+/// after the new one is verified.
 pub(crate) async fn keep(
     root: &Root,
     request: KeepSnapshotRequest,
     operator: String,
 ) -> Result<StageSnapshotResponse, Failed> {
     let source = backup::find(root, &request.source.unwrap_or_default()).await?;
-    let (sender, pieces) = install::channel();
+    let (sender, chunks) = install::channel();
     let (place, header) = (root.clone(), request.header.unwrap_or_default());
     let staging = tokio::task::spawn_blocking(move || {
-        let staged = stage(&place, &header, pieces, &operator)?;
-        forget_former(&place, &header, &request.former, &operator)?;
+        let staged = stage(&place, &header, chunks, &operator)?;
+        delete_previous(&place, &header, &request.former, &operator)?;
         Ok(staged)
     });
-    let reading = backup::read(root, &source, sender, |piece| Ok(piece.into()));
+    let reading = backup::read(root, &source, sender, |chunk| Ok(chunk.into()));
     let (read, staged) = tokio::join!(reading, staging);
     read?;
     staged.map_err(|error| Failed::internal("KeepSnapshot", error))?
 }
 
-/// Removes those whose paths begin with `former`.
-fn forget_former(
+/// Deletes the earlier snapshots whose paths start with `former`.
+fn delete_previous(
     root: &Root,
     header: &StageHeader,
     former: &str,
@@ -156,53 +156,55 @@ fn forget_former(
     ledger.save(root)
 }
 
-/// It goes with its owner, whatever becomes of the restore.
-fn enter(root: &Root, header: &StageHeader, operator: &str) -> Result<(), Failed> {
+/// Records the snapshot in the ledger, so that it is removed with its owner even if the restore
+/// fails.
+fn track(root: &Root, header: &StageHeader, operator: &str) -> Result<(), Failed> {
     let _lock = lock::host(root, operator)?;
     let mut ledger = Ledger::load(root)?;
-    if let Standing::Other(other) = ledger.standing(&header.path, &header.owner) {
+    if let Ownership::Other(other) = ledger.ownership(&header.path, &header.owner) {
         return Err(Failed::conflict(&header.path, other));
     }
     ledger.owner_mut(&header.owner, &header.id)?;
     for path in [header.path.clone(), format!("{}.part", header.path)] {
-        ledger.enter(root, &header.owner, &path, ItemKind::File, None);
+        ledger.track(root, &header.owner, &path, ItemKind::File, None);
     }
     ledger.save(root)
 }
 
 fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Failed> {
     let damaged = |why: String| Failed::new(Kind::ChecksumMismatch, &header.path, why);
-    let content = content
-        .finish()
-        .map_err(|why| damaged(format!("the snapshot is damaged: {why}")).hint(NO_SNAPSHOT))?;
+    let content = content.finish().map_err(|why| {
+        damaged(format!("the snapshot is corrupt: {why}")).hint(NOT_A_SNAPSHOT_HINT)
+    })?;
     if !header.sha256.is_empty() && header.sha256 != content.sha256 {
         return Err(damaged(
-            "the snapshot is another one than its manifest describes".to_owned(),
+            "the snapshot's checksum does not match its manifest".to_owned(),
         ));
     }
-    // While the members still run: etcdutl writes all of it once more, and a log of 64 MiB.
-    let (wanted, free) = (
-        content.size + LOG,
+    // Check the space while the members are still running. etcdutl writes a copy of the database
+    // and one WAL segment.
+    let (needed, free) = (
+        content.size + WAL_BYTES,
         disk_space::free_bytes(&root.at(&header.data_path)),
     );
-    if free < wanted {
-        let (wanted, free) = (wanted >> 20, free >> 20);
+    if free < needed {
+        let (needed, free) = (needed >> 20, free >> 20);
         let message = format!(
-            "the data needs {wanted} MiB in {}, and {free} MiB are free",
+            "the restored data needs {needed} MiB in {}, but only {free} MiB are free",
             header.data_path
         );
         return Err(Failed::new(Kind::DiskFull, &header.data_path, message)
-            .hint("Make room there, for example in the directory `deleted` beside it."));
+            .hint("Free up space there, for example in the `deleted` directory beside it."));
     }
     Ok(())
 }
 
-/// Makes a data directory, unless the member has one.
+/// Restores the data directory, unless the member already has data.
 pub(crate) fn restore(
     root: &Root,
     request: &RestoreDataRequest,
 ) -> Result<RestoreDataResponse, Failed> {
-    let answer = |outcome: Outcome| RestoreDataResponse {
+    let response = |outcome: Outcome| RestoreDataResponse {
         outcome: outcome.into(),
     };
     let ledger = Ledger::load(root)?;
@@ -212,7 +214,7 @@ pub(crate) fn restore(
         .is_some_and(|item| item.kind == ItemKind::Data);
     if !is_data {
         let message = format!(
-            "{} is not a data directory that was made for {}",
+            "{} is not a managed data directory of {}",
             request.path, request.owner
         );
         return Err(Failed::new(Kind::Foreign, &request.path, message));
@@ -221,20 +223,23 @@ pub(crate) fn restore(
     if unit::is_up(&fact) {
         return Err(Failed::invalid(
             &request.unit,
-            format!("{} is {}, not stopped", request.unit, fact.active_state),
+            format!(
+                "{} must be stopped, but is {}",
+                request.unit, fact.active_state
+            ),
         ));
     }
-    let directory = root.wanted(&request.path)?;
+    let directory = root.checked_path(&request.path)?;
     if directory.join("member").exists() {
-        return Ok(answer(Outcome::NotNeeded));
+        return Ok(response(Outcome::NotNeeded));
     }
     let ids = account::ids(root, &request.user, &request.group)?;
     let unfinished = directory.join(UNFINISHED);
-    make(request, ids, &directory, &unfinished)?;
-    Ok(answer(Outcome::Added))
+    run_restore(request, ids, &directory, &unfinished)?;
+    Ok(response(Outcome::Added))
 }
 
-fn make(
+fn run_restore(
     request: &RestoreDataRequest,
     ids: Ids,
     directory: &Path,
@@ -242,9 +247,9 @@ fn make(
 ) -> Result<(), Failed> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     let (directory, unfinished) = (text(directory), text(unfinished));
-    let as_user = |words: &[&str]| command::run_as(ids, words[0], &words[1..], LIMIT);
-    let is_apart = !request.wal_path.is_empty();
-    let wal = if is_apart {
+    let as_user = |words: &[&str]| command::run_as(ids, words[0], &words[1..], TIMEOUT);
+    let has_separate_wal = !request.wal_path.is_empty();
+    let wal = if has_separate_wal {
         format!("{}.{UNFINISHED}", request.wal_path)
     } else {
         format!("{unfinished}/member/wal")
@@ -252,7 +257,7 @@ fn make(
     let clear = || as_user(&["rm", "-rf", "--", &unfinished, &wal]);
     clear()?;
     let [bump, compact] = revision_flags(request.revision_bump);
-    let made = as_user(&[
+    let restored = as_user(&[
         &request.program,
         "snapshot",
         "restore",
@@ -272,16 +277,16 @@ fn make(
         &bump,
         &compact,
     ]);
-    if made.is_err() {
+    if restored.is_err() {
         clear()?;
     }
-    made?;
-    if is_apart {
-        // A log without its database is from a restore that was cut off.
+    restored?;
+    if has_separate_wal {
+        // A WAL without a database is left over from an interrupted restore.
         as_user(&["rm", "-rf", "--", &request.wal_path])?;
         as_user(&["mv", "-T", "--", &wal, &request.wal_path])?;
     }
-    // Under its name it is whole: a run that is cut off begins anew.
+    // Rename last, so that `member` is always complete and an interrupted restore starts over.
     as_user(&[
         "mv",
         "-T",

@@ -1,4 +1,4 @@
-//! Content of the v2 API, with which etcd 3.6 does not start.
+//! Detects v2 API content, which prevents etcd 3.6 from starting.
 
 use std::time::Duration;
 
@@ -9,12 +9,13 @@ use crate::{
     system::{account, command},
 };
 
-/// The log since the last snapshot of raft, on a slow disk.
-const LIMIT: Duration = Duration::from_mins(10);
-/// What the findings of `etcdutl check v2store` begin with (`check_command.go`).
-const FOUND: &str = "detected custom";
+/// Enough to read the WAL since the last Raft snapshot on a slow disk.
+const TIMEOUT: Duration = Duration::from_mins(10);
+/// The prefix of the findings of `etcdutl check v2store` (`check_command.go`).
+const FINDING_PREFIX: &str = "detected custom";
 
-/// Asks etcdutl, as the user that owns the data. It opens neither the database nor a lock, so the member can run.
+/// Runs etcdutl as the data's user. It neither opens the database nor takes a lock, so the member
+/// can keep running.
 pub(crate) fn find(
     root: &Root,
     request: &FindV2ContentRequest,
@@ -28,14 +29,14 @@ pub(crate) fn find(
         "--wal-dir",
         &request.wal_path,
     ];
-    let Err(failed) = command::run_as(ids, &request.program, &words, LIMIT) else {
+    let Err(failed) = command::run_as(ids, &request.program, &words, TIMEOUT) else {
         return Ok(FindV2ContentResponse::default());
     };
     let found = failed
         .0
         .output
         .iter()
-        .find_map(|line| line.get(line.find(FOUND)?..));
+        .find_map(|line| line.get(line.find(FINDING_PREFIX)?..));
     let found = found.map(str::to_owned).ok_or(failed)?;
     Ok(FindV2ContentResponse { found })
 }

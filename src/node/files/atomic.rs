@@ -1,7 +1,7 @@
-//! Files that are seen old or new, never half.
+//! Atomic file writes: readers see the old or the new content, never a mix.
 //!
-//! Owner and mode are changed on open files only: in a directory of the service user, a name may
-//! point elsewhere by the time it is used.
+//! Ownership and mode are changed only through open file descriptors. In a directory that a service
+//! user owns, a path may point elsewhere by the time it is used.
 
 use std::{
     ffi::OsStr,
@@ -18,11 +18,11 @@ use rustix::fs::OFlags;
 use super::ownership::Ids;
 use crate::failure::Failed;
 
-/// Ends the names of files that are not complete yet.
-const UNFINISHED: &str = ".etcd-node-new";
+/// The suffix of temporary files.
+const TEMPORARY_SUFFIX: &str = ".etcd-node-new";
 
-/// Writes `content` to `path` by rename in the same directory; owner and mode are right before the
-/// name is, so no other user can ever read a key.
+/// Writes `content` to a temporary file and renames it to `path`. Ownership and mode are set before
+/// the rename, so no other user can ever read a key.
 pub(crate) fn write(path: &Path, content: &[u8], ids: Ids, mode: u32) -> Result<(), Failed> {
     replace(path, |temporary| {
         let mut file = OpenOptions::new()
@@ -38,20 +38,23 @@ pub(crate) fn write(path: &Path, content: &[u8], ids: Ids, mode: u32) -> Result<
     .map_err(|error| Failed::io("writing", path, &error))
 }
 
-/// Points `path` to `target`, in place of the link that is there.
+/// Creates or replaces the symbolic link `path`.
 pub(crate) fn link(path: &Path, target: &str) -> Result<(), Failed> {
     replace(path, |temporary| symlink(target, temporary))
         .map_err(|error| Failed::io("linking", path, &error))
 }
 
-/// Makes something under another name and renames it to `path`.
-fn replace(path: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+/// Calls `create` with a temporary path, and renames the result to `path`.
+fn replace(path: &Path, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     static COUNT: AtomicU64 = AtomicU64::new(0);
     let (directory, name) = split(path)?;
     sweep(path);
     let count = COUNT.fetch_add(1, Ordering::Relaxed);
-    let temporary = directory.join(format!(".{name}.{}.{count}{UNFINISHED}", process::id()));
-    let result = make(&temporary)
+    let temporary = directory.join(format!(
+        ".{name}.{}.{count}{TEMPORARY_SUFFIX}",
+        process::id()
+    ));
+    let result = create(&temporary)
         .and_then(|()| fs::rename(&temporary, path))
         .and_then(|()| sync_directory(directory));
     if result.is_err() {
@@ -67,7 +70,7 @@ fn split(path: &Path) -> io::Result<(&Path, String)> {
     }
 }
 
-/// Removes what killed runs left beside a path; what a living process writes just now stays.
+/// Removes the temporary files for `path` that dead processes left behind.
 pub(crate) fn sweep(path: &Path) {
     let Ok((directory, name)) = split(path) else {
         return;
@@ -83,33 +86,33 @@ pub(crate) fn sweep(path: &Path) {
     }
 }
 
-/// The process that writes, or wrote, the file `name` under the name `found`; none if that is something else.
+/// If `found` is a temporary file for `name`, returns the PID of its writer.
 pub(crate) fn writer(found: &OsStr, name: &OsStr) -> Option<u32> {
     let rest = found
         .to_str()?
         .strip_prefix('.')?
         .strip_prefix(name.to_str()?)?;
-    let middle = rest.strip_prefix('.')?.strip_suffix(UNFINISHED)?;
+    let middle = rest.strip_prefix('.')?.strip_suffix(TEMPORARY_SUFFIX)?;
     middle.split('.').next()?.parse().ok()
 }
 
-/// Makes renames in a directory last.
+/// Makes renames in a directory durable.
 pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
-/// Gives an existing directory owner and mode, refusing a link in its place.
+/// Sets a directory's ownership and mode, without following a symbolic link.
 pub(crate) fn protect_directory(path: &Path, ids: Ids, mode: u32) -> Result<(), Failed> {
     open_without_links(path, OFlags::DIRECTORY)
         .and_then(|directory| protect(&directory, ids, mode))
-        .map_err(|error| Failed::io("protecting", path, &error))
+        .map_err(|error| Failed::io("setting the permissions of", path, &error))
 }
 
-/// Gives an existing file owner and mode, refusing a link in its place.
+/// Sets a file's ownership and mode, without following a symbolic link.
 pub(crate) fn protect_file(path: &Path, ids: Ids, mode: u32) -> Result<(), Failed> {
     open_without_links(path, OFlags::empty())
         .and_then(|file| protect(&file, ids, mode))
-        .map_err(|error| Failed::io("protecting", path, &error))
+        .map_err(|error| Failed::io("setting the permissions of", path, &error))
 }
 
 fn open_without_links(path: &Path, more: OFlags) -> io::Result<File> {
@@ -135,11 +138,11 @@ mod tests {
     }
 
     #[test]
-    fn replaces_a_file_whole_and_leaves_nothing_else() {
+    fn replaces_a_file_and_leaves_no_temporary_files() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("conf");
         write(&path, b"one", own(), 0o640).expect("written");
-        write(&path, b"two", own(), 0o400).expect("written over a file that we may not write to");
+        write(&path, b"two", own(), 0o400).expect("a read-only file is replaced");
         assert_eq!(fs::read(&path).expect("a file"), b"two");
         assert_eq!(fs::metadata(&path).expect("a file").mode() & 0o7777, 0o400);
         assert_eq!(
@@ -149,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_write_that_fails_leaves_the_old_file() {
+    fn a_failed_write_leaves_the_old_file() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("taken");
         fs::create_dir(&path).expect("a directory in the way");
@@ -162,15 +165,15 @@ mod tests {
     }
 
     #[test]
-    fn sweeps_what_dead_writers_left_and_only_that() {
+    fn removes_only_the_temporary_files_of_dead_processes() {
         let directory = tempfile::tempdir().expect("a directory");
-        // No process has a number above the kernel's limit of 2^22.
+        // This PID is above the kernel's limit of 2^22, so it cannot exist.
         let dead = directory
             .path()
-            .join(format!(".conf.4194305.0{UNFINISHED}"));
+            .join(format!(".conf.4194305.0{TEMPORARY_SUFFIX}"));
         let living = directory
             .path()
-            .join(format!(".conf.{}.9{UNFINISHED}", process::id()));
+            .join(format!(".conf.{}.9{TEMPORARY_SUFFIX}", process::id()));
         let other = directory.path().join(".conf.swp");
         for path in [&dead, &living, &other] {
             fs::write(path, "").expect("a file");
@@ -180,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_is_never_protected_in_place_of_a_directory() {
+    fn never_changes_the_mode_of_a_link_target() {
         let directory = tempfile::tempdir().expect("a directory");
         let (target, name) = (
             directory.path().join("target"),

@@ -1,7 +1,7 @@
-//! Files that a service's user owns, read by root.
+//! Lets root safely read files that a service user owns.
 //!
-//! Their owner can make them a link, a pipe that never ends, or larger than the memory of the host. So only
-//! a regular file is read, and no more of it than anything of its kind has.
+//! That user could replace a file with a symbolic link, an endless pipe or a huge file, so only
+//! regular files up to a size limit are read.
 
 use std::{
     fs::{File, Metadata, OpenOptions},
@@ -12,49 +12,47 @@ use std::{
 
 use rustix::fs::OFlags;
 
-/// Largest file that is read. A chain of certificates has a few thousand bytes.
-const LIMIT: u64 = 1 << 20;
+/// A certificate chain has only a few kilobytes.
+const MAX_BYTES: u64 = 1 << 20;
 
-/// A file with what is known of it: both are of the same moment, whatever its name is by now.
+/// A file's content and metadata, both from the same file descriptor.
 pub(crate) struct Content {
     pub(crate) bytes: Vec<u8>,
     pub(crate) found: Metadata,
 }
 
-/// Reads a regular file.
-///
-/// # Errors
-/// Also for a link, anything else that is no file, and one that is too large.
+/// Reads a regular file. Fails for symbolic links, special files and files over the limit.
 pub(crate) fn read(path: &Path) -> io::Result<Content> {
-    // A pipe without a writer would hold up its opening.
+    // Without `NONBLOCK`, opening a pipe that has no writer would block.
     let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
     let opened = OpenOptions::new().read(true).custom_flags(flags).open(path);
     content(opened.map_err(|error| {
         if error.raw_os_error() == Some(rustix::io::Errno::LOOP.raw_os_error()) {
-            io::Error::other("it is a link, and a link is not followed")
+            io::Error::other("it is a symbolic link, which is not followed")
         } else {
             error
         }
     })?)
 }
 
-/// The same as text; `None` if it cannot be read. cron and systemd accept comments that are not UTF-8.
+/// Like [`read`], as lossy UTF-8, because cron and systemd accept comments in other encodings.
+/// Returns `None` on any error.
 pub(crate) fn text(path: &Path) -> Option<String> {
     Some(String::from_utf8_lossy(&read(path).ok()?.bytes).into_owned())
 }
 
-/// The same of what is open already.
+/// Like [`read`], for a file that is already open.
 pub(crate) fn content(file: File) -> io::Result<Content> {
     let found = file.metadata()?;
     if !found.is_file() {
-        return Err(io::Error::other("it is no regular file"));
+        return Err(io::Error::other("it is not a regular file"));
     }
-    // With room for all of it at once, no copy of a key is left behind in memory.
-    let size = usize::try_from(found.len().min(LIMIT)).unwrap_or_default();
+    // Allocate once, so that no reallocation leaves a copy of a key in memory.
+    let size = usize::try_from(found.len().min(MAX_BYTES)).unwrap_or_default();
     let mut bytes = Vec::with_capacity(size + 1);
-    // It may grow while it is read.
-    file.take(LIMIT + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > LIMIT {
+    // The file may grow while it is being read.
+    file.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_BYTES {
         return Err(io::Error::other("it is larger than 1 MiB"));
     }
     Ok(Content { bytes, found })
@@ -69,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_regular_file_of_a_sane_size_is_read() {
+    fn reads_only_small_regular_files() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = |name: &str| directory.path().join(name);
         let why = |name: &str| match read(&path(name)) {
@@ -79,9 +77,9 @@ mod tests {
         fs::write(path("key"), "x").expect("written");
         assert_eq!(why("key"), "1 bytes");
         symlink(path("key"), path("link")).expect("a link");
-        assert_eq!(why("link"), "it is a link, and a link is not followed");
+        assert_eq!(why("link"), "it is a symbolic link, which is not followed");
         mknodat(CWD, path("pipe"), FileType::Fifo, Mode::RUSR, 0).expect("a pipe");
-        assert_eq!(why("pipe"), "it is no regular file");
+        assert_eq!(why("pipe"), "it is not a regular file");
         let endless = File::create(path("endless")).expect("a file");
         endless.set_len(1 << 40).expect("a sparse file");
         assert_eq!(why("endless"), "it is larger than 1 MiB");

@@ -1,8 +1,7 @@
-//! The owner of a file.
+//! The numeric user and group of a file.
 
 use std::{fs::Metadata, os::unix::fs::MetadataExt};
 
-/// Numbers that a file belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Ids {
     pub(crate) uid: u32,
@@ -10,7 +9,6 @@ pub(crate) struct Ids {
 }
 
 impl Ids {
-    /// Those of a file that was looked at.
     pub(crate) fn of(found: &Metadata) -> Self {
         Self {
             uid: found.uid(),

@@ -1,4 +1,4 @@
-//! JSON files of ours. Each begins with a format number; a newer one than we know is refused.
+//! The helper's JSON files. Each has a format number, and newer formats are rejected.
 
 use std::{fs, io, path::Path};
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::{atomic, ownership::Ids};
 use crate::{failure::Failed, proto::failure::Kind};
 
-/// Files of ours are root's: 0 on a host, and the current user in a test.
+/// The IDs that own the helper's files: root on a host, and the current user in a test.
 pub(crate) fn root_ids() -> Ids {
     Ids {
         uid: rustix::process::geteuid().as_raw(),
@@ -15,15 +15,15 @@ pub(crate) fn root_ids() -> Ids {
     }
 }
 
-/// What every file of ours begins with.
+/// The fields that all of these files have.
 #[derive(Deserialize)]
-struct Head {
+struct Header {
     format: u32,
     #[serde(default)]
     written_by: String,
 }
 
-/// Reads a file of at most format `known`; `None` if it is absent.
+/// Reads a file whose format is at most `known`. Returns `None` if it does not exist.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path, known: u32) -> Result<Option<T>, Failed> {
     let text = match fs::read(path) {
         Ok(text) => text,
@@ -32,44 +32,46 @@ pub(crate) fn read<T: DeserializeOwned>(path: &Path, known: u32) -> Result<Optio
     };
     let shown = path.display().to_string();
     let broken = |error: serde_json::Error| {
-        let message = format!("{shown} cannot be read: {error}");
+        let message = format!("{shown} cannot be parsed: {error}");
         Failed::new(Kind::BrokenFile, &shown, message)
-            .hint("Restore it from a backup of the host; nothing was changed.")
+            .hint("Restore it from a backup of the host. Nothing was changed.")
     };
-    let head: Head = serde_json::from_slice(&text).map_err(broken)?;
-    if head.format > known {
-        let by = if head.written_by.is_empty() {
+    let header: Header = serde_json::from_slice(&text).map_err(broken)?;
+    if header.format > known {
+        let by = if header.written_by.is_empty() {
             "a newer version"
         } else {
-            &head.written_by
+            &header.written_by
         };
         return Err(Failed::new(
             Kind::NewerFormat,
             &shown,
-            format!("{shown} has format {} and was written by {by}", head.format),
+            format!(
+                "{shown} has the unsupported format {} and was written by {by}",
+                header.format
+            ),
         )
-        .hint(format!("Use the provider in version {by} or later."))
-        .output(&head.written_by));
+        .hint(format!("Upgrade the provider to {by} or later."))
+        .output(&header.written_by));
     }
     serde_json::from_slice(&text).map(Some).map_err(broken)
 }
 
-/// Writes a file that root alone reads, whole or not at all.
+/// Atomically writes a file that only root can read.
 pub(crate) fn write<T: Serialize>(path: &Path, value: &T) -> Result<(), Failed> {
-    let mut text =
-        serde_json::to_vec_pretty(value).expect("texts, numbers and maps of them are JSON");
+    let mut text = serde_json::to_vec_pretty(value).expect("plain data serializes to JSON");
     text.push(b'\n');
     if let Some(directory) = path.parent() {
-        fs::create_dir_all(directory).map_err(|error| Failed::io("making", directory, &error))?;
+        fs::create_dir_all(directory).map_err(|error| Failed::io("creating", directory, &error))?;
     }
     atomic::write(path, &text, root_ids(), 0o600)
 }
 
-/// Version that is written into files, for a build that finds the format too new.
+/// Written into each file, so that an older helper can name the version that it needs.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// What `etcd-node --version` prints. Other versions of the helper read the second word of it, and the
-/// build of a provider looks for the sources in the helper that it takes.
+/// The output of `etcd-node --version`. Other helper versions parse the second word, and the
+/// provider's build script searches the binary for the source digest.
 pub const VERSION_LINE: &str = concat!(
     "etcd-node ",
     env!("CARGO_PKG_VERSION"),
@@ -89,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_a_newer_format_by_naming_its_version() {
+    fn rejects_a_newer_format_and_names_its_version() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("sub/sample.json");
         assert_eq!(read::<Sample>(&path, 1).expect("absent"), None);

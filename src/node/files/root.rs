@@ -1,5 +1,5 @@
-//! Where the host's files are. Every path of the host goes through here, so that tests work on a
-//! directory of their own.
+//! The root of the host's file system. All paths are resolved through it, so that tests can use a
+//! temporary directory.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -10,19 +10,16 @@ use crate::{failure::Failed, proto::failure::Kind};
 pub(crate) struct Root(PathBuf);
 
 impl Root {
-    /// The host itself.
     pub(crate) fn host() -> Self {
         Self(PathBuf::from("/"))
     }
 
-    /// A directory that stands for a host.
     #[cfg(test)]
     pub(crate) fn below(directory: &Path) -> Self {
         Self(directory.to_owned())
     }
 
-    /// Where a path of the host is. The path is one of our own; what others send goes through
-    /// [`Root::wanted`].
+    /// Resolves a trusted path. Paths from requests must go through [`Root::checked_path`].
     pub(crate) fn at(&self, path: &str) -> PathBuf {
         self.0.join(path.trim_start_matches('/'))
     }
@@ -33,10 +30,10 @@ impl Root {
         std::fs::read(self.at(path)).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// Where a path from a request is: absolute, and without `..`, doubled or trailing slashes,
-    /// because the ledger knows each thing by one name.
-    pub(crate) fn wanted(&self, path: &str) -> Result<PathBuf, Failed> {
-        let plain = path.len() > 1
+    /// Validates and resolves a path from a request. It must be absolute, without `..` or repeated
+    /// or trailing slashes, because the ledger identifies each file by a single path.
+    pub(crate) fn checked_path(&self, path: &str) -> Result<PathBuf, Failed> {
+        let is_normalized = path.len() > 1
             && path.starts_with('/')
             && !path.contains('\0')
             && Path::new(path)
@@ -49,19 +46,19 @@ impl Root {
                 .as_os_str()
                 .len()
                 == path.len();
-        if plain {
+        if is_normalized {
             Ok(self.at(path))
         } else {
             Err(Failed::new(
                 Kind::InvalidRequest,
                 path,
-                format!("{path} is not an absolute path in its shortest form"),
+                format!("{path} is not a normalized absolute path"),
             ))
         }
     }
 }
 
-/// The parent directories of a path of the host, nearest first, without `/`.
+/// The ancestors of a path, nearest first, excluding `/`.
 pub(crate) fn parents(path: &str) -> impl Iterator<Item = &str> {
     let mut rest = path;
     std::iter::from_fn(move || {
@@ -75,10 +72,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn takes_only_paths_with_one_name() {
+    fn accepts_only_normalized_absolute_paths() {
         let root = Root::below(Path::new("/tmp/x"));
         assert_eq!(
-            root.wanted("/etc/etcd/a").expect("a plain path"),
+            root.checked_path("/etc/etcd/a").expect("a plain path"),
             Path::new("/tmp/x/etc/etcd/a")
         );
         for path in [
@@ -91,12 +88,12 @@ mod tests {
             "/etc/./a",
             "/a\0b",
         ] {
-            assert!(root.wanted(path).is_err(), "{path:?}");
+            assert!(root.checked_path(path).is_err(), "{path:?}");
         }
     }
 
     #[test]
-    fn names_parents_from_the_nearest() {
+    fn lists_parents_nearest_first() {
         assert_eq!(parents("/a/b/c").collect::<Vec<_>>(), ["/a/b", "/a"]);
         assert_eq!(parents("/a").count(), 0);
     }

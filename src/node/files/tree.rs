@@ -1,6 +1,7 @@
-//! Trees in which a service's user may exchange any name at any moment, for a link say.
+//! Symlink-safe access to directory trees in which a service user can replace any entry at any
+//! time.
 //!
-//! Root works on what it holds open, never on joined paths: a path says only where something was.
+//! All operations use open file descriptors. Paths are used only in messages.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -24,30 +25,30 @@ use rustix::{
 use super::{atomic, bounded, ownership::Ids, record, root::Root};
 use crate::{failure::Failed, proto::failure::Kind, secret::Secret};
 
-/// Names nothing in a call about what is held open itself.
+/// The empty path, which refers to the file descriptor itself.
 const ITSELF: &str = "";
 
-/// What a new file system has of its own: a directory that holds nothing else is empty.
+/// A directory that contains only this counts as empty.
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
-/// Where data is kept that was set aside: beside its directory, or in it.
+/// The directory for data that was moved aside. It is beside the data directory, or inside it.
 pub(crate) const KEPT: &str = "deleted";
 
-/// Directories below each other that are held open at once: a process may have a thousand files open, and data of etcd
-/// has three levels.
-const LEVELS: usize = 64;
+/// The maximum number of nested directories held open. A process may open about 1,000 files, and
+/// etcd's data has three levels.
+const MAX_DEPTH: usize = 64;
 
-/// Entries that a walk looks at. Data of etcd has some hundred; a program that moves directories to where the walk comes
-/// next would keep it, and the lock that it holds, without end.
-const ENTRIES: usize = 1_000_000;
+/// The maximum number of entries in one walk. etcd's data has a few hundred. Without a limit, a
+/// process that keeps moving directories ahead of the walk could make it hold its lock forever.
+const MAX_ENTRIES: usize = 1_000_000;
 
-/// A directory that is held open.
+/// An open directory.
 pub(crate) struct Tree {
     directory: File,
-    /// For messages alone.
+    /// Only for messages.
     path: PathBuf,
 }
 
-/// Something in a tree, held open without a right to read it.
+/// A directory entry, opened with `O_PATH`.
 struct Entry {
     held: OwnedFd,
     found: Stat,
@@ -61,23 +62,24 @@ impl Entry {
 }
 
 impl Tree {
-    /// Opens a directory, and no link in its place. Those above it must be root's.
+    /// Opens a directory, unless it is a symbolic link. Its ancestors must be owned by root.
     pub(crate) fn open(path: &Path) -> Result<Self, Failed> {
         Self::at(CWD, path.as_os_str(), path).map_err(|error| match std::fs::read_link(path) {
-            Ok(target) => linked(path, &target),
+            Ok(target) => link_error(path, &target),
             Err(_) => Failed::io("opening the directory", path, &error),
         })
     }
 
-    /// Opens a directory that another user may have put where it is: no part of its path is a link.
+    /// Opens a directory whose ancestors another user may control. No component may be a symbolic
+    /// link.
     pub(crate) fn reach(root: &Root, path: &str) -> Result<Self, Failed> {
-        root.wanted(path)?;
+        root.checked_path(path)?;
         let mut held = Self::open(&root.at(""))?;
         for part in Path::new(path.trim_start_matches('/')) {
             let below = held.path.join(part);
             held = Self::at(&held.directory, part, &below).map_err(|error| {
                 if std::fs::read_link(&below).is_ok() {
-                    unfollowed(&below)
+                    untrusted_link(&below)
                 } else {
                     Failed::io("opening the directory", &below, &error)
                 }
@@ -86,13 +88,13 @@ impl Tree {
         Ok(held)
     }
 
-    /// Reads a file in it that has no other name.
+    /// Reads a file in this directory, unless it has other hard links.
     pub(crate) fn read(&self, name: &OsStr) -> Result<Secret, Failed> {
         let path = self.path.join(name);
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
         let file = openat(&self.directory, name, flags, Mode::empty()).map_err(|error| {
             if error == Errno::LOOP {
-                unfollowed(&path)
+                untrusted_link(&path)
             } else {
                 Failed::io("reading", &path, &error.into())
             }
@@ -105,17 +107,16 @@ impl Tree {
         let shown = path.display().to_string();
         let message =
             format!("{shown} has more than one hard link, and may be another user's file");
-        Err(Failed::new(Kind::Conflict, shown, message).hint("Put a copy of it in its place."))
+        Err(Failed::new(Kind::Conflict, shown, message).hint("Replace it with a copy."))
     }
 
-    /// Whether a name is in it.
     pub(crate) fn has(&self, name: &OsStr) -> bool {
         self.entry(name).is_some()
     }
 
-    /// Tries whether what is in it can be moved to another directory, with a directory that holds nothing: two mounts of
-    /// one disk are two file systems for that.
-    pub(crate) fn try_hand(&self, to: &Self) -> io::Result<()> {
+    /// Tests whether entries can be renamed into `to`, using an empty directory. A rename fails
+    /// between two mounts, even of the same disk.
+    pub(crate) fn check_rename_to(&self, to: &Self) -> io::Result<()> {
         let name = format!(".trial-{}", std::process::id());
         rustix::fs::mkdirat(&self.directory, &name, Mode::RWXU)?;
         let moved = rustix::fs::renameat(&self.directory, &name, &to.directory, &name);
@@ -124,13 +125,13 @@ impl Tree {
         Ok(moved?)
     }
 
-    /// Waits until the disk has its names.
+    /// Flushes the directory to disk.
     pub(crate) fn sync(&self) -> Result<(), Failed> {
         let synced = self.directory.sync_all();
         synced.map_err(|error| self.failed("writing", error))
     }
 
-    /// The same as [`Self::open`]; `None` where there is nothing.
+    /// Like [`Self::open`], but returns `None` if the path does not exist.
     pub(crate) fn find(path: &Path) -> Result<Option<Self>, Failed> {
         match Self::at(CWD, path.as_os_str(), path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -152,7 +153,6 @@ impl Tree {
         Failed::io(doing, &self.path, &error.into())
     }
 
-    /// Names in it.
     pub(crate) fn names(&self) -> Result<Vec<OsString>, Failed> {
         let read = || -> io::Result<Vec<OsString>> {
             let mut names = Vec::new();
@@ -167,13 +167,13 @@ impl Tree {
         read().map_err(|error| self.failed("reading", error))
     }
 
-    /// Whether it holds anything but what its file system came with.
+    /// Whether it contains anything other than `lost+found`.
     pub(crate) fn is_populated(&self) -> bool {
         let names = self.names().unwrap_or_default();
         names.iter().any(|name| name != LOST_AND_FOUND)
     }
 
-    /// The same without what was set aside in it.
+    /// Like [`Self::is_populated`], but also ignores data that was moved aside.
     pub(crate) fn holds_data(&self) -> bool {
         let names = self.names().unwrap_or_default();
         names
@@ -181,7 +181,7 @@ impl Tree {
             .any(|name| name != KEPT && name != LOST_AND_FOUND)
     }
 
-    /// What a name is just now; `None` if it went away: etcd removes old logs as it runs.
+    /// Opens an entry. Returns `None` if it no longer exists: a running etcd deletes old WAL files.
     fn entry(&self, name: &OsStr) -> Option<Entry> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let held = openat(&self.directory, name, flags, Mode::empty()).ok()?;
@@ -193,67 +193,75 @@ impl Tree {
         })
     }
 
-    /// Shows everything below it, as deep as data lies, without leaving its file system.
-    fn walk(&self, show: &mut impl FnMut(&Entry) -> Result<(), Failed>) -> Result<(), Failed> {
-        self.walk_entries(ENTRIES, show)
+    /// Visits all descendants up to the depth limit, without crossing file systems.
+    fn walk(&self, visit: &mut impl FnMut(&Entry) -> Result<(), Failed>) -> Result<(), Failed> {
+        self.walk_entries(MAX_ENTRIES, visit)
     }
 
     fn walk_entries(
         &self,
-        most: usize,
-        show: &mut impl FnMut(&Entry) -> Result<(), Failed>,
+        limit: usize,
+        visit: &mut impl FnMut(&Entry) -> Result<(), Failed>,
     ) -> Result<(), Failed> {
-        let mut left = most;
-        self.walk_levels(LEVELS, &mut |entry| {
+        let mut left = limit;
+        self.walk_levels(MAX_DEPTH, &mut |entry| {
             left = left.checked_sub(1).ok_or_else(|| {
                 let path = self.path.display().to_string();
                 let message =
-                    format!("{path} holds more than {most} files, or they move all the time");
-                Failed::new(Kind::Conflict, path, message)
-                    .hint("Stop the member on this host, and look what is there besides its data.")
+                    format!("{path} contains more than {limit} files, or its files keep moving");
+                Failed::new(Kind::Conflict, path, message).hint(
+                    "Stop the member on this host, and check the directory for files that are \
+                     not etcd data.",
+                )
             })?;
-            show(entry)
+            visit(entry)
         })
     }
 
     fn walk_levels(
         &self,
         levels: usize,
-        show: &mut impl FnMut(&Entry) -> Result<(), Failed>,
+        visit: &mut impl FnMut(&Entry) -> Result<(), Failed>,
     ) -> Result<(), Failed> {
         let own = self.directory.metadata();
-        let own = own.map_err(|error| self.failed("looking at", error))?.dev();
+        let own = own
+            .map_err(|error| self.failed("reading the metadata of", error))?
+            .dev();
         for name in self.names()? {
             let Some(entry) = self.entry(&name) else {
                 continue;
             };
-            show(&entry)?;
+            visit(&entry)?;
             if entry.is_directory() && entry.found.st_dev == own && levels > 0 {
                 let below = Self::at(&entry.held, OsStr::new("."), &entry.path);
                 below
                     .map_err(|error| Failed::io("opening the directory", &entry.path, &error))?
-                    .walk_levels(levels - 1, show)?;
+                    .walk_levels(levels - 1, visit)?;
             }
         }
         Ok(())
     }
 
-    /// The same without files that have several names: one of them may lie where others keep theirs.
-    fn walk_own(&self, show: &mut impl FnMut(&Entry) -> Result<(), Failed>) -> Result<(), Failed> {
+    /// Like [`Self::walk`], but skips files with several hard links, which may also be another
+    /// user's files.
+    fn walk_skipping_hard_links(
+        &self,
+        visit: &mut impl FnMut(&Entry) -> Result<(), Failed>,
+    ) -> Result<(), Failed> {
         self.walk(&mut |entry| {
             if entry.is_directory() || entry.found.st_nlink == 1 {
-                show(entry)?;
+                visit(entry)?;
             }
             Ok(())
         })
     }
 
-    /// The first path below it, as seen from there, that does not belong to its user.
-    pub(crate) fn stranger(&self) -> Option<PathBuf> {
+    /// The relative path of the first descendant that the directory's user does not own.
+    pub(crate) fn first_foreign_path(&self) -> Option<PathBuf> {
         let own = self.directory.metadata().ok()?.uid();
         let mut found = None;
-        // What cannot be read now is skipped.
-        let _ = self.walk_own(&mut |entry| {
+        // Unreadable entries are skipped.
+        let _ = self.walk_skipping_hard_links(&mut |entry| {
             if entry.found.st_uid != own && found.is_none() {
                 found = entry.path.strip_prefix(&self.path).map(Path::to_owned).ok();
             }
@@ -262,44 +270,46 @@ impl Tree {
         found
     }
 
-    /// Gives everything below it that has another user to `ids`; answers whether there was any.
-    pub(crate) fn give(&self, ids: Ids) -> Result<bool, Failed> {
-        let mut given = false;
-        self.walk_own(&mut |entry| {
+    /// Changes the ownership of all descendants that `ids.uid` does not own. Returns whether there
+    /// were any.
+    pub(crate) fn chown(&self, ids: Ids) -> Result<bool, Failed> {
+        let mut changed = false;
+        self.walk_skipping_hard_links(&mut |entry| {
             if entry.found.st_uid == ids.uid {
                 return Ok(());
             }
-            given = true;
+            changed = true;
             let (user, group) = (Uid::from_raw(ids.uid), Gid::from_raw(ids.gid));
             let flags = AtFlags::EMPTY_PATH;
             chownat(&entry.held, ITSELF, Some(user), Some(group), flags)
                 .map_err(|error| Failed::io("changing the owner of", &entry.path, &error.into()))
         })?;
-        Ok(given)
+        Ok(changed)
     }
 
-    /// Refuses a tree with a file system of its own somewhere below: that would neither move nor go with
-    /// the rest.
-    pub(crate) fn refuse_mounts(&self) -> Result<(), Failed> {
+    /// Fails if the tree contains a mount point, which could not be moved or deleted with it.
+    pub(crate) fn check_no_mounts(&self) -> Result<(), Failed> {
         let own = self.directory.metadata();
-        let own = own.map_err(|error| self.failed("looking at", error))?.dev();
+        let own = own
+            .map_err(|error| self.failed("reading the metadata of", error))?
+            .dev();
         self.walk(&mut |entry| {
-            // Files of an overlay may have the number of the layer that they lie in.
+            // Compare only directories: on overlayfs, files may report the device of their layer.
             if entry.is_directory() && entry.found.st_dev != own {
-                return Err(mounted(&entry.path));
+                return Err(mount_error(&entry.path));
             }
             Ok(())
         })
     }
 
-    /// Removes what has a name in it, with everything below. What lies too deep to be held open comes up first.
+    /// Removes an entry recursively. Directories beyond the depth limit are first moved to the top.
     pub(crate) fn remove(&self, name: &OsStr) -> Result<(), Failed> {
         let mut left = vec![name.to_owned()];
         while let Some(name) = left.pop() {
-            self.remove_levels(&name, LEVELS, &mut |deep, name| {
+            self.remove_levels(&name, MAX_DEPTH, &mut |deep, name| {
                 let random = Secret::random(16);
                 let new_name = OsStr::from_bytes(random.expose());
-                deep.hand(name, self, new_name)?;
+                deep.move_entry(name, self, new_name)?;
                 left.push(new_name.to_owned());
                 Ok(())
             })?;
@@ -331,13 +341,13 @@ impl Tree {
             removed = unlink(AtFlags::REMOVEDIR);
         }
         removed.map_err(|error| match error {
-            Errno::BUSY => mounted(&path),
+            Errno::BUSY => mount_error(&path),
             error => Failed::io("removing", &path, &error.into()),
         })
     }
 
-    /// Removes a file of ours somewhere below it, with what a killed run left of it. Where its user has put
-    /// something else in the place of a directory, there is none.
+    /// Removes a managed file at a relative path, and its leftover temporary files. Does nothing if
+    /// a parent is no longer a directory.
     pub(crate) fn remove_below(&self, path: &Path) -> Result<(), Failed> {
         let mut held: Option<Self> = None;
         for part in path.parent().into_iter().flat_map(Path::iter) {
@@ -367,7 +377,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Removes a directory in it that holds nothing and is no mount.
+    /// Removes a subdirectory if it is empty and not a mount point.
     pub(crate) fn remove_if_empty(&self, name: &OsStr) -> Result<(), Failed> {
         match unlinkat(&self.directory, name, AtFlags::REMOVEDIR) {
             Ok(()) | Err(Errno::NOENT | Errno::NOTEMPTY | Errno::EXIST | Errno::BUSY) => Ok(()),
@@ -375,19 +385,21 @@ impl Tree {
         }
     }
 
-    /// A directory in it that is root's alone, made where there is none. One that its user made becomes
-    /// root's before anything is put there.
+    /// Opens or creates a subdirectory that only root can access. If the service user created it,
+    /// root takes ownership before it is used.
     pub(crate) fn private(&self, name: &str) -> Result<Self, Failed> {
         let path = self.path.join(name);
         match rustix::fs::mkdirat(&self.directory, name, Mode::RWXU) {
             Err(error) if error != Errno::EXIST => {
-                return Err(Failed::io("making", &path, &error.into()));
+                return Err(Failed::io("creating", &path, &error.into()));
             }
             _ => {}
         }
         let tree = Self::at(&self.directory, OsStr::new(name), &path).map_err(|error| {
-            Failed::io("opening the directory", &path, &error)
-                .hint("Data is set aside there. Look what is in its place, and move it away.")
+            Failed::io("opening the directory", &path, &error).hint(
+                "Deleted data is moved to this path. Check what is there, and move it out of the \
+                 way.",
+            )
         })?;
         let root = record::root_ids();
         fchown(&tree.directory, Some(root.uid), Some(root.gid))
@@ -395,49 +407,51 @@ impl Tree {
                 tree.directory
                     .set_permissions(Permissions::from_mode(0o700))
             })
-            .map_err(|error| tree.failed("protecting", error))?;
+            .map_err(|error| tree.failed("setting the permissions of", error))?;
         Ok(tree)
     }
 
-    /// A name that nothing in it has yet: two in one second are two.
-    pub(crate) fn unused(&self, wanted: &str) -> String {
-        let mut name = wanted.to_owned();
+    /// Returns `base`, with a numeric suffix if that name is taken.
+    pub(crate) fn unused(&self, base: &str) -> String {
+        let mut name = base.to_owned();
         let mut count = 1;
         while self.entry(OsStr::new(&name)).is_some() {
             count += 1;
-            name = format!("{wanted}-{count}");
+            name = format!("{base}-{count}");
         }
         name
     }
 
-    /// Moves what has a name in it to another name in another directory.
-    pub(crate) fn hand(&self, name: &OsStr, to: &Self, new_name: &OsStr) -> io::Result<()> {
+    /// Moves an entry into another directory.
+    pub(crate) fn move_entry(&self, name: &OsStr, to: &Self, new_name: &OsStr) -> io::Result<()> {
         rustix::fs::renameat(&self.directory, name, &to.directory, new_name)?;
         Ok(())
     }
 }
 
-fn mounted(path: &Path) -> Failed {
+fn mount_error(path: &Path) -> Failed {
     let shown = path.display();
-    let message = format!("{shown} is a mount, which neither moves nor goes with its directory");
+    let message = format!(
+        "{shown} is a mount point and cannot be moved or deleted with its parent directory"
+    );
     Failed::new(Kind::Conflict, shown.to_string(), message).hint(format!(
-        "Run `umount {shown}` on this host and take it out of /etc/fstab, then do this again."
+        "Run `umount {shown}` on this host, remove it from /etc/fstab, and try again."
     ))
 }
 
-fn unfollowed(path: &Path) -> Failed {
+fn untrusted_link(path: &Path) -> Failed {
     let shown = path.display();
-    let message = format!("{shown} is a link, and another user could change its target");
+    let message = format!("{shown} is a symbolic link whose target another user could change");
     Failed::new(Kind::Conflict, shown.to_string(), message).hint(format!(
-        "Put what it leads to in its place on this host (`readlink -f {shown}` names that), then do this again."
+        "Replace the link with its target on this host (see `readlink -f {shown}`), and try again."
     ))
 }
 
-fn linked(path: &Path, target: &Path) -> Failed {
+fn link_error(path: &Path, target: &Path) -> Failed {
     let (shown, target) = (path.display(), target.display());
-    let message = format!("{shown} is a link to {target}, and a link is not followed");
+    let message = format!("{shown} is a symbolic link to {target}, which is not followed");
     Failed::new(Kind::Conflict, shown.to_string(), message).hint(format!(
-        "Run `rm {shown}` on this host, then do this again. What is in {target} stays."
+        "Run `rm {shown}` on this host, and try again. The contents of {target} are not affected."
     ))
 }
 
@@ -447,7 +461,7 @@ mod tests {
 
     use super::*;
 
-    fn made() -> (tempfile::TempDir, PathBuf) {
+    fn sample_tree() -> (tempfile::TempDir, PathBuf) {
         let home = tempfile::tempdir().expect("a directory");
         let data = home.path().join("data");
         fs::create_dir_all(data.join("member/wal")).expect("made");
@@ -460,46 +474,46 @@ mod tests {
     }
 
     #[test]
-    fn everything_below_gets_the_user_of_the_directory() {
-        let (_home, data) = made();
+    fn chown_is_recursive_and_skips_hard_links() {
+        let (_home, data) = sample_tree();
         let wal = data.join("member/wal");
         fs::write(data.join("twice"), "x").expect("written");
         fs::hard_link(data.join("twice"), wal.join("twice")).expect("linked");
         let tree = Tree::open(&data).expect("a directory");
-        assert_eq!(tree.stranger(), None);
+        assert_eq!(tree.first_foreign_path(), None);
         let own = fs::symlink_metadata(&data).expect("there");
         let ids = |uid| Ids {
             uid,
             gid: own.gid(),
         };
-        assert!(!tree.give(ids(own.uid())).expect("nothing to do"));
-        // Only root may give files away: the test has what systemd and its lab need.
-        assert!(tree.give(ids(12345)).expect("given"));
+        assert!(!tree.chown(ids(own.uid())).expect("nothing to do"));
+        // Only root can chown, and the lab runs this test as root.
+        assert!(tree.chown(ids(12345)).expect("given"));
         assert_eq!(owner(&wal.join("0.wal")), 12345);
         assert_eq!(owner(&wal.join("twice")), own.uid());
-        assert_eq!(tree.stranger(), Some(PathBuf::from("member")));
+        assert_eq!(tree.first_foreign_path(), Some(PathBuf::from("member")));
     }
 
     #[test]
-    fn a_walk_ends_however_much_there_is() {
-        let (_home, data) = made();
+    fn a_walk_stops_at_the_entry_limit() {
+        let (_home, data) = sample_tree();
         let tree = Tree::open(&data).expect("a directory");
-        let mut seen = 0;
+        let mut visited = 0;
         let mut count = |_: &Entry| {
-            seen += 1;
+            visited += 1;
             Ok(())
         };
         tree.walk_entries(3, &mut count).expect("three entries");
         let failed = tree.walk_entries(2, &mut count).expect_err("a third one");
         assert!(failed.0.message.contains("more than 2 files"), "{failed:?}");
-        assert_eq!(seen, 5);
+        assert_eq!(visited, 5);
     }
 
     #[test]
-    fn a_key_is_removed_where_it_lies_and_not_where_a_link_leads() {
-        let (home, data) = made();
+    fn removing_a_file_does_not_follow_links() {
+        let (home, data) = sample_tree();
         let key = Path::new("secrets/key");
-        let there = |path: &Path| path.join(key).exists();
+        let exists = |path: &Path| path.join(key).exists();
         for place in [&data, &home.path().join("theirs")] {
             fs::create_dir_all(place.join("secrets")).expect("made");
             fs::write(place.join(key), "x").expect("written");
@@ -508,16 +522,16 @@ mod tests {
         fs::write(&half, "x").expect("written");
         let tree = Tree::open(&data).expect("a directory");
         tree.remove_below(key).expect("removed");
-        assert!(!there(&data) && !half.exists());
+        assert!(!exists(&data) && !half.exists());
         fs::remove_dir(data.join("secrets")).expect("removed");
         symlink(home.path().join("theirs/secrets"), data.join("secrets")).expect("a link");
-        tree.remove_below(key).expect("nothing of ours");
-        assert!(there(&home.path().join("theirs")));
+        tree.remove_below(key).expect("there is no managed file");
+        assert!(exists(&home.path().join("theirs")));
     }
 
     #[test]
-    fn no_tree_is_too_deep_to_be_removed() {
-        let (_home, data) = made();
+    fn removes_trees_of_any_depth() {
+        let (_home, data) = sample_tree();
         let mut held = Tree::open(&data).expect("a directory");
         let name = OsStr::new("deeper");
         for _ in 0..3000 {
@@ -525,23 +539,23 @@ mod tests {
             held = Tree::at(&held.directory, name, &data).expect("a directory");
         }
         let tree = Tree::open(&data).expect("a directory");
-        tree.refuse_mounts().expect("there is none");
+        tree.check_no_mounts().expect("there is none");
         tree.remove(name).expect("removed");
         assert_eq!(tree.names().expect("readable"), ["member"]);
     }
 
     #[test]
-    fn a_directory_that_is_exchanged_for_a_link_leads_nowhere() {
-        let (home, data) = made();
+    fn a_directory_swapped_for_a_link_is_not_followed() {
+        let (home, data) = sample_tree();
         let theirs = home.path().join("theirs");
         fs::create_dir_all(theirs.join("wal")).expect("made");
         fs::write(theirs.join("wal/0.wal"), "theirs").expect("written");
         let tree = Tree::open(&data).expect("a directory");
-        let mut seen = Vec::new();
+        let mut visited = Vec::new();
         let exchange = &mut |entry: &Entry| {
             let inode = entry.found.st_ino;
-            seen.push(inode);
-            // What its user does between the check and the work on it.
+            visited.push(inode);
+            // The service user swaps the directory between the check and its use.
             if entry.path.ends_with("data/member") {
                 fs::rename(&entry.path, home.path().join("away")).expect("renamed");
                 symlink(&theirs, &entry.path).expect("a link");
@@ -550,7 +564,7 @@ mod tests {
         };
         tree.walk(exchange).expect("walked");
         let inode = |path: &str| fs::metadata(home.path().join(path)).expect("there").ino();
-        assert_eq!(seen, ["away", "away/wal", "away/wal/0.wal"].map(inode));
+        assert_eq!(visited, ["away", "away/wal", "away/wal/0.wal"].map(inode));
         tree.remove("member".as_ref()).expect("removed");
         assert_eq!(tree.names().expect("read"), Vec::<OsString>::new());
         assert!(theirs.join("wal/0.wal").exists());

@@ -12,7 +12,7 @@ pub mod node_server {
     /// Generated trait containing gRPC methods that should be implemented for use with NodeServer.
     #[async_trait]
     pub trait Node: std::marker::Send + std::marker::Sync + 'static {
-        /// Facts about the host in one round trip. Changes nothing.
+        /// Collects facts about the host in one round trip. Read-only.
         async fn observe(
             &self,
             request: tonic::Request<::messages::ObserveRequest>,
@@ -20,8 +20,8 @@ pub mod node_server {
             tonic::Response<::messages::ObserveResponse>,
             tonic::Status,
         >;
-        /// Takes a lock for as long as this helper lives, or until Unlock. Locks are `flock`s below
-        /// /run/etcd-node/locks, so they end with their holder.
+        /// Acquires a lock until Unlock is called or this helper exits. Locks are `flock`s under
+        /// /run/etcd-node/locks, so a dead holder never leaves a stale lock.
         async fn lock(
             &self,
             request: tonic::Request<::messages::LockRequest>,
@@ -45,8 +45,8 @@ pub mod node_server {
             tonic::Response<::messages::EnsureResponse>,
             tonic::Status,
         >;
-        /// Receives a release archive (tar.gz) and lays its programs down below /opt. The first message is
-        /// the header, all others are bytes. Nothing is left behind when the checksum differs.
+        /// Receives a release archive (tar.gz) and installs its binaries under /opt. The first message is
+        /// the header; the rest are chunks. Nothing is installed if the checksum does not match.
         async fn install(
             &self,
             request: tonic::Request<tonic::Streaming<::messages::InstallRequest>>,
@@ -62,7 +62,8 @@ pub mod node_server {
             tonic::Response<::messages::ControlUnitResponse>,
             tonic::Status,
         >;
-        /// Undoes what the ledger says was made for `owner`, shared things when their last user goes.
+        /// Removes everything that the ledger records for `owner`. Shared items are removed with their
+        /// last owner.
         async fn remove(
             &self,
             request: tonic::Request<::messages::RemoveRequest>,
@@ -70,8 +71,8 @@ pub mod node_server {
             tonic::Response<::messages::RemoveResponse>,
             tonic::Status,
         >;
-        /// Makes the private key if it is absent and answers with a request for a certificate on it. The
-        /// key never leaves the host.
+        /// Generates the private key if it is missing, and returns a CSR for it. The key never leaves the
+        /// host.
         async fn create_certificate_request(
             &self,
             request: tonic::Request<::messages::CreateCertificateRequestRequest>,
@@ -79,7 +80,7 @@ pub mod node_server {
             tonic::Response<::messages::CreateCertificateRequestResponse>,
             tonic::Status,
         >;
-        /// Puts a signed chain beside its key, after checking that they belong together.
+        /// Verifies that a signed chain matches its private key, and installs it.
         async fn install_certificate(
             &self,
             request: tonic::Request<::messages::InstallCertificateRequest>,
@@ -87,7 +88,7 @@ pub mod node_server {
             tonic::Response<::messages::InstallCertificateResponse>,
             tonic::Status,
         >;
-        /// Runs the renewal that the timer would run, now.
+        /// Runs the timer's certificate renewal immediately.
         async fn renew_certificate(
             &self,
             request: tonic::Request<::messages::RenewCertificateRequest>,
@@ -95,7 +96,7 @@ pub mod node_server {
             tonic::Response<::messages::RenewCertificateResponse>,
             tonic::Status,
         >;
-        /// Makes root, intermediate, provisioner key, passwords and ca.json of a CA where they are absent.
+        /// Creates any missing part of a CA: root, intermediate, provisioner key, passwords and ca.json.
         async fn initialise_ca(
             &self,
             request: tonic::Request<::messages::InitialiseCaRequest>,
@@ -103,7 +104,7 @@ pub mod node_server {
             tonic::Response<::messages::InitialiseCaResponse>,
             tonic::Status,
         >;
-        /// Checks the names of a request, mints a one-time token and has the local step-ca sign it.
+        /// Validates the names in a CSR, mints a one-time token and has the local step-ca sign it.
         async fn sign(
             &self,
             request: tonic::Request<::messages::SignRequest>,
@@ -111,8 +112,9 @@ pub mod node_server {
             tonic::Response<::messages::SignResponse>,
             tonic::Status,
         >;
-        /// The keys of a CA on their way to another host. The helper there offers a key that exists in its memory alone; the
-        /// one here seals everything for that key; and the one there puts it in place. The provider carries it and can read nothing.
+        /// Transfers a CA's keys between hosts. The target helper offers an in-memory public key
+        /// (OfferKey), the source helper encrypts the CA to it (SealCa), and the target decrypts and
+        /// installs it (PlaceCa). The provider relays only ciphertext.
         async fn offer_key(
             &self,
             request: tonic::Request<::messages::OfferKeyRequest>,
@@ -134,7 +136,7 @@ pub mod node_server {
             tonic::Response<::messages::PlaceCaResponse>,
             tonic::Status,
         >;
-        /// Enters a consumer into the CA's register without a signature.
+        /// Adds a consumer to the CA's register without signing anything.
         async fn enter_consumer(
             &self,
             request: tonic::Request<::messages::EnterConsumerRequest>,
@@ -142,7 +144,7 @@ pub mod node_server {
             tonic::Response<::messages::EnterConsumerResponse>,
             tonic::Status,
         >;
-        /// Takes a consumer out of the CA's register.
+        /// Removes a consumer from the CA's register.
         async fn forget_consumer(
             &self,
             request: tonic::Request<::messages::ForgetConsumerRequest>,
@@ -194,7 +196,7 @@ pub mod node_server {
             tonic::Response<::messages::MemberResponse>,
             tonic::Status,
         >;
-        /// Gives a member other peer URLs in the list.
+        /// Replaces a member's peer URLs.
         async fn update_member(
             &self,
             request: tonic::Request<::messages::MemberRequest>,
@@ -202,7 +204,7 @@ pub mod node_server {
             tonic::Response<::messages::MemberResponse>,
             tonic::Status,
         >;
-        /// One piece of maintenance, asked of the local member.
+        /// Runs one maintenance operation on the local member.
         async fn maintain(
             &self,
             request: tonic::Request<::messages::MaintainRequest>,
@@ -219,7 +221,7 @@ pub mod node_server {
             tonic::Response<::messages::CompactResponse>,
             tonic::Status,
         >;
-        /// Looks for content of the v2 API in the data of a member, which may run. Changes nothing.
+        /// Checks a member's data for v2 API content. Read-only; the member may be running.
         async fn find_v2_content(
             &self,
             request: tonic::Request<::messages::FindV2ContentRequest>,
@@ -227,7 +229,7 @@ pub mod node_server {
             tonic::Response<::messages::FindV2ContentResponse>,
             tonic::Status,
         >;
-        /// Moves a data directory of the owner aside; its member must be stopped.
+        /// Moves one of the owner's data directories aside. Its member must be stopped.
         async fn set_data_aside(
             &self,
             request: tonic::Request<::messages::SetDataAsideRequest>,
@@ -235,7 +237,7 @@ pub mod node_server {
             tonic::Response<::messages::SetDataAsideResponse>,
             tonic::Status,
         >;
-        /// Takes over a member that another tool runs. What was done before is not done again.
+        /// Takes over a member that another tool manages. Completed steps are skipped.
         async fn take_over(
             &self,
             request: tonic::Request<::messages::TakeOverRequest>,
@@ -243,7 +245,7 @@ pub mod node_server {
             tonic::Response<::messages::TakeOverResponse>,
             tonic::Status,
         >;
-        /// Switches off a job that another tool runs for etcd.
+        /// Disables a scheduled etcd job that another tool installed.
         async fn retire_job(
             &self,
             request: tonic::Request<::messages::RetireJobRequest>,
@@ -260,8 +262,8 @@ pub mod node_server {
             >
             + std::marker::Send
             + 'static;
-        /// Reads a snapshot from a healthy member, a follower if there is one. What it is comes first, then its bytes, which
-        /// end with their SHA-256.
+        /// Streams a snapshot from a healthy member, preferably a follower. The first message is the
+        /// metadata; the rest are chunks. The snapshot ends with its SHA-256.
         async fn read_snapshot(
             &self,
             request: tonic::Request<::messages::ReadSnapshotRequest>,
@@ -269,7 +271,7 @@ pub mod node_server {
             tonic::Response<Self::ReadSnapshotStream>,
             tonic::Status,
         >;
-        /// Takes one backup into a directory here, as a schedule does.
+        /// Takes one backup into a directory on this host, in the same format as a schedule.
         async fn back_up(
             &self,
             request: tonic::Request<::messages::BackUpRequest>,
@@ -277,7 +279,7 @@ pub mod node_server {
             tonic::Response<::messages::BackUpResponse>,
             tonic::Status,
         >;
-        /// Reads such a snapshot and keeps it here, instead of the former ones.
+        /// Takes a snapshot and stores it on this host, replacing earlier ones.
         async fn keep_snapshot(
             &self,
             request: tonic::Request<::messages::KeepSnapshotRequest>,
@@ -285,7 +287,7 @@ pub mod node_server {
             tonic::Response<::messages::StageSnapshotResponse>,
             tonic::Status,
         >;
-        /// Receives the snapshot of a database and checks it. The first message is the header, all others are bytes.
+        /// Receives a snapshot and verifies it. The first message is the header; the rest are chunks.
         async fn stage_snapshot(
             &self,
             request: tonic::Request<tonic::Streaming<::messages::StageSnapshotRequest>>,
@@ -293,7 +295,8 @@ pub mod node_server {
             tonic::Response<::messages::StageSnapshotResponse>,
             tonic::Status,
         >;
-        /// Makes a data directory out of a snapshot that lies here, for a member that has none. Its unit must be stopped.
+        /// Creates a member's data directory from a staged snapshot. The member must have no data, and its
+        /// unit must be stopped.
         async fn restore_data(
             &self,
             request: tonic::Request<::messages::RestoreDataRequest>,
@@ -301,8 +304,8 @@ pub mod node_server {
             tonic::Response<::messages::RestoreDataResponse>,
             tonic::Status,
         >;
-        /// Finds the container engine that builds would use. Changes nothing. ENGINE_UNAVAILABLE says why
-        /// there is none.
+        /// Finds the container engine that builds would use. Read-only. Fails with ENGINE_UNAVAILABLE and
+        /// the reason if there is none.
         async fn probe_engine(
             &self,
             request: tonic::Request<::messages::ProbeEngineRequest>,
@@ -316,8 +319,8 @@ pub mod node_server {
             >
             + std::marker::Send
             + 'static;
-        /// Runs an image builder in a container, tells how it goes, and sends what it made. Nothing of it stays.
-        /// It ends with its caller.
+        /// Runs an image builder in a container, and streams its progress and then its output file. The
+        /// build is cancelled if the caller disconnects, and leaves nothing behind.
         async fn build_image(
             &self,
             request: tonic::Request<::messages::BuildImageRequest>,

@@ -1,12 +1,12 @@
-//! One build from the request to the last byte of the file. Nothing of it stays.
+//! Runs one build, from the request to streaming the output, and cleans up afterwards.
 
 use tokio::time::Instant;
 
 use super::{
     engine::{self, Engine},
     event::Events,
-    request::Order,
-    workspace::{self, Place},
+    request::BuildSpec,
+    workspace::{self, Workspace},
 };
 use crate::{
     disk_space,
@@ -16,79 +16,78 @@ use crate::{
     state::{
         ledger::Ledger,
         lock,
-        uninstall::{BUILDS, leave_if_last},
+        uninstall::{BUILDS, remove_helper_if_unused},
     },
 };
 
-/// An ISO and what xz and mkisofs need beside it.
+/// Space for an ISO and the temporary files of xz and mkisofs.
 const SPACE_BYTES: u64 = 2 << 30;
 
-/// What was built and sent.
 pub(crate) struct Built {
     pub(crate) output: String,
     pub(crate) size_bytes: u64,
 }
 
-/// Runs the builder and sends what it made. Must be called from a thread for blocking work.
+/// Runs the builder and streams its output file. Must be called from a blocking thread.
 pub(crate) fn build(
     root: &Root,
     request: BuildImageRequest,
     operator: &str,
     events: &Events,
 ) -> Result<Built, Failed> {
-    let result = begin(root, request, operator, events);
-    // What stays takes room, and is no fault of the build.
-    let _ = leave(root, operator);
+    let result = prepare_and_run(root, request, operator, events);
+    // A failed cleanup only wastes space, so it does not fail the build.
+    let _ = uninstall_if_unused(root, operator);
     result
 }
 
-fn begin(
+fn prepare_and_run(
     root: &Root,
     request: BuildImageRequest,
     operator: &str,
     events: &Events,
 ) -> Result<Built, Failed> {
-    let order = Order::new(root, request)?;
-    let engine = engine::find(root, &order.engine)?;
+    let spec = BuildSpec::new(root, request)?;
+    let engine = engine::find(root, &spec.engine)?;
     let _ = workspace::sweep(root, operator, |name| engine.remove_container(name));
     check_space(root)?;
-    let place = Place::new(root, operator)?;
-    let result = attempt(&order, &place, &engine, events);
+    let workspace = Workspace::new(root, operator)?;
+    let result = attempt(&spec, &workspace, &engine, events);
     if result.is_err() {
-        // An engine that was cut off leaves its container running.
-        let _ = engine.remove_container(&place.container);
+        // An interrupted engine client leaves its container running.
+        let _ = engine.remove_container(&workspace.container);
     }
-    let _ = place.remove();
+    let _ = workspace.remove();
     result
 }
 
 fn attempt(
-    order: &Order,
-    place: &Place,
+    spec: &BuildSpec,
+    workspace: &Workspace,
     engine: &Engine,
     events: &Events,
 ) -> Result<Built, Failed> {
-    let until = Instant::now() + order.limit;
-    if !engine.has_image(&order.image)? {
+    let deadline = Instant::now() + spec.limit;
+    if !engine.has_image(&spec.image)? {
         events.phase(Phase::Pulling);
-        engine.pull(&order.image, until, events)?;
+        engine.pull(&spec.image, deadline, events)?;
     }
     events.phase(Phase::Building);
-    engine.build(order, place, until, events)?;
-    let (file, size_bytes) = place.open(order)?;
+    engine.build(spec, workspace, deadline, events)?;
+    let (file, size_bytes) = workspace.open(spec)?;
     events
         .send(file, size_bytes)
-        .map_err(|error| Failed::io("sending", &place.directory.join(&order.output), &error))?;
+        .map_err(|error| Failed::io("sending", &workspace.directory.join(&spec.output), &error))?;
     Ok(Built {
-        output: order.output.clone(),
+        output: spec.output.clone(),
         size_bytes,
     })
 }
 
-/// Leaves a host on which nothing else is ours as it was.
-fn leave(root: &Root, operator: &str) -> Result<(), Failed> {
+/// Uninstalls the helper if nothing else on the host needs it.
+fn uninstall_if_unused(root: &Root, operator: &str) -> Result<(), Failed> {
     let _lock = lock::host(root, operator)?;
-    leave_if_last(root, &Ledger::load(root)?)?;
+    remove_helper_if_unused(root, &Ledger::load(root)?)?;
     Ok(())
 }
 
@@ -98,12 +97,12 @@ fn check_space(root: &Root) -> Result<(), Failed> {
     if free >= SPACE_BYTES {
         return Ok(());
     }
-    let (free, wanted) = (free >> 20, SPACE_BYTES >> 20);
+    let (free, needed) = (free >> 20, SPACE_BYTES >> 20);
     let shown = directory.display();
     Err(Failed::new(
         Kind::DiskFull,
         shown.to_string(),
-        format!("{free} MiB are free for {shown}, and the build needs {wanted} MiB"),
+        format!("the build needs {needed} MiB in {shown}, but only {free} MiB are free"),
     )
-    .hint("Make room on the build host; the build did not start."))
+    .hint("Free up space on the build host. The build did not start."))
 }

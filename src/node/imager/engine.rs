@@ -1,7 +1,6 @@
-//! The container engine of a host: which one, and the few words with which it is told what to do.
+//! Finds and runs the host's container engine.
 //!
-//! docker and podman take the same words for all of this; what they print differs, and is judged
-//! here only.
+//! Docker and Podman accept the same arguments. Their output differs, and is interpreted only here.
 
 use std::{env, fmt, path::PathBuf, time::Duration};
 
@@ -9,9 +8,9 @@ use tokio::time::Instant;
 
 use super::{
     event::Events,
-    process::{self, Call, Ran},
-    request::Order,
-    workspace::Place,
+    process::{self, Call, Finished},
+    request::BuildSpec,
+    workspace::Workspace,
 };
 use crate::{
     disk_space,
@@ -22,17 +21,17 @@ use crate::{
     system::command::{self, PATH},
 };
 
-/// Without a daemon first: nothing has to be running.
+/// In order of preference. Podman comes first because it needs no daemon.
 const NAMES: [&str; 2] = ["podman", "docker"];
 
-/// For questions. An engine whose store is locked by a pull answers late.
-const QUESTION: Duration = Duration::from_mins(1);
+/// The timeout for queries. An engine responds slowly while a pull locks its store.
+const QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Where `SELinux` shows itself, if it is on.
+/// Exists if `SELinux` is enabled.
 const SELINUX: &str = "/sys/fs/selinux/enforce";
 
-/// By these an engine finds its registry logins, its daemon and its way out. They are handed on as
-/// the host's administrator set them.
+/// Variables that configure an engine's registry credentials, daemon and proxy. They are passed
+/// through unchanged.
 const KEPT_VARIABLES: [&str; 12] = [
     "CONTAINER_HOST",
     "CONTAINERS_CONF",
@@ -48,17 +47,17 @@ const KEPT_VARIABLES: [&str; 12] = [
     "no_proxy",
 ];
 
-/// What the program really is: podman is often installed under docker's name.
+/// The actual implementation. Podman is often installed as `docker`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Make {
+enum Implementation {
     Podman,
     Docker,
 }
 
-/// An engine that answers.
+/// A working container engine.
 #[derive(Clone, Debug)]
 pub(super) struct Engine {
-    /// As it was asked for.
+    /// The name of its binary.
     pub(super) name: &'static str,
     pub(super) version: String,
     pub(super) program: PathBuf,
@@ -71,13 +70,13 @@ impl fmt::Display for Engine {
     }
 }
 
-/// How a run in a container ended, told by the engine's exit status.
+/// The outcome of a container run, according to the engine's exit status.
 enum Exit {
-    Good,
-    /// The engine could not start it (docker-run(1), "Exit Status").
+    Success,
+    /// The engine could not start the container (docker-run(1), "Exit Status").
     Engine,
-    /// The program in the image cannot be started.
-    Entry,
+    /// The image's entry point could not be executed.
+    EntryPoint,
     Killed(i32),
     Failed(i32),
 }
@@ -87,19 +86,19 @@ impl Exit {
         use std::os::unix::process::ExitStatusExt;
         match (status.signal(), status.code()) {
             (Some(signal), _) => Self::Killed(signal),
-            (None, Some(0)) => Self::Good,
+            (None, Some(0)) => Self::Success,
             (None, Some(125)) => Self::Engine,
-            (None, Some(126 | 127)) => Self::Entry,
-            // Both engines report a signal in the container as 128 and its number.
+            (None, Some(126 | 127)) => Self::EntryPoint,
+            // Both engines report a signal in the container as 128 plus its number.
             (None, Some(code @ 129..=192)) => Self::Killed(code - 128),
             (None, code) => Self::Failed(code.unwrap_or(-1)),
         }
     }
 }
 
-/// Answers which engine builds would use. Must be called from a thread for blocking work.
-pub(crate) fn probe(root: &Root, wanted: &str) -> Result<ProbeEngineResponse, Failed> {
-    let engine = find(root, wanted)?;
+/// Reports the engine that builds would use. Must be called from a blocking thread.
+pub(crate) fn probe(root: &Root, requested: &str) -> Result<ProbeEngineResponse, Failed> {
+    let engine = find(root, requested)?;
     Ok(ProbeEngineResponse {
         engine: engine.name.to_owned(),
         version: engine.version,
@@ -108,29 +107,29 @@ pub(crate) fn probe(root: &Root, wanted: &str) -> Result<ProbeEngineResponse, Fa
     })
 }
 
-/// The engine of that name, or the first that can be used.
-pub(super) fn find(root: &Root, wanted: &str) -> Result<Engine, Failed> {
-    if wanted.is_empty() {
+/// Finds the named engine, or the first usable one if `requested` is empty.
+pub(super) fn find(root: &Root, requested: &str) -> Result<Engine, Failed> {
+    if requested.is_empty() {
         let mut reasons = Vec::new();
         for name in NAMES {
-            match Engine::ask(root, name) {
+            match Engine::detect(root, name) {
                 Ok(engine) => return Ok(engine),
                 Err(failed) => reasons.push(failed),
             }
         }
-        return Err(of_all(reasons));
+        return Err(most_useful_error(reasons));
     }
-    match NAMES.into_iter().find(|name| *name == wanted) {
-        Some(name) => Engine::ask(root, name),
+    match NAMES.into_iter().find(|name| *name == requested) {
+        Some(name) => Engine::detect(root, name),
         None => Err(Failed::invalid(
-            wanted,
-            format!("{wanted:?} is neither podman nor docker"),
+            requested,
+            format!("{requested:?} is neither podman nor docker"),
         )),
     }
 }
 
-/// Why none can be used: one that is installed and does not work is more to the point.
-fn of_all(mut reasons: Vec<Failed>) -> Failed {
+/// Picks the most useful error: that of an engine that is installed but broken.
+fn most_useful_error(mut reasons: Vec<Failed>) -> Failed {
     let installed = reasons
         .iter()
         .position(|failed| !failed.0.output.is_empty());
@@ -141,19 +140,24 @@ fn of_all(mut reasons: Vec<Failed>) -> Failed {
             NAMES.join(", "),
             "neither podman nor docker is installed",
         )
-        .hint("Install podman (`apt-get install podman` or `dnf install podman`), or name another build host."),
+        .hint(
+            "Install podman (`apt-get install podman` or `dnf install podman`), or choose another \
+         build host.",
+        ),
     }
 }
 
 impl Engine {
-    fn ask(root: &Root, name: &'static str) -> Result<Self, Failed> {
+    fn detect(root: &Root, name: &'static str) -> Result<Self, Failed> {
         let Some(program) = locate(root, name) else {
             return Err(Failed::new(
                 Kind::EngineUnavailable,
                 name,
                 format!("{name} is not installed"),
             )
-            .hint(format!("Install {name}, or name the engine that is there.")));
+            .hint(format!(
+                "Install {name}, or choose the engine that is installed."
+            )));
         };
         let mut engine = Self {
             name,
@@ -161,38 +165,37 @@ impl Engine {
             program,
             has_selinux: root.at(SELINUX).is_file(),
         };
-        let about = engine
-            .question(&["--version"])
+        let version_text = engine
+            .query(&["--version"])
             .map_err(|failed| engine.unusable(&failed))?;
-        let make = if about.to_lowercase().contains("podman") {
-            Make::Podman
+        let implementation = if version_text.to_lowercase().contains("podman") {
+            Implementation::Podman
         } else {
-            Make::Docker
+            Implementation::Docker
         };
-        let words: &[&str] = match make {
-            // Opens its store, as a run would.
-            Make::Podman => &["info", "--format", "{{.Version.Version}}"],
-            // Asks its daemon.
-            Make::Docker => &["version", "--format", "{{.Server.Version}}"],
+        let words: &[&str] = match implementation {
+            // This opens the store, as a run would.
+            Implementation::Podman => &["info", "--format", "{{.Version.Version}}"],
+            // This contacts the daemon.
+            Implementation::Docker => &["version", "--format", "{{.Server.Version}}"],
         };
         let version = engine
-            .question(words)
+            .query(words)
             .map_err(|failed| engine.unusable(&failed))?;
         version.trim().clone_into(&mut engine.version);
         Ok(engine)
     }
 
-    /// Why an engine that is installed cannot be used, with what helps.
+    /// Explains why an installed engine is unusable, with a hint.
     fn unusable(&self, failed: &Failed) -> Failed {
         let name = self.name;
-        let said = failed.0.output.join("\n");
-        let lower = said.to_lowercase();
+        let output = failed.0.output.join("\n");
+        let lower = output.to_lowercase();
         let is = |words: &[&str]| words.iter().any(|word| lower.contains(word));
         let (why, hint) = if is(&["permission denied", "operation not permitted"]) {
             (
-                "may not be used by this user",
-                "Let the SSH user become root by sudo without a password, or log in as root."
-                    .to_owned(),
+                "denied access to this user",
+                "Give the SSH user passwordless sudo, or log in as root.".to_owned(),
             )
         } else if is(&[
             "cannot connect to the docker daemon",
@@ -200,18 +203,18 @@ impl Engine {
             "connection refused",
         ]) {
             (
-                "is installed, but its daemon does not run",
+                "is installed, but its daemon is not running",
                 format!("Start it on the build host: `systemctl enable --now {name}`."),
             )
         } else if failed.0.kind() == Kind::Deadline {
             (
-                "does not answer",
-                format!("Look why `{name} info` hangs on the build host."),
+                "is not responding",
+                format!("Check why `{name} info` hangs on the build host."),
             )
         } else {
             (
                 "is installed, but does not work",
-                format!("See what `{name} info` says on the build host."),
+                format!("Check the output of `{name} info` on the build host."),
             )
         };
         let mut reason = Failed::new(
@@ -220,167 +223,187 @@ impl Engine {
             format!("{name} {why}"),
         )
         .hint(hint)
-        .output(&said);
+        .output(&output);
         if reason.0.output.is_empty() {
             reason = reason.output(&failed.0.message);
         }
         reason
     }
 
-    fn question(&self, words: &[&str]) -> Result<String, Failed> {
+    fn query(&self, words: &[&str]) -> Result<String, Failed> {
         let program = self.program.display().to_string();
         let environment = environment();
         let environment: Vec<_> = environment
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()))
             .collect();
-        command::run_with(&program, words, &environment, QUESTION)
+        command::run_with(&program, words, &environment, QUERY_TIMEOUT)
     }
 
     pub(super) fn has_image(&self, image: &str) -> Result<bool, Failed> {
         self.has(["image", "inspect", "--format", "{{.Id}}", image])
     }
 
-    /// Whether there is what the last word names.
+    /// Runs an `inspect` command, and returns whether the object in its last argument exists.
     fn has(&self, words: [&str; 5]) -> Result<bool, Failed> {
-        match self.question(&words) {
+        match self.query(&words) {
             Ok(_) => Ok(true),
-            Err(failed) if is_about_absence(&failed, words[4]) => Ok(false),
+            Err(failed) if is_not_found(&failed, words[4]) => Ok(false),
             Err(failed) => Err(failed),
         }
     }
 
-    /// Gets an image from its registry, with the logins that the engine finds by itself.
-    pub(super) fn pull(&self, image: &str, until: Instant, events: &Events) -> Result<(), Failed> {
+    /// Pulls an image with the engine's own registry credentials.
+    pub(super) fn pull(
+        &self,
+        image: &str,
+        deadline: Instant,
+        events: &Events,
+    ) -> Result<(), Failed> {
         let words = ["pull".to_owned(), image.to_owned()];
-        let ran = self.run(&words, &[], true, until, events)?;
+        let ran = self.run(&words, &[], true, deadline, events)?;
         let failed =
             |kind, message: String| Err(Failed::new(kind, image, message).output(&ran.text()));
         let Some(status) = ran.status else {
-            return failed(Kind::Deadline, format!("pulling {image} took too long"));
+            return failed(Kind::Deadline, format!("pulling {image} timed out"));
         };
         match Exit::of(status) {
-            Exit::Good => Ok(()),
+            Exit::Success => Ok(()),
             Exit::Killed(signal) => failed(
                 Kind::Killed,
-                format!("pulling {image} was ended by signal {signal}"),
+                format!("pulling {image} was killed by signal {signal}"),
             ),
-            _ if is_full(&ran) => failed(
+            _ if is_out_of_space(&ran) => failed(
                 Kind::DiskFull,
-                format!("{} has no room for {image}", self.name),
+                format!("{} ran out of disk space while pulling {image}", self.name),
             )
-            .map_err(|failed| failed.hint("Make room on the file system of the engine's store.")),
-            _ => failed(Kind::PullFailed, format!("{} cannot pull {image}", self.name)).map_err(
-                |failed| {
-                    failed.hint(format!(
-                        "Check the reference, the build host's way to the registry, and its login there (`{} login`).",
-                        self.name
-                    ))
-                },
-            ),
+            .map_err(|failed| {
+                failed.hint("Free up space on the file system of the engine's image store.")
+            }),
+            _ => failed(
+                Kind::PullFailed,
+                format!("{} cannot pull {image}", self.name),
+            )
+            .map_err(|failed| {
+                failed.hint(format!(
+                    "Check the image reference, that the build host can reach the registry, \
+                         and that it is logged in (`{} login`).",
+                    self.name
+                ))
+            }),
         }
     }
 
-    /// Runs the builder to the end.
+    /// Runs the builder until it exits.
     pub(super) fn build(
         &self,
-        order: &Order,
-        place: &Place,
-        until: Instant,
+        spec: &BuildSpec,
+        workspace: &Workspace,
+        deadline: Instant,
         events: &Events,
     ) -> Result<(), Failed> {
-        let arguments = self.build_arguments(order, place);
-        let ran = self.run(&arguments, &order.input, false, until, events)?;
-        let image = &order.image;
+        let arguments = self.build_arguments(spec, workspace);
+        let ran = self.run(&arguments, &spec.input, false, deadline, events)?;
+        let image = &spec.image;
         let failed = |kind, message: String| Failed::new(kind, image, message).output(&ran.text());
         let Some(status) = ran.status else {
-            let minutes = order.limit.as_secs().div_ceil(60);
+            let minutes = spec.limit.as_secs().div_ceil(60);
             return Err(failed(
                 Kind::Deadline,
-                format!("building with {image} took over {minutes} minutes and was ended"),
+                format!("the build with {image} timed out after {minutes} minutes"),
             )
             .hint(
-                "See in the last lines what it was doing; a longer limit is set by `timeouts`.",
+                "The last lines of output show what it was doing. Use `timeouts` to allow more \
+                 time.",
             ));
         };
         Err(match Exit::of(status) {
-            Exit::Good => return Ok(()),
+            Exit::Success => return Ok(()),
             Exit::Killed(signal) => failed(
                 Kind::Killed,
-                format!("building with {image} was ended by signal {signal}"),
+                format!("the build with {image} was killed by signal {signal}"),
             )
-            .hint("Signal 9 is often the kernel's for want of memory: see `dmesg` on the build host. Apply again to build anew."),
-            _ if is_full(&ran) => failed(
+            .hint(
+                "Signal 9 often comes from the OOM killer; check `dmesg` on the build host. Apply \
+             again to rebuild.",
+            ),
+            _ if is_out_of_space(&ran) => failed(
                 Kind::DiskFull,
-                format!("building with {image} filled the disk"),
+                format!("the build with {image} ran out of disk space"),
             )
-            .hint(format!("Make room on the file systems of {BUILDS} and of {}.", self.name)),
+            .hint(format!(
+                "Free up space on the file systems of {BUILDS} and of {}.",
+                self.name
+            )),
             Exit::Engine => failed(
                 Kind::ProgramFailed,
-                format!("{self} could not start a container of {image}"),
+                format!("{self} could not start a container from {image}"),
             )
-            .hint(format!("See whether `{} run --rm {image} --help` works on the build host.", self.name)),
-            Exit::Entry => failed(
+            .hint(format!(
+                "Check whether `{} run --rm {image} --help` works on the build host.",
+                self.name
+            )),
+            Exit::EntryPoint => failed(
                 Kind::BuildFailed,
-                format!("{image} holds no program that can be started here"),
+                format!("the entry point of {image} cannot be executed on this host"),
             )
-            .hint("Check that the image is an imager, and of the build host's architecture."),
+            .hint("Check that the image is an imager for the build host's architecture."),
             Exit::Failed(code) => failed(
                 Kind::BuildFailed,
-                format!("building with {image} failed with status {code}"),
+                format!("the build with {image} exited with status {code}"),
             ),
         })
     }
 
-    /// Words for a container that sees /out, the layouts and nothing else of the host.
-    fn build_arguments(&self, order: &Order, place: &Place) -> Vec<String> {
+    /// The arguments for a container that can access only /out and the layouts.
+    fn build_arguments(&self, spec: &BuildSpec, workspace: &Workspace) -> Vec<String> {
         let mut words = vec![
             "run".to_owned(),
             "--rm".to_owned(),
             "--name".to_owned(),
-            place.container.clone(),
-            // Pulled before: so one failure is told from the other.
+            workspace.container.clone(),
+            // The image was pulled separately, to distinguish pull failures from build failures.
             "--pull=never".to_owned(),
         ];
-        if !order.input.is_empty() {
+        if !spec.input.is_empty() {
             words.push("--interactive".to_owned());
         }
         if self.has_selinux {
-            // Labels are not changed on what is not ours, such as the layouts.
+            // Avoid relabeling unmanaged directories such as the layouts.
             words.push("--security-opt=label=disable".to_owned());
         }
         let mut mount = |value: String| words.extend(["-v".to_owned(), value]);
-        mount(format!("{}:/out", place.directory.display()));
-        for layout in &order.layouts {
+        mount(format!("{}:/out", workspace.directory.display()));
+        for layout in &spec.layouts {
             let (path, name) = (layout.path.display(), &layout.name);
             mount(format!("{path}:/layouts/{name}:ro"));
         }
-        if order.privileged {
+        if spec.privileged {
             mount("/dev:/dev".to_owned());
             words.push("--privileged".to_owned());
         }
-        words.push(order.image.clone());
-        words.extend(order.arguments.iter().cloned());
+        words.push(spec.image.clone());
+        words.extend(spec.arguments.iter().cloned());
         words
     }
 
-    /// Ends and removes a container, if it is there.
+    /// Kills and removes a container, if it exists.
     pub(super) fn remove_container(&self, name: &str) -> Result<(), Failed> {
-        let is_there = || self.has(["container", "inspect", "--format", "{{.Id}}", name]);
-        if !is_there()? {
+        let exists = || self.has(["container", "inspect", "--format", "{{.Id}}", name]);
+        if !exists()? {
             return Ok(());
         }
-        // Removing alone lets it finish what it does first (podman waits ten seconds). One that has
-        // ended cannot be killed.
-        let _ = self.question(&["kill", name]);
-        let removed = self.question(&["rm", "--force", name]);
-        match is_there() {
+        // Kill it first, because `rm` waits for a graceful stop (10 s in Podman). The kill fails if
+        // the container has already exited.
+        let _ = self.query(&["kill", name]);
+        let removed = self.query(&["rm", "--force", name]);
+        match exists() {
             Ok(false) => Ok(()),
             _ => Err(removed.err().unwrap_or_else(|| {
                 Failed::new(
                     Kind::ProgramFailed,
                     name,
-                    format!("{self} does not remove the container {name}"),
+                    format!("{self} could not remove the container {name}"),
                 )
             })),
         }
@@ -390,10 +413,10 @@ impl Engine {
         &self,
         arguments: &[String],
         input: &[u8],
-        hears_output: bool,
-        until: Instant,
+        captures_stdout: bool,
+        deadline: Instant,
         events: &Events,
-    ) -> Result<Ran, Failed> {
+    ) -> Result<Finished, Failed> {
         let mut environment = environment();
         environment.push(("PATH".to_owned(), PATH.to_owned()));
         environment.push(("LC_ALL".to_owned(), "C".to_owned()));
@@ -402,8 +425,8 @@ impl Engine {
             arguments,
             environment: &environment,
             input,
-            hears_output,
-            until,
+            captures_stdout,
+            deadline,
             events,
         };
         process::run(&call).map_err(|error| Failed::io("running", &self.program, &error))
@@ -420,14 +443,14 @@ fn environment() -> Vec<(String, String)> {
     let kept = KEPT_VARIABLES
         .iter()
         .filter_map(|name| Some(((*name).to_owned(), env::var(name).ok()?)));
-    // Not sudo's idea of it: root's logins are in root's home.
+    // Root's registry credentials are in /root, whatever HOME sudo has set.
     std::iter::once(("HOME".to_owned(), "/root".to_owned()))
         .chain(kept)
         .collect()
 }
 
-/// The engine says that it does not have `name`, and not that something else is missing.
-fn is_about_absence(failed: &Failed, name: &str) -> bool {
+/// Whether the error says that `name`, rather than something else, does not exist.
+fn is_not_found(failed: &Failed, name: &str) -> bool {
     let name = name.to_lowercase();
     failed.0.kind() == Kind::ProgramFailed
         && failed.0.output.iter().any(|line| {
@@ -439,7 +462,7 @@ fn is_about_absence(failed: &Failed, name: &str) -> bool {
         })
 }
 
-fn is_full(ran: &Ran) -> bool {
+fn is_out_of_space(ran: &Finished) -> bool {
     ran.last
         .iter()
         .any(|line| line.to_lowercase().contains("no space left on device"))

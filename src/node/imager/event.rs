@@ -1,4 +1,4 @@
-//! What the caller gets: how the build goes, and then the file.
+//! The events that a build streams to its caller: progress, then the output file.
 
 use std::{
     fs::File,
@@ -18,66 +18,65 @@ use crate::{
     },
 };
 
-/// The caller's end.
+/// The receiving end.
 pub(crate) type Stream = ReceiverStream<Result<BuildImageEvent, Status>>;
 
-/// Events on their way. Lines that come on top are left out; the file waits.
-const ROOM: usize = 256;
+/// When the channel is full, progress events are dropped and file chunks wait.
+const CAPACITY: usize = 256;
 
-/// Bytes of one piece of the file.
-const PIECE: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
-/// The build's end.
+/// The sending end.
 #[derive(Clone, Debug)]
 pub(crate) struct Events(mpsc::Sender<Result<BuildImageEvent, Status>>);
 
 impl Events {
     pub(crate) fn channel() -> (Self, Stream) {
-        let (sender, receiver) = mpsc::channel(ROOM);
+        let (sender, receiver) = mpsc::channel(CAPACITY);
         (Self(sender), ReceiverStream::new(receiver))
     }
 
-    /// Ends when the receiver is gone.
+    /// Completes when the receiver is dropped.
     pub(super) async fn closed(&self) {
         self.0.closed().await;
     }
 
     pub(super) fn phase(&self, phase: Phase) {
-        self.tell(Event::Phase(phase.into()));
+        self.try_send(Event::Phase(phase.into()));
     }
 
     pub(super) fn line(&self, line: String) {
-        self.tell(Event::Line(line));
+        self.try_send(Event::Line(line));
     }
 
     pub(super) fn percent(&self, percent: u32) {
-        self.tell(Event::Percent(percent));
+        self.try_send(Event::Percent(percent));
     }
 
-    fn tell(&self, event: Event) {
+    fn try_send(&self, event: Event) {
         let _ = self.0.try_send(Ok(BuildImageEvent { event: Some(event) }));
     }
 
-    /// Sends the file, no faster than it is read. Must be called from a thread for blocking work.
+    /// Streams the file with backpressure. Must be called from a blocking thread.
     pub(super) fn send(&self, mut file: File, size_bytes: u64) -> io::Result<()> {
-        let give = |event| {
+        let send_event = |event| {
             let event = BuildImageEvent { event: Some(event) };
             let sent = self.0.blocking_send(Ok(event));
             sent.map_err(|_| io::Error::from(io::ErrorKind::BrokenPipe))
         };
-        give(Event::SizeBytes(size_bytes))?;
+        send_event(Event::SizeBytes(size_bytes))?;
         loop {
-            let mut piece = vec![0; PIECE];
-            let count = file.read(&mut piece)?;
+            let mut chunk = vec![0; CHUNK_BYTES];
+            let count = file.read(&mut chunk)?;
             if count == 0 {
                 return Ok(());
             }
-            piece.truncate(count);
-            give(Event::Chunk(Bytes::from(piece)))?;
+            chunk.truncate(count);
+            send_event(Event::Chunk(Bytes::from(chunk)))?;
         }
     }
 
-    /// The last event of a build that failed: waits for room, because this one must arrive.
+    /// Sends the final error. Unlike progress, it must not be dropped, so this waits for capacity.
     pub(crate) async fn fail(self, failed: Failed) {
         let _ = self.0.send(Err(failed.into())).await;
     }

@@ -1,23 +1,23 @@
-//! A host with an engine that does what the test tells it to.
+//! A scriptable container engine for tests.
 
 use std::{fs, os::unix::fs::symlink, path::PathBuf};
 
 use crate::test_host::TestHost;
 
-/// Where its program lies in the sources: linked and not copied, because a file that is being
-/// written cannot be started, and tests start programs side by side.
+/// The script is linked rather than copied: tests spawn processes concurrently, and a file that is
+/// open for writing cannot be executed.
 const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/imager/fake_engine.sh");
 
-/// A builder that does its work.
+/// A builder script that succeeds.
 pub(super) const GOOD: &str =
     "echo \"profile ready: $*\" >&2\nprintf hello >\"$OUT/nocloud-amd64.iso\"\n";
 
-/// Gives a host an engine under the name of podman.
+/// Installs the fake engine as `podman`.
 pub(super) fn install(host: &TestHost) {
     install_as(host, "podman");
 }
 
-/// The same under another name.
+/// Installs the fake engine as `name`.
 pub(super) fn install_as(host: &TestHost, name: &str) {
     let directory = host.root().at("/usr/local/bin");
     fs::create_dir_all(&directory).expect("a directory");
@@ -26,18 +26,18 @@ pub(super) fn install_as(host: &TestHost, name: &str) {
     builder(host, GOOD);
 }
 
-/// Sets what runs in containers.
+/// Sets the script that containers run.
 pub(super) fn builder(host: &TestHost, text: &str) {
     host.write("/engine/builder", text);
 }
 
-/// The calls so far that changed something, by their first word.
+/// The subcommands of all mutating calls so far.
 pub(super) fn calls(host: &TestHost) -> Vec<String> {
     let first = |line: &str| line.split(' ').next().unwrap_or_default().to_owned();
     host.read("/engine/calls").lines().map(first).collect()
 }
 
-/// A builder that says `ready` and waits until [`open`] before it does `then`.
+/// Sets a builder that prints `ready`, waits for [`open`], and then runs `then`.
 pub(super) fn gated(host: &TestHost, then: &str) -> PathBuf {
     let gate = host.root().at("/engine/gate");
     if !gate.exists() {
@@ -58,7 +58,7 @@ pub(super) fn gated(host: &TestHost, then: &str) -> PathBuf {
     gate
 }
 
-/// Lets a builder that waits go on. Blocks until it does.
+/// Releases a waiting builder. Blocks until the builder has opened the gate.
 pub(super) fn open(gate: PathBuf) {
     fs::write(gate, "go\n").expect("a builder waits");
 }

@@ -1,13 +1,13 @@
 #!/bin/sh
-# Stands for a container engine in tests: takes the words that the helper uses, refuses all others,
-# and keeps its store in files of the host that it was started from.
-#   version     what `--version` says; absent: podman's words
-#   broken      why it does not work, if it does not
-#   image       the image is there
-#   no-pull     why it cannot be pulled, if it cannot
-#   builder     what runs in the container: shell text with $OUT, and the arguments as "$@"
-#   container   number of the process that is the container
-#   calls       words of each call that changes something
+# A stand-in for a container engine in tests. It accepts only the arguments that the helper uses,
+# and keeps its state in these files of the test host:
+#   version     the output of `--version`; defaults to podman's
+#   broken      if present, the error that makes the engine unusable
+#   image       present once the image is pulled
+#   no-pull     if present, the error of a pull
+#   builder     the shell script that the container runs, with $OUT and the arguments as "$@"
+#   container   the PID of the container
+#   calls       the arguments of each mutating call
 set -u
 store=${0%/usr/local/bin/*}/engine
 calls() { printf '%s\n' "$*" >>"$store/calls"; }

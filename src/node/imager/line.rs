@@ -1,11 +1,11 @@
-//! What engines and builders print, made fit to be shown: single lines, printable, bounded, without
-//! secrets. An imager prints its whole profile, with kernel arguments and an embedded machine
+//! Sanitizes engine and builder output into short, printable lines without secrets. The Talos
+//! imager prints its whole profile, including kernel arguments and any embedded machine
 //! configuration.
 
-/// Bytes of a line that are kept. A longer line is data.
-const LENGTH: usize = 500;
+/// Longer lines are truncated.
+const MAX_LINE_BYTES: usize = 500;
 
-/// Words after which, and a colon or an equals sign, a secret stands.
+/// A value is redacted if it follows one of these words and a colon or equals sign.
 const SECRET_WORDS: [&str; 6] = [
     "password",
     "passwd",
@@ -15,10 +15,10 @@ const SECRET_WORDS: [&str; 6] = [
     "authorization",
 ];
 
-/// Shorter values after `key:` are numbers and names, longer ones keys.
-const KEY_LENGTH: usize = 24;
+/// A value after `key:` is redacted from this length on. Shorter values are numbers or names.
+const MIN_KEY_LENGTH: usize = 24;
 
-/// Cuts a stream into lines.
+/// Splits a byte stream into lines.
 #[derive(Debug, Default)]
 pub(super) struct Lines {
     rest: Vec<u8>,
@@ -26,20 +26,20 @@ pub(super) struct Lines {
 }
 
 impl Lines {
-    /// Calls `each` with every line that is complete now. A carriage return ends one too: so bars
-    /// that are drawn over themselves become lines.
+    /// Calls `each` for every complete line. A carriage return also ends a line, so that progress
+    /// bars become lines.
     pub(super) fn push(&mut self, bytes: &[u8], each: &mut impl FnMut(String)) {
         for byte in bytes {
             match byte {
                 b'\n' | b'\r' => self.end(each),
-                // The rest of a line that is too long is passed over.
-                byte if self.rest.len() < 4 * LENGTH => self.rest.push(*byte),
+                // The rest of an overlong line is discarded.
+                byte if self.rest.len() < 4 * MAX_LINE_BYTES => self.rest.push(*byte),
                 _ => {}
             }
         }
     }
 
-    /// The same with what came last, without a line end.
+    /// Flushes the buffered text as a line.
     pub(super) fn end(&mut self, each: &mut impl FnMut(String)) {
         let bytes = std::mem::take(&mut self.rest);
         let line = printable(&String::from_utf8_lossy(&bytes));
@@ -55,7 +55,7 @@ impl Lines {
     }
 }
 
-/// Without control characters and the sequences by which terminals are driven (ECMA-48, 5.4).
+/// Strips control characters and terminal escape sequences (ECMA-48, 5.4).
 fn printable(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text.chars().peekable();
@@ -78,7 +78,7 @@ fn printable(text: &str) -> String {
 }
 
 fn redact(line: &str) -> String {
-    let mut line = without_logins(line);
+    let mut line = without_credentials(line);
     let lower = line.to_ascii_lowercase();
     let ends = SECRET_WORDS.iter().filter_map(|word| {
         let at = lower.find(word)?;
@@ -88,11 +88,11 @@ fn redact(line: &str) -> String {
     let schemes = ["bearer ", "basic "].iter().filter_map(|scheme| {
         let end = lower.find(scheme)? + scheme.len();
         let value = lower[end..].split_whitespace().next()?;
-        (value.len() >= KEY_LENGTH).then_some(end)
+        (value.len() >= MIN_KEY_LENGTH).then_some(end)
     });
     let keys = ["key:", "key=", "key\":"].iter().filter_map(|word| {
         let end = lower.find(word)? + word.len();
-        (lower[end..].trim().len() >= KEY_LENGTH).then_some(end)
+        (lower[end..].trim().len() >= MIN_KEY_LENGTH).then_some(end)
     });
     let cut = ends
         .chain(schemes)
@@ -103,16 +103,18 @@ fn redact(line: &str) -> String {
         line.truncate(end);
         line.push_str(" …");
     }
-    if line.len() > LENGTH {
-        let end = (0..=LENGTH).rev().find(|at| line.is_char_boundary(*at));
+    if line.len() > MAX_LINE_BYTES {
+        let end = (0..=MAX_LINE_BYTES)
+            .rev()
+            .find(|at| line.is_char_boundary(*at));
         line.truncate(end.unwrap_or(0));
         line.push_str(" …");
     }
     line
 }
 
-/// Takes user and password out of URLs.
-fn without_logins(line: &str) -> String {
+/// Removes the user and password from URLs.
+fn without_credentials(line: &str) -> String {
     let mut out = String::with_capacity(line.len());
     let mut rest = line;
     while let Some((before, after)) = rest.split_once("://") {
@@ -137,17 +139,17 @@ fn without_logins(line: &str) -> String {
 mod tests {
     use super::*;
 
-    fn lines(pieces: &[&str]) -> Vec<String> {
+    fn lines(chunks: &[&str]) -> Vec<String> {
         let (mut lines, mut out) = (Lines::default(), Vec::new());
-        for piece in pieces {
-            lines.push(piece.as_bytes(), &mut |line| out.push(line));
+        for chunk in chunks {
+            lines.push(chunk.as_bytes(), &mut |line| out.push(line));
         }
         lines.end(&mut |line| out.push(line));
         out
     }
 
     #[test]
-    fn lines_are_whole_whatever_the_pieces_and_printable() {
+    fn splits_chunks_into_printable_lines() {
         assert_eq!(
             lines(&[
                 "one\ntw",
@@ -160,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_left_out() {
+    fn redacts_secrets() {
         let long = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0";
         let key_line = format!("    key: {long}");
         let header = format!("sent Authorization Bearer {long}");
@@ -194,9 +196,9 @@ mod tests {
     }
 
     #[test]
-    fn a_line_without_end_takes_no_memory() {
+    fn an_endless_line_is_truncated() {
         let shown = lines(&["ä".repeat(100_000).as_str()]);
         assert_eq!(shown.len(), 1);
-        assert!(shown[0].len() <= LENGTH + 5, "{}", shown[0].len());
+        assert!(shown[0].len() <= MAX_LINE_BYTES + 5, "{}", shown[0].len());
     }
 }

@@ -1,7 +1,7 @@
-//! Images made by a builder in a container, and sent to the caller.
+//! Builds images in a container and streams them to the caller.
 //!
-//! No resource needs a build on this host once it was read, so none has an owner in the ledger: what lies
-//! below `/var/lib/etcd-node/builds` is ours by its place alone, and goes with the build.
+//! No resource needs a build after it has been streamed, so builds have no owner in the ledger.
+//! Everything under `/var/lib/etcd-node/builds` is managed, and is removed when its build ends.
 
 mod build;
 mod engine;

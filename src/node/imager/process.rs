@@ -1,4 +1,4 @@
-//! A program that runs for minutes and is listened to meanwhile.
+//! Runs a long-running command and streams its output.
 
 use std::{
     collections::VecDeque,
@@ -18,38 +18,35 @@ use tokio::{
 
 use super::{event::Events, line::Lines, progress::Percent};
 
-/// Lines that travel with a failure are fewer.
+/// More than the number of lines that a failure carries.
 const KEPT_LINES: usize = 40;
 
-/// How long output is waited for after the program's end: something that it started may hold the
-/// pipe open.
-const REST: Duration = Duration::from_secs(2);
+/// How long to wait for output after the command exits. A child process may keep the pipe open.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What is run.
 pub(super) struct Call<'a> {
     pub(super) program: &'a Path,
     pub(super) arguments: &'a [String],
-    /// All of it.
+    /// The complete environment; nothing is inherited.
     pub(super) environment: &'a [(String, String)],
-    /// Its standard input; empty closes it.
+    /// Its standard input, which is closed if this is empty.
     pub(super) input: &'a [u8],
-    /// Whether its standard output is listened to as well.
-    pub(super) hears_output: bool,
-    pub(super) until: Instant,
-    /// Receives its output. It is killed when the receiver is gone.
+    /// Standard error is always captured.
+    pub(super) captures_stdout: bool,
+    pub(super) deadline: Instant,
+    /// Receives the output. The command is killed when the receiver is dropped.
     pub(super) events: &'a Events,
 }
 
-/// What came of it.
 #[derive(Debug)]
-pub(super) struct Ran {
-    /// `None` if it took too long and was killed.
+pub(super) struct Finished {
+    /// `None` if it timed out and was killed.
     pub(super) status: Option<ExitStatus>,
-    /// Its last lines, fit to be shown.
+    /// The last lines of output, sanitized.
     pub(super) last: VecDeque<String>,
 }
 
-impl Ran {
+impl Finished {
     pub(super) fn text(&self) -> String {
         self.last
             .iter()
@@ -58,14 +55,14 @@ impl Ran {
     }
 }
 
-/// Runs a program to its end. Must be called from a thread for blocking work.
-pub(super) fn run(call: &Call<'_>) -> io::Result<Ran> {
+/// Runs a command until it exits. Must be called from a blocking thread.
+pub(super) fn run(call: &Call<'_>) -> io::Result<Finished> {
     Handle::current().block_on(run_async(call))
 }
 
-async fn run_async(call: &Call<'_>) -> io::Result<Ran> {
-    let piped_if = |wanted: bool| {
-        if wanted {
+async fn run_async(call: &Call<'_>) -> io::Result<Finished> {
+    let piped_if = |is_piped: bool| {
+        if is_piped {
             Stdio::piped()
         } else {
             Stdio::null()
@@ -77,13 +74,14 @@ async fn run_async(call: &Call<'_>) -> io::Result<Ran> {
         .envs(call.environment.iter().map(|(name, value)| (name, value)))
         .current_dir("/")
         .stdin(piped_if(!call.input.is_empty()))
-        .stdout(piped_if(call.hears_output))
+        .stdout(piped_if(call.captures_stdout))
         .stderr(Stdio::piped())
-        // A line that hangs up signals our group: what was begun is finished all the same.
+        // A separate process group keeps the command running when an SSH hangup signals the
+        // helper's group.
         .process_group(0)
         .kill_on_drop(true)
         .spawn()?;
-    let (sender, mut pieces) = mpsc::channel(16);
+    let (sender, mut chunks) = mpsc::channel(16);
     if let Some(output) = child.stdout.take() {
         tokio::spawn(pump(output, 0, sender.clone()));
     }
@@ -94,7 +92,7 @@ async fn run_async(call: &Call<'_>) -> io::Result<Ran> {
     if let Some(mut input) = child.stdin.take() {
         let bytes = call.input.to_vec();
         tokio::spawn(async move {
-            // A program that does not read to the end has its reasons, and says them itself.
+            // A command that stops reading its input reports its own error.
             let _ = input.write_all(&bytes).await;
         });
     }
@@ -102,7 +100,7 @@ async fn run_async(call: &Call<'_>) -> io::Result<Ran> {
     let mut last = VecDeque::new();
     let mut percent = Percent::default();
     let mut each = |line: String| {
-        if let Some(percent) = percent.see(&line) {
+        if let Some(percent) = percent.update(&line) {
             call.events.percent(percent);
         }
         call.events.line(line.clone());
@@ -113,31 +111,31 @@ async fn run_async(call: &Call<'_>) -> io::Result<Ran> {
     };
     let status = loop {
         tokio::select! {
-            Some((stream, bytes)) = pieces.recv() => {
+            Some((stream, bytes)) = chunks.recv() => {
                 let bytes: Vec<u8> = bytes;
                 streams[stream].push(&bytes, &mut each);
             }
             status = child.wait() => break Some(status?),
-            () = sleep_until(call.until) => {
+            () = sleep_until(call.deadline) => {
                 child.kill().await?;
                 break None;
             }
             () = call.events.closed() => {
                 child.kill().await?;
-                return Err(io::Error::other("its caller is gone"));
+                return Err(io::Error::other("the caller disconnected"));
             }
         }
     };
     let rest = async {
-        while let Some((stream, bytes)) = pieces.recv().await {
+        while let Some((stream, bytes)) = chunks.recv().await {
             streams[stream].push(&bytes, &mut each);
         }
     };
-    let _ = timeout(REST, rest).await;
+    let _ = timeout(DRAIN_TIMEOUT, rest).await;
     for stream in &mut streams {
         stream.end(&mut each);
     }
-    Ok(Ran { status, last })
+    Ok(Finished { status, last })
 }
 
 async fn pump(mut from: impl AsyncRead + Unpin, stream: usize, to: mpsc::Sender<(usize, Vec<u8>)>) {

@@ -1,12 +1,12 @@
-//! How far a pull or a build is, as far as its output tells.
+//! Derives the progress of a pull or a build from its output.
 
 use std::collections::BTreeSet;
 
-/// What the lines so far say.
+/// The progress so far.
 ///
-/// docker without a terminal prints for each layer `<id>: Pulling fs layer`, and later `Pull
-/// complete` or at once `Already exists` (`pkg/jsonmessage` of moby). podman names layers when it
-/// begins them and says nothing more. Some builders print `NN%` themselves.
+/// Without a terminal, Docker prints `<id>: Pulling fs layer` for each layer, followed by `Pull
+/// complete`, or just `Already exists` (`pkg/jsonmessage` in moby). Podman only reports the start
+/// of each layer. Some builders print `NN%` themselves.
 #[derive(Debug, Default)]
 pub(super) struct Percent {
     layers: BTreeSet<String>,
@@ -15,8 +15,8 @@ pub(super) struct Percent {
 }
 
 impl Percent {
-    /// The new value, if `line` changes it.
-    pub(super) fn see(&mut self, line: &str) -> Option<u32> {
+    /// Returns the new percentage if `line` changes it.
+    pub(super) fn update(&mut self, line: &str) -> Option<u32> {
         let now = self.of_layers(line).or_else(|| printed(line))?;
         (self.last != Some(now)).then(|| {
             self.last = Some(now);
@@ -35,13 +35,13 @@ impl Percent {
             self.done.insert(layer.to_owned());
         }
         let percent = self.done.len() * 100 / self.layers.len();
-        // Layers are announced one by one: the first would be all of them.
+        // Layers are announced one at a time, so the first would look like 100%.
         let is_known = !self.done.is_empty() && (self.layers.len() > 1 || self.last.is_some());
         is_known.then_some(u32::try_from(percent).unwrap_or(100))
     }
 }
 
-/// A number before a percent sign.
+/// Parses the number before a percent sign.
 fn printed(line: &str) -> Option<u32> {
     let (before, _) = line.split_once('%')?;
     let before = before.trim_end();
@@ -57,9 +57,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn layers_of_a_pull_are_counted() {
+    fn counts_the_layers_of_a_pull() {
         let mut percent = Percent::default();
-        let said: Vec<_> = [
+        let reported: Vec<_> = [
             "v1.11.5: Pulling from siderolabs/imager",
             "aaaaaaaaaaaa: Pulling fs layer",
             "bbbbbbbbbbbb: Pulling fs layer",
@@ -70,15 +70,15 @@ mod tests {
             "Digest: sha256:0123",
         ]
         .iter()
-        .filter_map(|line| percent.see(line))
+        .filter_map(|line| percent.update(line))
         .collect();
-        assert_eq!(said, [33, 66, 100]);
+        assert_eq!(reported, [33, 66, 100]);
     }
 
     #[test]
-    fn a_number_with_a_percent_sign_is_one() {
+    fn parses_printed_percentages() {
         let mut percent = Percent::default();
-        let said: Vec<_> = [
+        let reported: Vec<_> = [
             "writing 10.5 %",
             "writing 10.9%",
             "99% done",
@@ -86,8 +86,8 @@ mod tests {
             "a % b",
         ]
         .iter()
-        .filter_map(|line| percent.see(line))
+        .filter_map(|line| percent.update(line))
         .collect();
-        assert_eq!(said, [10, 99]);
+        assert_eq!(reported, [10, 99]);
     }
 }

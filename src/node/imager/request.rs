@@ -1,5 +1,5 @@
-//! What is asked for, checked: from here on nothing can be mistaken for an option, a path of
-//! another place or a second mount.
+//! Validates a build request, so that no value can be interpreted as an option, another path or an
+//! extra mount.
 
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
@@ -9,8 +9,8 @@ use crate::{
     proto::{BuildImageRequest, failure::Kind},
 };
 
-/// For pulling and building: a cold build takes minutes.
-const LIMIT: Duration = Duration::from_hours(1);
+/// Covers the pull and the build. A cold build takes minutes.
+const DEFAULT_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// A directory in the OCI image layout that the builder may read.
 #[derive(Debug)]
@@ -19,9 +19,9 @@ pub(super) struct Layout {
     pub(super) path: PathBuf,
 }
 
-/// A build that can be tried.
+/// A validated build request.
 #[derive(Debug)]
-pub(super) struct Order {
+pub(super) struct BuildSpec {
     pub(super) engine: String,
     pub(super) image: String,
     pub(super) arguments: Vec<String>,
@@ -32,14 +32,14 @@ pub(super) struct Order {
     pub(super) limit: Duration,
 }
 
-impl Order {
+impl BuildSpec {
     pub(super) fn new(root: &Root, request: BuildImageRequest) -> Result<Self, Failed> {
         check_image(&request.image)?;
         check_output(&request.output)?;
         if let Some(bad) = request.arguments.iter().find(|word| word.contains('\0')) {
             return Err(Failed::invalid(
                 bad.replace('\0', ""),
-                "an argument holds a zero byte",
+                "an argument contains a NUL byte",
             ));
         }
         let mut names = BTreeSet::new();
@@ -55,7 +55,7 @@ impl Order {
             })
             .collect::<Result<_, Failed>>()?;
         let limit = match request.timeout_ms {
-            0 => LIMIT,
+            0 => DEFAULT_TIMEOUT,
             limit => Duration::from_millis(limit.into()),
         };
         Ok(Self {
@@ -82,7 +82,7 @@ fn check_image(image: &str) -> Result<(), Failed> {
     } else {
         Err(Failed::invalid(
             image,
-            format!("{image:?} is not a reference of an image"),
+            format!("{image:?} is not a valid image reference"),
         ))
     }
 }
@@ -97,7 +97,7 @@ fn check_output(output: &str) -> Result<(), Failed> {
     } else {
         Err(Failed::invalid(
             output,
-            format!("{output:?} is not the name of a file that a builder makes"),
+            format!("{output:?} is not a valid output file name"),
         ))
     }
 }
@@ -107,22 +107,22 @@ fn check_layout(root: &Root, name: &str, path: &str) -> Result<Layout, Failed> {
     if name.is_empty() || name.len() > 40 || !name.chars().all(plain) {
         return Err(Failed::invalid(
             name,
-            format!("{name:?} is not the name of a layout: [a-z0-9-]{{1,40}}"),
+            format!("{name:?} is not a valid layout name: use [a-z0-9-]{{1,40}}"),
         ));
     }
-    let place = root.wanted(path)?;
-    // Engines read `-v` as fields between colons, and podman's as options between commas too.
+    let place = root.checked_path(path)?;
+    // Engines split `-v` at colons, and Podman also splits its options at commas.
     if path.contains([':', ',']) {
         return Err(Failed::invalid(
             path,
-            format!("{path} holds a colon or a comma, which no engine can mount"),
+            format!("{path} cannot be mounted because it contains a colon or a comma"),
         ));
     }
     if !place.join("oci-layout").is_file() {
         return Err(Failed::new(
             Kind::NotFound,
             path,
-            format!("{path} is no directory in the OCI image layout: it holds no file oci-layout"),
+            format!("{path} is not an OCI image layout: the oci-layout file is missing"),
         )
         .hint("Copy the image there, for example with `skopeo copy … oci:DIRECTORY:TAG`."));
     }
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_can_be_mistaken_for_an_option_or_another_place() {
+    fn rejects_values_that_could_inject_options_or_paths() {
         let host = TestHost::new();
         host.write("/srv/layout/oci-layout", "{}");
         host.write("/srv/a:b/oci-layout", "{}");
@@ -158,17 +158,17 @@ mod tests {
         let changed = |change: &dyn Fn(&mut BuildImageRequest)| {
             let mut request = good();
             change(&mut request);
-            Order::new(host.root(), request)
+            BuildSpec::new(host.root(), request)
         };
-        let order = changed(&|request| request.layouts = vec![layout("base", "/srv/layout")]);
-        assert_eq!(order.expect("a good one").layouts[0].name, "base");
+        let spec = changed(&|request| request.layouts = vec![layout("base", "/srv/layout")]);
+        assert_eq!(spec.expect("a good one").layouts[0].name, "base");
         for image in ["", "--privileged", "a b", "a;b"] {
-            let order = changed(&|request| request.image = image.to_owned());
-            assert!(order.is_err(), "{image:?}");
+            let spec = changed(&|request| request.image = image.to_owned());
+            assert!(spec.is_err(), "{image:?}");
         }
         for output in ["", ".hidden", "../x", "a/b"] {
-            let order = changed(&|request| request.output = output.to_owned());
-            assert!(order.is_err(), "{output:?}");
+            let spec = changed(&|request| request.output = output.to_owned());
+            assert!(spec.is_err(), "{output:?}");
         }
         for (name, path, kind) in [
             ("", "/srv/layout", Kind::InvalidRequest),
@@ -179,12 +179,12 @@ mod tests {
             ("base", "/srv/empty", Kind::NotFound),
             ("base", "/srv/nothing", Kind::NotFound),
         ] {
-            let order = changed(&|request| request.layouts = vec![layout(name, path)]);
-            assert_eq!(order.expect_err(path).0.kind(), kind, "{name} {path}");
+            let spec = changed(&|request| request.layouts = vec![layout(name, path)]);
+            assert_eq!(spec.expect_err(path).0.kind(), kind, "{name} {path}");
         }
         let twice = layout("base", "/srv/layout");
-        let order = changed(&|request| request.layouts = vec![twice.clone(), twice.clone()]);
-        assert!(order.is_err());
+        let spec = changed(&|request| request.layouts = vec![twice.clone(), twice.clone()]);
+        assert!(spec.is_err());
         assert!(changed(&|request| request.arguments = vec!["a\0b".to_owned()]).is_err());
     }
 }

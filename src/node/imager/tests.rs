@@ -1,4 +1,4 @@
-//! Builds that go well, fail in every way, and are cut off.
+//! Tests of successful, failed and interrupted builds.
 
 use std::{fs, os::unix::process::ExitStatusExt};
 
@@ -50,7 +50,7 @@ fn by<T>(operator: &str, message: T) -> Request<T> {
 fn failure(status: &Status) -> Failure {
     assert!(
         !status.details().is_empty(),
-        "not the helper's own: {status}"
+        "the status has no failure details: {status}"
     );
     Failure::decode(status.details()).expect("a failure")
 }
@@ -73,32 +73,32 @@ async fn build(
     (events, Ok(file))
 }
 
-async fn good(host: &TestHost, request: BuildImageRequest) -> Vec<u8> {
+async fn build_ok(host: &TestHost, request: BuildImageRequest) -> Vec<u8> {
     let service = Service::new(host.root().clone());
     let file = build(&service, request).await.1.expect("built");
-    is_clean(host);
+    assert_clean(host);
     file
 }
 
 #[track_caller]
-fn is_clean(host: &TestHost) {
+fn assert_clean(host: &TestHost) {
     assert!(!host.exists("/engine/container"), "a container was left");
     let left = fs::read_dir(host.root().at(BUILDS)).map_or(0, Iterator::count);
     assert_eq!(left, 0, "files were left");
 }
 
-async fn bad(host: &TestHost, request: BuildImageRequest, kind: Kind) -> Failure {
+async fn build_err(host: &TestHost, request: BuildImageRequest, kind: Kind) -> Failure {
     let service = Service::new(host.root().clone());
     let failure = build(&service, request).await.1.expect_err("a failure");
     assert_eq!(failure.kind(), kind, "{failure:?}");
-    is_clean(host);
+    assert_clean(host);
     failure
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_build_tells_how_it_goes_sends_its_file_and_leaves_nothing() {
+async fn a_build_reports_progress_streams_its_file_and_cleans_up() {
     let host = host();
-    // What the builder sees of the host while it runs.
+    // Record the directory modes while the builder runs.
     let modes = "stat -c %a \"$OUT\" \"${OUT%/*}\" >\"$store/modes\"\n";
     builder(&host, &format!("{modes}{GOOD}"));
     let service = Service::new(host.root().clone());
@@ -131,24 +131,24 @@ async fn a_build_tells_how_it_goes_sends_its_file_and_leaves_nothing() {
     assert_eq!(host.read("/engine/modes"), "777\n700\n");
     assert!(
         !host.exists("/var/lib/etcd-node"),
-        "nothing else is ours here"
+        "the helper uninstalled itself"
     );
 
-    // The builder's image is there now; so is something of ours.
+    // Build again, with the image cached and a journal entry that keeps the helper installed.
     let entry = JournalEntry {
         owner: "etcd_cluster/k8s".to_owned(),
         id: "1".to_owned(),
         ..JournalEntry::default()
     };
     journal::write(host.root(), entry).expect("an unfinished creation");
-    assert_eq!(good(&host, request()).await, b"hello");
+    assert_eq!(build_ok(&host, request()).await, b"hello");
     assert_eq!(calls(&host), ["pull", "run", "run"]);
     let log = host.read("/var/lib/etcd-node/log.jsonl");
     assert!(log.contains("built nocloud-amd64.iso, 5 bytes"), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn more_than_a_run_is_given_only_when_asked_for() {
+async fn mounts_and_privileges_are_opt_in() {
     let host = host();
     host.write("/srv/base/oci-layout", "{}");
     host.write("/sys/fs/selinux/enforce", "1");
@@ -164,7 +164,7 @@ async fn more_than_a_run_is_given_only_when_asked_for() {
         arguments: vec!["-".to_owned()],
         ..request()
     };
-    assert_eq!(good(&host, all).await, b"arch: amd64\n");
+    assert_eq!(build_ok(&host, all).await, b"arch: amd64\n");
     let run = host.read("/engine/calls");
     let run = run.lines().last().expect("a run");
     let base = host.root().at("/srv/base");
@@ -180,76 +180,78 @@ async fn more_than_a_run_is_given_only_when_asked_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_failure_says_what_failed_and_leaves_nothing() {
+async fn each_failure_is_classified_and_cleaned_up() {
     let host = host();
     host.write(
         "/engine/no-pull",
         "Error: initializing source: unauthorized\n",
     );
-    let failure = bad(&host, request(), Kind::PullFailed).await;
+    let failure = build_err(&host, request(), Kind::PullFailed).await;
     assert_eq!(failure.output, ["Error: initializing source: unauthorized"]);
     assert!(failure.hint.contains("podman login"), "{failure:?}");
     host.write(
         "/engine/no-pull",
         "Error: writing blob: no space left on device\n",
     );
-    bad(&host, request(), Kind::DiskFull).await;
+    build_err(&host, request(), Kind::DiskFull).await;
     fs::remove_file(host.root().at("/engine/no-pull")).expect("a file");
 
     builder(
         &host,
         "echo one >&2\necho 'Error: no such extension' >&2\n(exit 1)\n",
     );
-    let failure = bad(&host, request(), Kind::BuildFailed).await;
+    let failure = build_err(&host, request(), Kind::BuildFailed).await;
     assert_eq!(failure.output, ["one", "Error: no such extension"]);
     assert!(failure.message.contains("status 1"), "{failure:?}");
     builder(
         &host,
         "echo 'write /out/x: no space left on device' >&2\n(exit 1)\n",
     );
-    bad(&host, request(), Kind::DiskFull).await;
+    build_err(&host, request(), Kind::DiskFull).await;
     builder(&host, "(exit 127)\n");
-    bad(&host, request(), Kind::BuildFailed).await;
+    build_err(&host, request(), Kind::BuildFailed).await;
     builder(&host, "(exit 125)\n");
-    bad(&host, request(), Kind::ProgramFailed).await;
+    build_err(&host, request(), Kind::ProgramFailed).await;
 
     builder(&host, ": >\"$OUT/metal-amd64.iso\"\n: >\"$OUT/cmdline\"\n");
-    let failure = bad(&host, request(), Kind::OutputMissing).await;
+    let failure = build_err(&host, request(), Kind::OutputMissing).await;
     assert!(
-        failure.message.contains("it made cmdline, metal-amd64.iso"),
+        failure
+            .message
+            .contains("it produced cmdline, metal-amd64.iso"),
         "{failure:?}"
     );
     builder(&host, "ln -s /etc/passwd \"$OUT/nocloud-amd64.iso\"\n");
-    bad(&host, request(), Kind::OutputMissing).await;
+    build_err(&host, request(), Kind::OutputMissing).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_container_that_is_killed_is_told_apart_from_one_that_fails() {
+async fn distinguishes_a_killed_container_from_a_failed_one() {
     let host = host();
-    // What an engine reports of its container, and what happens to the engine's own process.
+    // First the container is killed, then the engine's own process.
     for text in ["(exit 137)\n", "kill -9 $$\n"] {
         builder(&host, text);
-        let failure = bad(&host, request(), Kind::Killed).await;
+        let failure = build_err(&host, request(), Kind::Killed).await;
         assert!(failure.message.contains("signal 9"), "{failure:?}");
     }
     builder(&host, GOOD);
-    good(&host, request()).await;
+    build_ok(&host, request()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_build_without_end_is_ended() {
+async fn a_build_times_out() {
     let host = host();
     gated(&host, GOOD);
     let short = BuildImageRequest {
         timeout_ms: 300,
         ..request()
     };
-    let failure = bad(&host, short, Kind::Deadline).await;
+    let failure = build_err(&host, short, Kind::Deadline).await;
     assert_eq!(failure.output, ["ready"]);
     assert!(calls(&host).contains(&"rm".to_owned()));
 }
 
-/// Reads events until the builder says that it is ready.
+/// Reads events until the builder prints `ready`.
 async fn until_ready(stream: &mut super::Stream) {
     while let Some(event) = stream.next().await {
         let event = event.expect("no failure").event;
@@ -257,26 +259,26 @@ async fn until_ready(stream: &mut super::Stream) {
             return;
         }
     }
-    panic!("the builder never began");
+    panic!("the builder never started");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_build_ends_with_its_caller() {
+async fn a_build_is_cancelled_when_the_caller_disconnects() {
     let host = host();
     gated(&host, GOOD);
     let service = Service::new(host.root().clone());
     let stream = service.build_image(by("ops", request())).await;
     let mut stream = stream.expect("a stream").into_inner();
     until_ready(&mut stream).await;
-    let busy = service.busy();
+    let in_flight = service.in_flight();
     drop(stream);
-    busy.idle().await;
+    in_flight.idle().await;
     assert_eq!(calls(&host), ["pull", "run", "kill", "rm"]);
-    is_clean(&host);
+    assert_clean(&host);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_dead_helper_left_is_cleared_and_what_runs_is_not() {
+async fn cleans_up_orphaned_builds_but_not_running_ones() {
     let host = host();
     let gate = gated(&host, GOOD);
     let service = Service::new(host.root().clone());
@@ -284,7 +286,7 @@ async fn what_a_dead_helper_left_is_cleared_and_what_runs_is_not() {
     let mut stream = stream.expect("a stream").into_inner();
     until_ready(&mut stream).await;
     let running = host.read("/engine/container");
-    // Half a file, and a container that still runs.
+    // Simulate a partial file and a container that is still running.
     let left = format!("{BUILDS}/0123456789abcdef/nocloud-amd64.iso");
     host.write(&left, "hel");
     let mut orphan = tokio::process::Command::new("cat")
@@ -306,24 +308,24 @@ async fn what_a_dead_helper_left_is_cleared_and_what_runs_is_not() {
     tokio::task::spawn_blocking(|| open(gate))
         .await
         .expect("no panic");
-    let mut pieces = Vec::new();
+    let mut chunks = Vec::new();
     while let Some(event) = stream.next().await {
         if let Some(Event::Chunk(chunk)) = event.expect("no failure").event {
-            pieces.extend_from_slice(&chunk);
+            chunks.extend_from_slice(&chunk);
         }
     }
-    assert_eq!(pieces, b"hello");
+    assert_eq!(chunks, b"hello");
 }
 
-fn unusable(host: &TestHost, wanted: &str) -> Failed {
-    let failed = engine::probe(host.root(), wanted).expect_err("no engine");
+fn unusable(host: &TestHost, requested: &str) -> Failed {
+    let failed = engine::probe(host.root(), requested).expect_err("no engine");
     assert_eq!(failed.0.kind(), Kind::EngineUnavailable, "{failed}");
     assert!(!failed.0.hint.is_empty());
     failed
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_engine_is_found_or_the_reason_is_told() {
+async fn finds_an_engine_or_reports_why_not() {
     let task = tokio::task::spawn_blocking(|| {
         let host = TestHost::new();
         let failed = unusable(&host, "");
@@ -332,7 +334,7 @@ async fn an_engine_is_found_or_the_reason_is_told() {
         assert_eq!(invalid.0.kind(), Kind::InvalidRequest);
 
         install_as(&host, "docker");
-        // podman under docker's name, as the package podman-docker has it.
+        // Podman installed as `docker`, as the podman-docker package does.
         let found = engine::probe(host.root(), "").expect("docker is there");
         assert_eq!(
             (found.engine.as_str(), found.version.as_str()),
@@ -345,41 +347,41 @@ async fn an_engine_is_found_or_the_reason_is_told() {
         );
 
         host.write("/engine/version", "Docker version 28.5.2, build 1234567\n");
-        for (said, told) in [
+        for (output, text) in [
             (
                 "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?",
-                "its daemon does not run",
+                "its daemon is not running",
             ),
             (
                 "permission denied while trying to connect to the Docker daemon socket",
-                "may not be used",
+                "denied access",
             ),
             ("Error: default OCI runtime not found", "does not work"),
         ] {
-            host.write("/engine/broken", said);
-            for wanted in ["", "docker"] {
-                let failed = unusable(&host, wanted);
-                assert!(failed.to_string().contains(told), "{failed}");
-                assert_eq!(failed.0.output, [said]);
+            host.write("/engine/broken", output);
+            for requested in ["", "docker"] {
+                let failed = unusable(&host, requested);
+                assert!(failed.to_string().contains(text), "{failed}");
+                assert_eq!(failed.0.output, [output]);
             }
         }
-        // A build says the same.
+        // A build fails with the same error.
         host
     });
     let host = task.await.expect("no panic");
-    bad(&host, request(), Kind::EngineUnavailable).await;
+    build_err(&host, request(), Kind::EngineUnavailable).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn secrets_that_a_builder_prints_are_not_told() {
+async fn redacts_secrets_in_builder_output() {
     let host = host();
     let text = "echo 'talos.config=https://ops:hunter2@c.example/' >&2\necho 'token: hunter2' >&2\n(exit 1)\n";
     builder(&host, text);
     let service = Service::new(host.root().clone());
     let (events, result) = build(&service, request()).await;
-    let told = format!("{events:?} {result:?}");
+    let text = format!("{events:?} {result:?}");
     assert!(
-        told.contains("c.example") && !told.contains("hunter2"),
-        "{told}"
+        text.contains("c.example") && !text.contains("hunter2"),
+        "{text}"
     );
 }

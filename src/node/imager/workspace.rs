@@ -1,5 +1,5 @@
-//! The directory of a build, which is the builder's /out. It goes when the build ends; what a helper that
-//! was killed left behind goes with the next build.
+//! The directory of a build, which is mounted as the builder's /out. It is removed when the build
+//! ends, or by the next build if the helper was killed.
 
 use std::{
     fs::{self, DirBuilder, File, Permissions},
@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use super::request::Order;
+use super::request::BuildSpec;
 use crate::{
     failure::Failed,
     files::root::Root,
@@ -21,23 +21,23 @@ use crate::{
     },
 };
 
-/// The directory of one build.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(super) struct Workspace {
     pub(super) directory: PathBuf,
-    /// Name of the container that builds into it.
+    /// The name of the build's container.
     pub(super) container: String,
-    /// By this others know that the build runs.
+    /// Shows other helpers that the build is running.
     _lock: Lock,
 }
 
-impl Place {
+impl Workspace {
     pub(super) fn new(root: &Root, operator: &str) -> Result<Self, Failed> {
-        let mut word = [0; 8];
-        aws_lc_rs::rand::fill(&mut word).expect("the kernel gives random bytes");
-        let name = hex::encode(word);
+        let mut random = [0; 8];
+        aws_lc_rs::rand::fill(&mut random).expect("the kernel provides random bytes");
+        let name = hex::encode(random);
         let lock = lock::take(root, &lock_of(&name), operator, Duration::ZERO)?;
-        // The last owner to leave removes our home, and looks for builds before.
+        // Removing the last owner deletes the state directory, after checking for builds under this
+        // lock.
         let _host = lock::host(root, operator)?;
         let (home, builds) = (root.at(ledger::HOME), root.at(BUILDS));
         let directory = builds.join(&name);
@@ -46,10 +46,10 @@ impl Place {
                 let mut private = DirBuilder::new();
                 private.recursive(true).mode(0o700).create(&directory)
             })
-            // Root in a container may be another user here (user namespaces); no other user can reach
-            // this directory.
+            // With user namespaces, root in the container may be another user on the host. The
+            // private parent keeps other users out.
             .and_then(|()| fs::set_permissions(&directory, Permissions::from_mode(0o777)))
-            .map_err(|error| Failed::io("making", &directory, &error))?;
+            .map_err(|error| Failed::io("creating", &directory, &error))?;
         Ok(Self {
             directory,
             container: container(&name),
@@ -57,34 +57,37 @@ impl Place {
         })
     }
 
-    /// What the builder made, and its size.
-    pub(super) fn open(&self, order: &Order) -> Result<(File, u64), Failed> {
-        let path = self.directory.join(&order.output);
-        // Not what a link in it points to: the builder's root is not the host's.
+    /// Opens the output file, and returns it with its size.
+    pub(super) fn open(&self, spec: &BuildSpec) -> Result<(File, u64), Failed> {
+        let path = self.directory.join(&spec.output);
+        // Do not follow a symbolic link, which could point to a file of the host.
         match fs::symlink_metadata(&path) {
             Ok(found) if found.is_file() => File::open(&path)
                 .map(|file| (file, found.len()))
                 .map_err(|error| Failed::io("reading", &path, &error)),
-            _ => Err(self.missing(order)),
+            _ => Err(self.missing(spec)),
         }
     }
 
-    /// The builder was content, and its file is not there: which are?
-    fn missing(&self, order: &Order) -> Failed {
+    /// The error for a missing output file, which lists the files that do exist.
+    fn missing(&self, spec: &BuildSpec) -> Failed {
         let mut names = names(&self.directory);
         names.sort();
-        let there = if names.is_empty() {
-            "it made nothing".to_owned()
+        let produced = if names.is_empty() {
+            "it produced no files".to_owned()
         } else {
-            format!("it made {}", names.join(", "))
+            format!("it produced {}", names.join(", "))
         };
-        let output = &order.output;
+        let output = &spec.output;
         Failed::new(
             Kind::OutputMissing,
             output,
-            format!("{} ended well but made no {output}: {there}", order.image),
+            format!(
+                "{} succeeded but did not produce {output}: {produced}",
+                spec.image
+            ),
         )
-        .hint("Check platform, architecture and output kind in the builder's arguments.")
+        .hint("Check the platform, architecture and output kind in the builder's arguments.")
         .output(&names.join("\n"))
     }
 
@@ -93,7 +96,7 @@ impl Place {
     }
 }
 
-/// Ends and removes what helpers that were killed left behind.
+/// Removes the containers and directories of builds whose helper was killed.
 pub(super) fn sweep(
     root: &Root,
     operator: &str,

@@ -1,4 +1,4 @@
-//! A tar.gz as it arrives in pieces.
+//! Unpacks a tar.gz archive while it is being uploaded.
 
 use std::{
     fs::File,
@@ -12,38 +12,39 @@ use tokio::sync::mpsc;
 
 use crate::{
     failure::Failed,
-    files::digest::Running,
+    files::digest::Hasher,
     proto::{InstallHeader, InstallProgram, failure::Kind},
 };
 
-/// Pieces on their way; a closed channel is the archive's end.
+/// Sends the chunks of an upload. Closing the channel ends the upload.
 pub(crate) type Sender = mpsc::Sender<io::Result<Bytes>>;
-/// The other end, read by a thread for blocking work.
-pub(crate) type Pieces = mpsc::Receiver<io::Result<Bytes>>;
+/// Receives the chunks on a blocking thread.
+pub(crate) type Chunks = mpsc::Receiver<io::Result<Bytes>>;
 
-/// Room for a few pieces: the network runs ahead of the disk a little.
-pub(crate) fn channel() -> (Sender, Pieces) {
+/// Buffers a few chunks, so that the network can run ahead of the disk.
+pub(crate) fn channel() -> (Sender, Chunks) {
     mpsc::channel(8)
 }
 
-/// Several times the largest release, unpacked: a small archive may hold more than a disk.
+/// Guards against decompression bombs. It is several times the unpacked size of the largest
+/// release.
 const LIMIT_MIB: u64 = 512;
 
-/// Reads what arrives in pieces as one stream, and hashes it.
+/// Reads the chunks as one stream, and hashes them.
 struct Incoming {
-    pieces: Pieces,
+    chunks: Chunks,
     rest: Bytes,
-    running: Running,
+    hasher: Hasher,
 }
 
 impl Read for Incoming {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.rest.is_empty() {
-            let Some(piece) = self.pieces.blocking_recv() else {
+            let Some(chunk) = self.chunks.blocking_recv() else {
                 return Ok(0);
             };
-            self.rest = piece?;
-            self.running.update(&self.rest);
+            self.rest = chunk?;
+            self.hasher.update(&self.rest);
         }
         let count = buffer.len().min(self.rest.len());
         buffer[..count].copy_from_slice(&self.rest.split_to(count));
@@ -51,7 +52,7 @@ impl Read for Incoming {
     }
 }
 
-/// Reads so much and no more.
+/// Fails after a fixed number of bytes.
 struct Limited<R> {
     from: R,
     left: u64,
@@ -62,37 +63,39 @@ impl<R: Read> Read for Limited<R> {
         let count = self.from.read(buffer)?;
         let left = self.left.checked_sub(count as u64);
         self.left = left.ok_or_else(|| {
-            let what = format!("it holds more than {LIMIT_MIB} MiB, and no release does");
+            let what = format!(
+                "it unpacks to more than {LIMIT_MIB} MiB, which is larger than any release"
+            );
             io::Error::new(io::ErrorKind::InvalidData, what)
         })?;
         Ok(count)
     }
 }
 
-/// Lays the programs of an archive down in `to`, after all of it arrived with the announced checksum.
-/// What is in `to` is worth nothing before this returns.
-pub(super) fn unpack(header: &InstallHeader, pieces: Pieces, to: &Path) -> Result<(), Failed> {
+/// Extracts the binaries into `to` and verifies the archive's checksum. The files must not be
+/// trusted unless this succeeds.
+pub(super) fn unpack(header: &InstallHeader, chunks: Chunks, to: &Path) -> Result<(), Failed> {
     let mut incoming = Incoming {
-        pieces,
+        chunks,
         rest: Bytes::new(),
-        running: Running::new(),
+        hasher: Hasher::new(),
     };
     let result = extract(&header.programs, &mut incoming, to);
     if let Err(error) = &result
-        && !is_about_content(error)
+        && !is_invalid_archive(error)
     {
         return Err(Failed::io("unpacking to", to, error));
     }
-    // What stands behind the archive's end counts for the checksum too.
+    // Trailing bytes after the archive count towards the checksum.
     io::copy(&mut incoming, &mut io::sink())
-        .map_err(|error| Failed::io("receiving for", to, &error))?;
-    let sha256 = incoming.running.finish();
+        .map_err(|error| Failed::io("receiving the archive for", to, &error))?;
+    let sha256 = incoming.hasher.finish();
     if sha256 != header.archive_sha256 {
-        let announced = &header.archive_sha256;
+        let expected = &header.archive_sha256;
         return Err(Failed::new(
             Kind::ChecksumMismatch,
             &header.directory,
-            format!("the archive that arrived has SHA-256 {sha256}, announced was {announced}"),
+            format!("the uploaded archive has SHA-256 {sha256}, but {expected} was expected"),
         ));
     }
     let found = result.map_err(|error| {
@@ -111,13 +114,13 @@ pub(super) fn unpack(header: &InstallHeader, pieces: Pieces, to: &Path) -> Resul
         Some((program, _)) => Err(Failed::new(
             Kind::NotFound,
             &program.member,
-            format!("the archive holds no {}", program.member),
+            format!("the archive does not contain {}", program.member),
         )),
     }
 }
 
-/// Errors of the archive, not of the disk or the connection.
-fn is_about_content(error: &io::Error) -> bool {
+/// Whether the archive itself is invalid, as opposed to a disk or connection error.
+fn is_invalid_archive(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::InvalidData
@@ -127,11 +130,12 @@ fn is_about_content(error: &io::Error) -> bool {
     )
 }
 
-/// How well a member of the archive fits a name.
+/// How closely an archive member matches the requested path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
     None,
-    /// By its last part: release archives of one version are packed with and without a directory.
+    /// Only the file name matches. Release archives of one version exist with and without a
+    /// top-level directory.
     Name,
     Path,
 }
@@ -170,11 +174,11 @@ fn extract(
     Ok(found)
 }
 
-fn fit(wanted: &str, member: &str) -> Match {
+fn fit(requested: &str, member: &str) -> Match {
     let last = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
-    if wanted == member {
+    if requested == member {
         Match::Path
-    } else if last(wanted) == last(member) {
+    } else if last(requested) == last(member) {
         Match::Name
     } else {
         Match::None
@@ -183,7 +187,7 @@ fn fit(wanted: &str, member: &str) -> Match {
 
 fn write(from: &mut impl Read, to: &Path) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt;
-    // Inflating into a small buffer spends its time on copies of the window.
+    // With a small buffer, inflating spends most of its time copying the window.
     let mut file = io::BufWriter::with_capacity(1 << 20, File::create(to)?);
     io::copy(from, &mut file)?;
     let file = file.into_inner()?;

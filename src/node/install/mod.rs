@@ -1,4 +1,5 @@
-//! Programs out of a release archive: hashed while it arrives, laid down by rename, shared.
+//! Installs binaries from a release archive. They are verified, renamed into place, and shared
+//! between owners.
 
 mod archive;
 mod permissions;
@@ -23,30 +24,29 @@ use crate::{
     },
 };
 
-pub(crate) use archive::{Pieces, Sender, channel};
+pub(crate) use archive::{Chunks, Sender, channel};
 pub(crate) use permissions::linked_directory;
 
-/// Another resource that sends the same archive just now is waited for, and then there is nothing to
-/// do.
-const WAIT: Duration = Duration::from_mins(10);
+/// How long to wait for another resource that is installing the same archive.
+const LOCK_TIMEOUT: Duration = Duration::from_mins(10);
 
 pub(crate) fn install(
     root: &Root,
     header: &InstallHeader,
-    pieces: Pieces,
+    chunks: Chunks,
     operator: &str,
 ) -> Result<InstallResponse, Failed> {
-    let directory = root.wanted(&header.directory)?;
+    let directory = root.checked_path(&header.directory)?;
     check(header)?;
     let _lock = lock::take(
         root,
         &lock::name_of("install", &header.directory),
         operator,
-        WAIT,
+        LOCK_TIMEOUT,
     )?;
     if let Some(programs) = present(root, header)? {
-        enter(root, header, &programs, operator, |_| Ok(()))?;
-        let outcome = if permissions::open(root, header)? {
+        track(root, header, &programs, operator, |_| Ok(()))?;
+        let outcome = if permissions::repair(root, header)? {
             Outcome::Updated
         } else {
             Outcome::NotNeeded
@@ -63,7 +63,7 @@ pub(crate) fn install(
         });
     }
     let scratch = Scratch::new(&directory)?;
-    archive::unpack(header, pieces, &scratch.0)?;
+    archive::unpack(header, chunks, &scratch.0)?;
     let programs = header
         .programs
         .iter()
@@ -78,15 +78,15 @@ pub(crate) fn install(
         })
         .collect::<Result<Vec<_>, Failed>>()?;
     let existed = directory.exists();
-    refuse_foreign(root, header, &programs)?;
-    enter(root, header, &programs, operator, |ledger| {
-        refuse_to_replace(ledger, header, &programs)?;
+    check_not_unmanaged(root, header, &programs)?;
+    track(root, header, &programs, operator, |ledger| {
+        check_not_replacing(ledger, header, &programs)?;
         Ok(())
     })?;
-    let moved = lay_down(root, &scratch.0, &directory, &programs);
+    let moved = move_into_place(root, &scratch.0, &directory, &programs);
     moved.map_err(|error| Failed::io("installing to", &directory, &error))?;
     confirm(root, header, &programs, operator)?;
-    permissions::open(root, header)?;
+    permissions::repair(root, header)?;
     let outcome = if existed {
         Outcome::Updated
     } else {
@@ -112,7 +112,7 @@ fn check(header: &InstallHeader) -> Result<(), Failed> {
         return Err(Failed::invalid(
             &header.directory,
             format!(
-                "{:?} is not a SHA-256 in lower-case hex",
+                "{:?} is not a SHA-256 in lowercase hex",
                 header.archive_sha256
             ),
         ));
@@ -125,38 +125,40 @@ fn check(header: &InstallHeader) -> Result<(), Failed> {
     {
         Some(program) => Err(Failed::invalid(
             &program.name,
-            format!("{:?} is not the name of a program", program.name),
+            format!("{:?} is not a valid binary name", program.name),
         )),
-        None if header.programs.is_empty() => {
-            Err(Failed::invalid(&header.directory, "no programs are named"))
-        }
+        None if header.programs.is_empty() => Err(Failed::invalid(
+            &header.directory,
+            "the request lists no binaries",
+        )),
         None => Ok(()),
     }
 }
 
-/// What is installed, if that is all of what is wanted, out of this archive, and as it was.
+/// Returns the installed binaries if all are present, come from this archive, and are unmodified.
 fn present(root: &Root, header: &InstallHeader) -> Result<Option<Vec<InstalledProgram>>, Failed> {
     let ledger = Ledger::load(root)?;
     let Some(known) = ledger.shared.get(&header.directory) else {
         return Ok(None);
     };
     if known.kind != SharedKind::Programs {
-        return Err(Failed::foreign(&header.directory));
+        return Err(Failed::unmanaged(&header.directory));
     }
     if known.sha256 != header.archive_sha256 {
         return Ok(None);
     }
     let programs = header.programs.iter().map(|program| {
         let path = path_of(header, &program.name);
-        let sha256 = digest::program(&root.at(&path)).ok()?;
+        let sha256 = digest::binary(&root.at(&path)).ok()?;
         let recorded = ledger.shared.get(&path)?;
         (recorded.sha256 == sha256).then_some(InstalledProgram { path, sha256 })
     });
     Ok(programs.collect())
 }
 
-/// What lies there and is in no ledger was lost by one if it is the same; else it is foreign.
-fn refuse_foreign(
+/// Fails if an unmanaged directory is in the way. If its binaries are identical, it is adopted: its
+/// ledger was probably lost.
+fn check_not_unmanaged(
     root: &Root,
     header: &InstallHeader,
     programs: &[InstalledProgram],
@@ -171,13 +173,13 @@ fn refuse_foreign(
     if programs.iter().all(is_same) {
         Ok(())
     } else {
-        Err(Failed::foreign(&header.directory))
+        Err(Failed::unmanaged(&header.directory))
     }
 }
 
-/// Others run what is there: a new owner may mend it, not exchange it. A present owner may, for it came from a
-/// mirror that lied.
-fn refuse_to_replace(
+/// A new owner may repair binaries that others use, but not replace them with different ones. An
+/// existing owner may, because its mirror may have served the wrong archive.
+fn check_not_replacing(
     ledger: &Ledger,
     header: &InstallHeader,
     programs: &[InstalledProgram],
@@ -190,18 +192,18 @@ fn refuse_to_replace(
             .filter(|known| !known.owners.contains(&header.owner))
             .and_then(|known| known.owners.first());
         if let Some(other) = other {
-            return Err(Failed::conflict(&program.path, other)
-                .hint(
-                    "Use the same release archive for all clusters of this version. If the other one has the wrong \
-                     one, apply it first: its plan says so.",
-                ));
+            return Err(Failed::conflict(&program.path, other).hint(
+                "Use the same release archive for all clusters of this version. If the other \
+                     cluster has the wrong archive, its plan reports that; apply it first.",
+            ));
         }
     }
     Ok(())
 }
 
-/// Enters directory, programs and links before they are there, and makes the links.
-fn enter(
+/// Records the directory, binaries and links in the ledger before they exist, and creates the
+/// links.
+fn track(
     root: &Root,
     header: &InstallHeader,
     programs: &[InstalledProgram],
@@ -232,7 +234,7 @@ fn enter(
             shared: true,
             ..link.clone()
         };
-        if ensure::enter_link(root, &mut ledger, owner, &link)? {
+        if ensure::track_link(root, &mut ledger, owner, &link)? {
             links.push(link);
         }
     }
@@ -240,7 +242,7 @@ fn enter(
         ledger.save(root)?;
     }
     for link in links {
-        ensure::make_link(root, &link)?;
+        ensure::create_link(root, &link)?;
     }
     Ok(())
 }
@@ -263,8 +265,8 @@ fn confirm(
     ledger.save(root)
 }
 
-/// Puts the new programs in place. A running program keeps its old file: names are replaced.
-fn lay_down(
+/// Renames the new binaries into place. Running processes keep their old files.
+fn move_into_place(
     root: &Root,
     scratch: &Path,
     directory: &Path,
@@ -286,16 +288,18 @@ fn lay_down(
     crate::files::atomic::sync_directory(directory)
 }
 
-/// A directory on the target's file system that goes away unless it was renamed.
+/// A temporary directory on the target's file system. It is deleted on drop unless it was renamed.
 struct Scratch(PathBuf);
 
 impl Scratch {
-    const END: &str = ".etcd-node-new";
+    const SUFFIX: &str = ".etcd-node-new";
 
-    /// Lies in the nearest directory that exists, so that nothing is left when it goes.
+    /// Creates it in the nearest existing ancestor, so that a failure leaves no new parent
+    /// directories.
     fn new(directory: &Path) -> Result<Self, Failed> {
         use std::os::unix::fs::PermissionsExt;
-        // step and step-ca have the same version, and may arrive at the same time.
+        // Include the parent's name: step and step-ca may have the same version and be installed
+        // concurrently.
         let parts: Vec<_> = directory
             .iter()
             .rev()
@@ -316,22 +320,23 @@ impl Scratch {
             .skip(1)
             .find(|path| path.is_dir())
             .unwrap_or_else(|| Path::new("/"));
-        let path = parent.join(format!(".{name}.{}{}", std::process::id(), Self::END));
+        let path = parent.join(format!(".{name}.{}{}", std::process::id(), Self::SUFFIX));
         fs::create_dir(&path)
             .and_then(|()| fs::set_permissions(&path, fs::Permissions::from_mode(0o755)))
-            .map_err(|error| Failed::io("making", &path, &error))?;
+            .map_err(|error| Failed::io("creating", &path, &error))?;
         Ok(Self(path))
     }
 
-    /// Removes what killed runs left.
+    /// Removes the temporary directories of killed runs.
     fn sweep(parent: &Path, name: &str) {
         for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
             let found = entry.file_name().to_string_lossy().into_owned();
             let writer = found
                 .strip_prefix(&format!(".{name}."))
-                .and_then(|rest| rest.strip_suffix(Self::END))
+                .and_then(|rest| rest.strip_suffix(Self::SUFFIX))
                 .and_then(|pid| pid.parse::<u32>().ok());
-            // One of our own is a leftover too: the lock keeps others out.
+            // One with this process's PID is a leftover too, because the lock excludes concurrent
+            // installs.
             let is_left = writer.is_some_and(|pid| {
                 pid == std::process::id() || !Path::new(&format!("/proc/{pid}")).exists()
             });

@@ -1,4 +1,4 @@
-//! Programs that any user may run, in directories that any user may pass.
+//! Keeps binaries executable, and their directories traversable, for all users.
 
 use std::{
     collections::BTreeSet,
@@ -21,13 +21,13 @@ use crate::{
     state::ledger::Ledger,
 };
 
-/// Mode of programs and of the directories on the way to them.
+/// The mode of binaries and their parent directories.
 const MODE: u32 = 0o755;
 
-/// Gives programs and the directories that we made for them back to root and opens them for all, those of
-/// others as far as only root can pass; answers whether that was needed. A service of another user could
-/// not be started else.
-pub(super) fn open(root: &Root, header: &InstallHeader) -> Result<bool, Failed> {
+/// Restores root ownership and mode 0755 on the binaries and on the directories that the helper
+/// created, and makes pre-existing parents traversable. Otherwise services that run as other users
+/// could not start. Returns whether anything changed.
+pub(super) fn repair(root: &Root, header: &InstallHeader) -> Result<bool, Failed> {
     let ledger = Ledger::load(root)?;
     let ids = record::root_ids();
     let links = header.programs.iter().flat_map(|program| &program.links);
@@ -36,7 +36,7 @@ pub(super) fn open(root: &Root, header: &InstallHeader) -> Result<bool, Failed> 
         .chain(parents(&header.directory))
         .chain([header.directory.as_str()])
         .collect();
-    let mut opened = false;
+    let mut changed = false;
     for directory in directories {
         let path = root.at(directory);
         let Ok(found) = fs::symlink_metadata(&path) else {
@@ -48,22 +48,22 @@ pub(super) fn open(root: &Root, header: &InstallHeader) -> Result<bool, Failed> 
             (path, found)
         };
         if !ledger.made(directory) {
-            opened |= ensure::open_to_services(&path, &found)? != Outcome::NotNeeded;
-        } else if is_shut(&found, ids) {
+            changed |= ensure::secure_preexisting(&path, &found)? != Outcome::NotNeeded;
+        } else if needs_repair(&found, ids) {
             atomic::protect_directory(&path, ids, MODE)?;
-            opened = true;
+            changed = true;
         }
     }
     for program in &header.programs {
         let path = root.at(&path_of(header, &program.name));
-        let found =
-            fs::symlink_metadata(&path).map_err(|error| Failed::io("looking at", &path, &error))?;
-        if is_shut(&found, ids) {
+        let found = fs::symlink_metadata(&path)
+            .map_err(|error| Failed::io("reading the metadata of", &path, &error))?;
+        if needs_repair(&found, ids) {
             atomic::protect_file(&path, ids, MODE)?;
-            opened = true;
+            changed = true;
         }
     }
-    Ok(opened)
+    Ok(changed)
 }
 
 /// The directory that a symlink at or below `/opt` leads to, if root owns the link.
@@ -83,13 +83,14 @@ pub(crate) fn linked_directory(root: &Root, path: &str) -> Option<(PathBuf, Meta
 }
 
 fn unusable_link(path: &str) -> Failed {
-    let message =
-        format!("{path} is a symlink that root does not own, or that leads to no directory");
+    let message = format!(
+        "{path} is a symbolic link that root does not own, or that does not point to a directory"
+    );
     Failed::new(Kind::Foreign, path, message).hint(format!(
-        "Check where it leads, run `chown -h root {path}`, and apply again."
+        "Check its target, run `chown -h root {path}`, and apply again."
     ))
 }
 
-fn is_shut(found: &Metadata, ids: Ids) -> bool {
+fn needs_repair(found: &Metadata, ids: Ids) -> bool {
     Ids::of(found) != ids || found.mode() & 0o7777 != MODE
 }

@@ -1,4 +1,4 @@
-//! Archives that are whole, broken, foreign, and sent twice.
+//! Tests of valid, corrupt, conflicting and repeated uploads.
 
 use std::{
     io::Write,
@@ -61,25 +61,25 @@ fn send(
     header: &InstallHeader,
     archive: &[u8],
 ) -> Result<InstallResponse, Failed> {
-    let (sender, pieces) = channel();
+    let (sender, chunks) = channel();
     let sent = archive.to_vec();
     let pump = std::thread::spawn(move || {
-        for piece in sent.chunks(100) {
+        for chunk in sent.chunks(100) {
             if sender
-                .blocking_send(Ok(Bytes::copy_from_slice(piece)))
+                .blocking_send(Ok(Bytes::copy_from_slice(chunk)))
                 .is_err()
             {
                 return;
             }
         }
     });
-    let result = install(host.root(), header, pieces, "test");
+    let result = install(host.root(), header, chunks, "test");
     pump.join().expect("no panic");
     result
 }
 
 #[test]
-fn lays_programs_down_once_for_all_owners() {
+fn installs_binaries_once_for_all_owners() {
     let host = TestHost::new();
     let archive = release();
     let first = send(&host, &header(&archive, "etcd_cluster/a"), &archive).expect("installed");
@@ -91,8 +91,8 @@ fn lays_programs_down_once_for_all_owners() {
     assert!(host.exists("/opt/bin/etcdctl-3.5.35"));
     let ledger = Ledger::load(host.root()).expect("a ledger");
     let etcd = &ledger.shared["/opt/etcd/3.5.35/etcd"];
-    let there = Identity::of(&host.root().at("/opt/etcd/3.5.35/etcd")).expect("a file");
-    assert_eq!(etcd.identity.as_ref(), Some(&there));
+    let identity = Identity::of(&host.root().at("/opt/etcd/3.5.35/etcd")).expect("a file");
+    assert_eq!(etcd.identity.as_ref(), Some(&identity));
     let second = send(&host, &header(&archive, "etcd_cluster/b"), &archive).expect("there");
     assert_eq!(second.outcome(), Outcome::NotNeeded);
     assert_eq!(second.programs, first.programs);
@@ -103,50 +103,54 @@ fn lays_programs_down_once_for_all_owners() {
 }
 
 #[test]
-fn a_program_that_somebody_changed_is_mended() {
+fn repairs_a_modified_binary() {
     let host = TestHost::new();
     let archive = release();
     let header = header(&archive, "etcd_cluster/a");
     send(&host, &header, &archive).expect("installed");
     host.write("/opt/etcd/3.5.35/etcd", "something else");
     assert_eq!(
-        send(&host, &header, &archive).expect("mended").outcome(),
+        send(&host, &header, &archive).expect("repaired").outcome(),
         Outcome::Updated
     );
     assert_eq!(host.read("/opt/etcd/3.5.35/etcd"), "the server");
 }
 
 #[test]
-fn programs_and_their_directories_are_opened_for_their_service() {
+fn repairs_the_modes_of_binaries_and_their_directories() {
     let host = TestHost::new();
-    fs::create_dir(host.root().at("/opt")).expect("one of the host");
+    fs::create_dir(host.root().at("/opt")).expect("a pre-existing directory");
     let archive = release();
     let header = header(&archive, "etcd_cluster/a");
     send(&host, &header, &archive).expect("installed");
     let set = |path, mode| {
         fs::set_permissions(host.root().at(path), fs::Permissions::from_mode(mode)).expect("set");
     };
-    let shut = [
+    let restricted = [
         ("/opt/etcd", 0o700),
         ("/opt/etcd/3.5.35", 0o750),
         ("/opt/etcd/3.5.35/etcd", 0o600),
     ];
-    for (path, mode) in shut.into_iter().chain([("/opt", 0o711)]) {
+    for (path, mode) in restricted.into_iter().chain([("/opt", 0o711)]) {
         set(path, mode);
     }
-    let mended = send(&host, &header, &archive).expect("mended");
-    assert_eq!(mended.outcome(), Outcome::Updated);
+    let repaired = send(&host, &header, &archive).expect("repaired");
+    assert_eq!(repaired.outcome(), Outcome::Updated);
     let mode = |path| host.root().at(path).metadata().expect("there").mode() & 0o7777;
-    for (path, _) in shut {
+    for (path, _) in restricted {
         assert_eq!(mode(path), 0o755, "{path}");
     }
-    assert_eq!(mode("/opt"), 0o711, "not made by us");
+    assert_eq!(
+        mode("/opt"),
+        0o711,
+        "a pre-existing directory keeps its mode"
+    );
     let again = send(&host, &header, &archive).expect("there");
     assert_eq!(again.outcome(), Outcome::NotNeeded);
 }
 
 #[test]
-fn nothing_is_left_of_an_archive_with_another_checksum() {
+fn a_checksum_mismatch_leaves_nothing_behind() {
     let host = TestHost::new();
     let archive = release();
     let header = header(&archive, "etcd_cluster/a");
@@ -168,10 +172,10 @@ fn nothing_is_left_of_an_archive_with_another_checksum() {
 }
 
 #[test]
-fn a_connection_that_is_cut_leaves_nothing() {
+fn a_dropped_connection_leaves_nothing_behind() {
     let host = TestHost::new();
     let archive = release();
-    let (sender, pieces) = channel();
+    let (sender, chunks) = channel();
     sender
         .blocking_send(Ok(Bytes::copy_from_slice(&archive[..50])))
         .expect("room");
@@ -182,7 +186,7 @@ fn a_connection_that_is_cut_leaves_nothing() {
     let failed = install(
         host.root(),
         &header(&archive, "etcd_cluster/a"),
-        pieces,
+        chunks,
         "test",
     );
     assert_eq!(failed.expect_err("cut").0.kind(), Kind::Internal);
@@ -190,7 +194,7 @@ fn a_connection_that_is_cut_leaves_nothing() {
 }
 
 #[test]
-fn a_directory_of_somebody_else_is_left_alone() {
+fn never_overwrites_an_unmanaged_directory() {
     let host = TestHost::new();
     host.write("/opt/etcd/3.5.35/etcd", "theirs");
     let archive = release();
@@ -200,7 +204,7 @@ fn a_directory_of_somebody_else_is_left_alone() {
 }
 
 #[test]
-fn a_member_may_lie_in_a_directory_or_not() {
+fn finds_archive_members_with_or_without_a_directory() {
     let host = TestHost::new();
     let flat = archive(&[("./etcd", "the server"), ("etcdctl", "the client")]);
     send(&host, &header(&flat, "etcd_cluster/a"), &flat).expect("flat");
@@ -221,7 +225,7 @@ fn a_member_may_lie_in_a_directory_or_not() {
 }
 
 #[test]
-fn what_another_owner_runs_is_not_exchanged() {
+fn a_new_owner_cannot_replace_shared_binaries() {
     let host = TestHost::new();
     let archive = release();
     send(&host, &header(&archive, "etcd_cluster/a"), &archive).expect("installed");
@@ -229,7 +233,7 @@ fn what_another_owner_runs_is_not_exchanged() {
     let failed = send(&host, &header(&other, "etcd_cluster/b"), &other).expect_err("a runs it");
     assert_eq!(failed.0.kind(), Kind::Conflict);
     assert_eq!(host.read("/opt/etcd/3.5.35/etcd"), "the server");
-    // One of its owners has learnt that the archive was a wrong one.
+    // An existing owner may replace the binaries, to correct a wrong archive.
     send(&host, &header(&archive, "etcd_cluster/b"), &archive).expect("shared");
     let exchanged = send(&host, &header(&other, "etcd_cluster/b"), &other).expect("exchanged");
     assert_eq!(exchanged.outcome(), Outcome::Updated);
@@ -237,7 +241,7 @@ fn what_another_owner_runs_is_not_exchanged() {
 }
 
 #[test]
-fn a_small_archive_that_fills_a_disk_is_refused() {
+fn rejects_a_decompression_bomb() {
     let gzip = |bytes: &[u8]| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(bytes).expect("memory");
@@ -257,7 +261,7 @@ fn a_small_archive_that_fills_a_disk_is_refused() {
 }
 
 #[test]
-fn people_get_the_newest_client_of_all_clusters() {
+fn the_etcdctl_link_points_to_the_newest_version() {
     let host = TestHost::new();
     let install = |version: &str| {
         let archive = archive(&[("etcdctl", version)]);
@@ -287,7 +291,7 @@ fn people_get_the_newest_client_of_all_clusters() {
 }
 
 #[test]
-fn two_programs_of_one_version_are_unpacked_apart() {
+fn two_products_of_one_version_use_separate_temporary_directories() {
     let opt = tempfile::tempdir().expect("a directory");
     let [step, ca] = ["step", "step-ca"]
         .map(|name| Scratch::new(&opt.path().join(name).join("0.30.2")).expect("a place"));

@@ -1,4 +1,4 @@
-//! A CA on this host.
+//! Facts about a CA.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -12,15 +12,15 @@ use crate::{
     proto::{CaFact, CaQuery},
 };
 
-/// step-ca answers from memory.
-const HEALTH_LIMIT: Duration = Duration::from_secs(2);
+/// step-ca answers a health check from memory.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed> {
     if !query.urls.is_empty() {
-        return Ok(foreign(query).await);
+        return Ok(external_fact(query).await);
     }
     let directory = &query.directory;
-    let place = root.wanted(directory)?;
+    let place = root.checked_path(directory)?;
     let mut fact = CaFact {
         directory: directory.clone(),
         ..CaFact::default()
@@ -28,26 +28,26 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     let Ok(root_pem) = fs::read_to_string(place.join(ca::ROOT)) else {
         return Ok(fact);
     };
-    // The name service of the host may be asked for a user, and that waits.
+    // Looking up the user may block on the host's name service.
     let access = tokio::task::spawn_blocking({
         let (root, directory) = (root.clone(), directory.clone());
         move || {
             (
                 ca::exposed(&root, &directory),
-                ca::closed(&root, &directory),
+                ca::unreadable(&root, &directory),
             )
         }
     });
     (fact.exposed, fact.closed) = access.await.map_err(|error| {
         Failed::internal(
             directory,
-            format!("checking its permissions ended early: {error}"),
+            format!("the permission check was aborted: {error}"),
         )
     })?;
-    fact.lost = ca::lost(root, directory);
+    fact.lost = ca::missing_files(root, directory);
     fact.parts = ca::parts(&place);
     if fact.lost.is_empty() {
-        fact.trial_error = ca::trial(&place).err().unwrap_or_default();
+        fact.trial_error = ca::test_signing(&place).err().unwrap_or_default();
     }
     fact.lacks_provisioner_key = !place.join(ca::PROVISIONER_KEY).exists();
     fact.present = place.join(ca::CONFIGURATION).exists();
@@ -58,7 +58,7 @@ pub(super) async fn fact(root: &Root, query: &CaQuery) -> Result<CaFact, Failed>
     fact.consumers = Register::load(&place)?.all();
     match Configuration::load(&place) {
         Ok(configuration) => {
-            fact.lacks_name = !configuration.is_named();
+            fact.lacks_name = !configuration.has_reserved_name();
             fact.provisioners = configuration.provisioners();
         }
         Err(failed) => fact.error = failed.0.message,
@@ -77,7 +77,7 @@ async fn health(place: &Path, port: u32, root_pem: &str) -> Result<(), String> {
         ca::loopback(&configuration, port, root_pem).map_err(|failed| failed.0.message)?;
     let response = client
         .get(format!("{url}/health"))
-        .timeout(HEALTH_LIMIT)
+        .timeout(HEALTH_TIMEOUT)
         .send()
         .await
         .map_err(|error| chain(&error))?;
@@ -86,13 +86,13 @@ async fn health(place: &Path, port: u32, root_pem: &str) -> Result<(), String> {
     if answer["status"] == "ok" {
         Ok(())
     } else {
-        Err(format!("it answers {}", text.trim()))
+        Err(format!("the health check returned {}", text.trim()))
     }
 }
 
-/// A CA that others run, as far as its root goes.
-async fn foreign(query: &CaQuery) -> CaFact {
-    match ca::foreign_root(&query.urls, &query.root_fingerprint).await {
+/// Fetches the root of an external CA.
+async fn external_fact(query: &CaQuery) -> CaFact {
+    match ca::external_root(&query.urls, &query.root_fingerprint).await {
         Ok(root_pem) => CaFact {
             present: true,
             root_fingerprint: query.root_fingerprint.clone(),

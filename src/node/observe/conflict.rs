@@ -1,7 +1,8 @@
-//! Other services that use the addresses of a member, or will at the next boot.
+//! Finds other services that use a member's addresses, or will after the next boot.
 //!
-//! The answer on a port does not identify a member: an etcd that the previous tool starts with an empty data directory has the
-//! same certificates, and derives the same cluster ID and member ID.
+//! A response on the port does not identify a member. If the previous tool starts an etcd with an
+//! empty data directory, it has the same certificates and derives the same cluster ID and member
+//! ID.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -9,17 +10,17 @@ use crate::{
     failure::Failed,
     files::{bounded, root::Root},
     proto::{ListenerQuery, PortConflict},
-    state::ledger::{Ledger, Standing, has_extension},
+    state::ledger::{Ledger, Ownership, has_extension},
     system::{
         port,
         unit::{self, unit_file},
     },
 };
 
-/// Options of etcd that open a port, and the port on localhost without them.
+/// The etcd options that open a port, with their default ports on localhost.
 const LISTEN_OPTIONS: [(&str, u16); 2] = [("listen-client-urls", 2379), ("listen-peer-urls", 2380)];
 
-/// The conflicts of each member. `active` are the units that systemd reports as active.
+/// The conflicts of each member. `active` lists the units that systemd reports as active.
 pub(super) fn all(
     root: &Root,
     queries: &[ListenerQuery],
@@ -39,7 +40,7 @@ pub(super) fn all(
             service,
             held_address,
         };
-        // A member is active only after it has bound its ports, which spares a search through all open files.
+        // An active member has already bound its ports, so skip the scan of all open files.
         let holder = if active.contains(&query.unit) {
             None
         } else {
@@ -77,16 +78,18 @@ fn enabled_etcd(root: &Root) -> Result<Vec<(String, Vec<SocketAddr>)>, Failed> {
     let is_candidate = |unit: &String| {
         let commands = || unit_file::values(root, unit, "ExecStart");
         has_extension(unit, "service")
-            && ledger.standing(&format!("/etc/systemd/system/{unit}"), "") == Standing::Unknown
+            && ledger.ownership(&format!("/etc/systemd/system/{unit}"), "") == Ownership::Unknown
             && commands().iter().any(|command| starts_server(command))
     };
     let mut found = Vec::new();
     for unit in unit_file::enabled(root).into_iter().filter(is_candidate) {
         // Unlike the unit file, these include drop-ins.
-        let shown = unit::properties(&unit, "ActiveState,ExecStart,Environment,EnvironmentFiles")?;
-        // The kernel knows the addresses of a running etcd. Its options may be those of a container's own network.
-        if !shown.lines().any(|line| line == "ActiveState=active") {
-            found.push((unit, listen_addresses(&settings(root, shown))));
+        let properties =
+            unit::properties(&unit, "ActiveState,ExecStart,Environment,EnvironmentFiles")?;
+        // A running etcd is found through the kernel instead, because its options may refer to a
+        // container's network.
+        if !properties.lines().any(|line| line == "ActiveState=active") {
+            found.push((unit, listen_addresses(&settings(root, properties))));
         }
     }
     Ok(found)
@@ -181,8 +184,8 @@ mod tests {
             "/etc/a.yaml",
             "listen-client-urls: 'https://10.0.0.1:4001,http://localhost:4002'\n",
         );
-        let addresses = |shown: &str| {
-            let settings = settings(host.root(), shown.to_owned());
+        let addresses = |properties: &str| {
+            let settings = settings(host.root(), properties.to_owned());
             format!("{:?}", listen_addresses(&settings))
         };
         assert_eq!(
@@ -195,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_on_another_address_is_no_conflict() {
+    fn a_listener_on_another_address_is_not_a_conflict() {
         let own = SocketAddr::from(([10, 0, 0, 1], 2379));
         for (other, conflicts) in [
             ("10.0.0.1:2379", true),

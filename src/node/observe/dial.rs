@@ -1,27 +1,27 @@
-//! Whether this host can connect to others: firewalls stand between members more often than not.
+//! Tests TCP connectivity to other hosts, to detect firewalls between members.
 
 use std::{collections::HashMap, io::ErrorKind, time::Duration};
 
 use futures::future::join_all;
 use tokio::{net::TcpStream, time::timeout};
 
-/// The kernel asks again after a second: one packet may be lost.
-const LIMIT: Duration = Duration::from_millis(1500);
+/// Allows for one lost SYN, which the kernel retransmits after a second.
+const TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// Ports as "address:port", by how a connection attempt ended.
+/// "address:port" pairs, grouped by the result of connecting.
 #[derive(Default)]
 pub(super) struct Dials {
     pub(super) accepted: Vec<String>,
     /// A firewall that rejects connections looks the same as a port without a listener.
     pub(super) refused: Vec<String>,
-    /// No answer came, for this reason.
+    /// Unreachable, with the reason.
     pub(super) cut_off: HashMap<String, String>,
 }
 
 pub(super) async fn all(ports: &[String]) -> Dials {
     let attempts = ports
         .iter()
-        .map(|port| timeout(LIMIT, TcpStream::connect(port.as_str())));
+        .map(|port| timeout(TIMEOUT, TcpStream::connect(port.as_str())));
     let results = join_all(attempts).await;
     let mut dials = Dials::default();
     for (port, result) in ports.iter().cloned().zip(results) {
@@ -32,7 +32,7 @@ pub(super) async fn all(ports: &[String]) -> Dials {
             }
             Ok(Err(error)) => {
                 let text = error.to_string();
-                // The number of an error says nothing to a person.
+                // The errno is of no use to the reader.
                 let why = text.split(" (os error").next().unwrap_or_default();
                 dials.cut_off.insert(port, why.to_owned());
             }

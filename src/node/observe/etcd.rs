@@ -1,4 +1,4 @@
-//! What the local member answers.
+//! Facts about an etcd member, from its API.
 
 use std::{io, time::Duration};
 
@@ -15,18 +15,17 @@ use crate::{
     proto::{EtcdAlarm, EtcdFact, EtcdMember, EtcdQuery, failure::Kind},
 };
 
-/// Limit for a request that comes without one.
-const USUAL: Duration = Duration::from_secs(2);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Limit for a connection within the host.
-const NEAR: Duration = Duration::from_millis(200);
+/// The timeout for a loopback connection.
+const LOOPBACK_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Limit for hashing all keys, in milliseconds: below that for observing a host.
-const HASHING_MS: u32 = 25_000;
-/// A key that is never written; asking for it takes a quorum all the same.
-const PROBE: &str = "etcd-node/health";
+/// The timeout for hashing all keys. It must be shorter than the provider's timeout for observing a
+/// host.
+const HASH_TIMEOUT_MS: u32 = 25_000;
+/// A key that is never written. A linearizable read of it still requires quorum.
+const PROBE_KEY: &str = "etcd-node/health";
 
-/// A connection to the member of a query.
 pub(crate) struct Client(pub(crate) etcd_client::Client);
 
 #[derive(Deserialize)]
@@ -42,12 +41,12 @@ struct Version {
 impl Client {
     pub(crate) async fn connect(root: &Root, query: &EtcdQuery) -> Result<Self, Failed> {
         let read = |path: &str| {
-            let place = root.wanted(path)?;
+            let place = root.checked_path(path)?;
             let read = bounded::read(&place);
             read.map(|file| file.bytes)
                 .map_err(|error| Failed::io("reading", &place, &error))
         };
-        let query = &located(root, query).await;
+        let query = &with_current_endpoint(root, query).await;
         let mut options = ConnectOptions::new()
             .with_connect_timeout(limit(query))
             .with_timeout(limit(query));
@@ -68,16 +67,22 @@ impl Client {
     }
 }
 
-/// The same query to where the member listens now: one that gets another port does so when it is restarted.
-async fn located(root: &Root, query: &EtcdQuery) -> EtcdQuery {
-    let written = written(root, &query.configuration_path).unwrap_or_default();
-    let places = [&written, &query.endpoint, &query.former_endpoint];
+/// Returns the query with the endpoint that the member currently listens on. After a port change,
+/// it keeps the old port until it is restarted.
+async fn with_current_endpoint(root: &Root, query: &EtcdQuery) -> EtcdQuery {
+    let configured_endpoint =
+        configured_endpoint(root, &query.configuration_path).unwrap_or_default();
+    let candidates = [
+        &configured_endpoint,
+        &query.endpoint,
+        &query.former_endpoint,
+    ];
     let mut endpoint = &query.endpoint;
-    if places
+    if candidates
         .iter()
         .any(|place| !place.is_empty() && *place != endpoint)
     {
-        for place in places.into_iter().filter(|place| !place.is_empty()) {
+        for place in candidates.into_iter().filter(|place| !place.is_empty()) {
             if listens(place).await {
                 endpoint = place;
                 break;
@@ -92,9 +97,9 @@ async fn located(root: &Root, query: &EtcdQuery) -> EtcdQuery {
     }
 }
 
-/// Where a member listens for clients on its own host, as its configuration file says.
-fn written(root: &Root, path: &str) -> Option<String> {
-    let file = bounded::read(&root.wanted(path).ok()?).ok()?;
+/// The loopback client URL in a member's configuration file.
+fn configured_endpoint(root: &Root, path: &str) -> Option<String> {
+    let file = bounded::read(&root.checked_path(path).ok()?).ok()?;
     let text = String::from_utf8(file.bytes).ok()?;
     let mut lines = text.lines();
     let urls = lines.find_map(|line| line.strip_prefix("listen-client-urls:"))?;
@@ -107,28 +112,29 @@ async fn listens(endpoint: &str) -> bool {
     let address = endpoint
         .rsplit_once("//")
         .map_or("", |(_, address)| address);
-    let connected = timeout(NEAR, TcpStream::connect(address)).await;
+    let connected = timeout(LOOPBACK_TIMEOUT, TcpStream::connect(address)).await;
     connected.is_ok_and(|connected| connected.is_ok())
 }
 
-/// The name that only members of one cluster have. Those of another one on this host, under the same CA, have its
-/// addresses in their certificates too, and could answer while the port is free.
+/// The name that only this cluster's members have. Another cluster's member on this host, under the
+/// same CA, has the same addresses in its certificate and could answer while the port is free.
 fn server_name(query: &EtcdQuery) -> Option<&str> {
     (!query.server_name.is_empty()).then_some(query.server_name.as_str())
 }
 
 fn limit(query: &EtcdQuery) -> Duration {
     if query.timeout_ms == 0 {
-        USUAL
+        DEFAULT_TIMEOUT
     } else {
         Duration::from_millis(query.timeout_ms.into())
     }
 }
 
-/// What etcd says, with whether a later try can succeed.
+/// Converts a client error, and classifies it as transient or permanent.
 pub(crate) fn failed(query: &EtcdQuery, error: &etcd_client::Error) -> Failed {
-    // Texts of `api/v3rpc/rpctypes/error.go`; the codes alone do not tell these from others.
-    const LATER: [&str; 8] = [
+    // Messages from `api/v3rpc/rpctypes/error.go`. The gRPC codes alone do not identify these
+    // errors.
+    const TRANSIENT: [&str; 8] = [
         "unhealthy cluster",
         "not ready",
         "no leader",
@@ -142,17 +148,24 @@ pub(crate) fn failed(query: &EtcdQuery, error: &etcd_client::Error) -> Failed {
     let is_unanswered = matches!(error, etcd_client::Error::TransportError(_))
         || matches!(error, etcd_client::Error::GRpcStatus(status)
             if matches!(status.code(), tonic::Code::Unavailable | tonic::Code::DeadlineExceeded | tonic::Code::Cancelled));
-    let is_later = is_unanswered || LATER.iter().any(|part| text.contains(part));
-    let kind = if is_later { Kind::NotYet } else { Kind::Etcd };
+    let is_transient = is_unanswered || TRANSIENT.iter().any(|part| text.contains(part));
+    let kind = if is_transient {
+        Kind::NotYet
+    } else {
+        Kind::Etcd
+    };
     Failed::new(
         kind,
         &query.endpoint,
-        format!("the member at {} answers: {text}", query.endpoint),
+        format!(
+            "the request to the member at {} failed: {text}",
+            query.endpoint
+        ),
     )
     .output(&text)
 }
 
-/// etcd's own words where it answered.
+/// etcd's own message if it responded, or else the transport error.
 fn text(error: &etcd_client::Error) -> String {
     match error {
         etcd_client::Error::GRpcStatus(status) => status.message().to_owned(),
@@ -160,8 +173,8 @@ fn text(error: &etcd_client::Error) -> String {
     }
 }
 
-/// Refused by etcd's own authentication. A read is refused after consensus (`EtcdServer.Range`): this user
-/// may not read, but a quorum answered.
+/// Whether etcd's RBAC denied the request. A read is denied only after consensus
+/// (`EtcdServer.Range`), so a denial still proves quorum.
 fn is_denied(error: &etcd_client::Error) -> bool {
     let text = text(error);
     [
@@ -176,20 +189,20 @@ fn is_denied(error: &etcd_client::Error) -> bool {
 }
 
 pub(crate) async fn fact(root: &Root, query: &EtcdQuery) -> EtcdFact {
-    let query = &located(root, query).await;
+    let query = &with_current_endpoint(root, query).await;
     let mut fact = EtcdFact {
         endpoint: query.endpoint.clone(),
         ..EtcdFact::default()
     };
-    if let Err(why) = Box::pin(ask(root, query, &mut fact)).await {
+    if let Err(why) = Box::pin(probe(root, query, &mut fact)).await {
         fact.error = why;
     }
     fact
 }
 
-async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), String> {
-    // Asked first and alone: a member that is not there says so at once here, and TLS says why, while
-    // gRPC would try until its time is up.
+async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), String> {
+    // Request /version first. Plain HTTP fails immediately, with a specific TLS error if there is
+    // one, whereas gRPC would retry until the timeout.
     let version = version(root, query).await?;
     fact.version = version.etcdserver;
     if version.etcdcluster != "not_decided" {
@@ -197,7 +210,7 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
     }
     fact.storage_version = version.storage;
     if query.disk {
-        // An old member, or one with another port for them, has none here.
+        // An old member, or one with a separate metrics port, serves no metrics here.
         let metrics = get(root, query, "metrics").await.unwrap_or_default();
         fact.disk_ms = disk_ms(&metrics).unwrap_or_default();
     }
@@ -208,14 +221,14 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
     let (mut lister, mut alarmer, mut reader) = (client.clone(), client.clone(), client.clone());
     let mut hasher = client.clone();
     let options = GetOptions::new().with_limit(1).with_count_only();
-    let read = reader.get(PROBE, Some(options));
+    let read = reader.get(PROBE_KEY, Some(options));
     let (status, members, alarms, read, hash) = tokio::join!(
         client.status(),
         lister.member_list(),
         alarmer.alarm(AlarmAction::Get, AlarmType::None, None),
         read,
-        // Needs the role root in all versions, as changes of members do. Nothing is hashed: the revision is
-        // of the future.
+        // Like membership changes, this requires the root role in all versions. The future revision
+        // means that nothing is hashed.
         hasher.hash_kv(i64::MAX),
     );
     if let Err(error) = hash
@@ -240,7 +253,7 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
     match read {
         Ok(_) => fact.linearizable = true,
         Err(error) if is_denied(&error) => fact.linearizable = true,
-        // 3.5 refuses every read while that alarm stands, also after consensus.
+        // etcd 3.5 rejects all reads during a CORRUPT alarm, but only after consensus.
         Err(error) if text(&error).contains("corrupt cluster") => fact.linearizable = true,
         Err(error) => fact.linearizable_error = text(&error),
     }
@@ -255,11 +268,11 @@ async fn ask(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<(), 
 }
 
 async fn data_hash(root: &Root, query: &EtcdQuery) -> Option<String> {
-    let patient = EtcdQuery {
-        timeout_ms: HASHING_MS,
+    let long_query = EtcdQuery {
+        timeout_ms: HASH_TIMEOUT_MS,
         ..query.clone()
     };
-    let mut client = Client::connect(root, &patient).await.ok()?.0;
+    let mut client = Client::connect(root, &long_query).await.ok()?.0;
     let hashed = client.hash_kv(0).await.ok()?;
     Some(format!(
         "{}/{}/{}",
@@ -271,10 +284,11 @@ async fn data_hash(root: &Root, query: &EtcdQuery) -> Option<String> {
 
 async fn version(root: &Root, query: &EtcdQuery) -> Result<Version, String> {
     let text = get(root, query, "version").await?;
-    serde_json::from_str(&text).map_err(|error| format!("its version cannot be read: {error}"))
+    serde_json::from_str(&text)
+        .map_err(|error| format!("the /version response cannot be parsed: {error}"))
 }
 
-/// Time within which 99 of 100 writes to its log were on the disk, by the buckets of its histogram.
+/// The 99th percentile of WAL fsync latency, as the upper bound of its histogram bucket.
 fn disk_ms(metrics: &str) -> Option<u32> {
     const NAME: &str = "etcd_disk_wal_fsync_duration_seconds_";
     let lines = metrics.lines().filter_map(|line| line.strip_prefix(NAME));
@@ -297,10 +311,10 @@ fn disk_ms(metrics: &str) -> Option<u32> {
     u32::try_from(limit.as_millis()).ok()
 }
 
-/// What the member answers to a plain request.
+/// Sends an HTTP GET request to the member.
 async fn get(root: &Root, query: &EtcdQuery, path: &str) -> Result<String, String> {
     let read = |path: &str| {
-        let place = root.wanted(path)?;
+        let place = root.checked_path(path)?;
         let read = bounded::read(&place);
         read.and_then(|file| String::from_utf8(file.bytes).map_err(io::Error::other))
             .map_err(|error| Failed::io("reading", &place, &error))
@@ -350,35 +364,38 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_member_is_asked_where_it_listens() {
-        // Ports are opened and never closed: a process that another test forks would keep one open.
+    async fn finds_the_endpoint_that_the_member_listens_on() {
+        // Keep the sockets bound instead of closing them: a process that another test forks could
+        // hold a closed port open.
         let free = || {
             let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
             socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
             let address = socket.local_addr().expect("an address");
             (socket, format!("https://{address}"))
         };
-        let ((here, former), (there, written), (_closed, wanted)) = (free(), free(), free());
+        let ((here, former), (there, configured_endpoint), (_closed, desired)) =
+            (free(), free(), free());
         let directory = tempfile::tempdir().expect("a directory");
-        let text = format!("name: a\nlisten-client-urls: \"https://10.0.1.11:1,{written}\"\n");
+        let text =
+            format!("name: a\nlisten-client-urls: \"https://10.0.1.11:1,{configured_endpoint}\"\n");
         std::fs::write(directory.path().join("a.yaml"), text).expect("a file");
         let query = EtcdQuery {
-            endpoint: wanted.clone(),
+            endpoint: desired.clone(),
             configuration_path: "/a.yaml".to_owned(),
             former_endpoint: former.clone(),
             ..EtcdQuery::default()
         };
         let root = Root::below(directory.path());
-        let ask = async || located(&root, &query).await.endpoint;
-        assert_eq!(ask().await, wanted);
+        let probe = async || with_current_endpoint(&root, &query).await.endpoint;
+        assert_eq!(probe().await, desired);
         let _here = here.listen(8).expect("it listens");
-        assert_eq!(ask().await, former);
+        assert_eq!(probe().await, former);
         let _there = there.listen(8).expect("it listens");
-        assert_eq!(ask().await, written);
+        assert_eq!(probe().await, configured_endpoint);
     }
 
     #[test]
-    fn reads_how_fast_the_disk_is() {
+    fn reads_the_fsync_latency_from_the_histogram() {
         let name = "etcd_disk_wal_fsync_duration_seconds";
         let text = |counts: [u32; 3]| {
             format!(
@@ -389,7 +406,11 @@ mod tests {
         };
         assert_eq!(disk_ms(&text([100, 100, 100])), Some(1));
         assert_eq!(disk_ms(&text([90, 99, 100])), Some(16));
-        assert_eq!(disk_ms(&text([0, 0, 100])), None, "slower than all limits");
+        assert_eq!(
+            disk_ms(&text([0, 0, 100])),
+            None,
+            "slower than the last bucket"
+        );
         assert_eq!(disk_ms(&text([0, 0, 0])), None);
         assert_eq!(disk_ms("other 1\n"), None);
     }

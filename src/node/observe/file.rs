@@ -1,4 +1,4 @@
-//! Files, directories and links.
+//! Facts about files, directories and links.
 
 use std::{fs, os::unix::fs::MetadataExt};
 
@@ -12,7 +12,7 @@ use crate::{
     system::account,
 };
 
-/// Largest content that is answered.
+/// The maximum size of returned content.
 const CONTENT_LIMIT: u64 = 64 * 1024;
 
 pub(super) fn fact(
@@ -21,7 +21,7 @@ pub(super) fn fact(
     ledger: &Ledger,
     owners: &[String],
 ) -> Result<FileFact, Failed> {
-    let path = root.wanted(&query.path)?;
+    let path = root.checked_path(&query.path)?;
     let (owner, recorded, pending) = ledger.find(&query.path, owners).unwrap_or_default();
     let mut fact = FileFact {
         path: query.path.clone(),
@@ -33,7 +33,8 @@ pub(super) fn fact(
     let Ok(found) = fs::symlink_metadata(&path) else {
         return Ok(fact);
     };
-    // A symlink always has mode 0777. On the way to binaries, its target decides who can replace them.
+    // A symbolic link always has mode 0777. For a parent of the binaries, its target decides who
+    // can replace them.
     let target =
         install::linked_directory(root, &query.path).filter(|_| !ledger.is_data(&query.path));
     let access = target.as_ref().map_or(&found, |(_, target)| target);
@@ -44,20 +45,25 @@ pub(super) fn fact(
     fact.modified_ms = found.mtime() * 1000 + found.mtime_nsec() / 1_000_000;
     let kind = if found.is_file() {
         if is_secret(&query.path) || found.len() <= CONTENT_LIMIT {
-            // By now it may be something else.
+            // The file may have been replaced since it was examined.
             let content = bounded::read(&path).map(|content| content.bytes);
             let content = content.unwrap_or_default();
             fact.sha256 = ledger.fingerprint(&query.path, &content);
-            let is_told = query.content
+            let returns_content = query.content
                 && found.len() <= CONTENT_LIMIT
                 && !is_secret(&query.path)
                 && !has_private_key(&content);
-            fact.content = is_told.then(|| String::from_utf8(content).ok()).flatten();
+            fact.content = returns_content
+                .then(|| String::from_utf8(content).ok())
+                .flatten();
         } else if found.uid() == record::root_ids().uid {
-            fact.sha256 = crate::files::digest::program(&path).unwrap_or_default();
+            fact.sha256 = crate::files::digest::binary(&path).unwrap_or_default();
         }
-        // Another user could make a file that takes days to hash, and nothing of ours is so large there.
-        // A run that was killed between the write and the ledger.
+        // Large files of other users are not hashed: they could take days, and none of them is
+        // managed.
+        //
+        // A matching pending hash means that a run was killed between the write and the ledger
+        // update.
         if pending == Some(fact.sha256.as_str()) {
             fact.recorded_sha256.clone_from(&fact.sha256);
         }
@@ -68,7 +74,7 @@ pub(super) fn fact(
             fact.populated = Tree::open(&path).is_ok_and(|data| data.holds_data());
             fact.stranger = Tree::open(&path)
                 .ok()
-                .and_then(|tree| tree.stranger())
+                .and_then(|tree| tree.first_foreign_path())
                 .map(|below| format!("{}/{}", query.path, below.display()))
                 .unwrap_or_default();
         }
@@ -85,7 +91,7 @@ pub(super) fn fact(
     Ok(fact)
 }
 
-/// Keys stay where they are, whatever their file is called.
+/// Private keys are never returned, whatever the file's name.
 fn has_private_key(content: &[u8]) -> bool {
     const MARK: &[u8] = b"PRIVATE KEY";
     content.windows(MARK.len()).any(|window| window == MARK)

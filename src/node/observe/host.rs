@@ -1,4 +1,4 @@
-//! The machine itself.
+//! Facts about the machine and its operating system.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -9,7 +9,7 @@ use std::{
 
 use crate::{clock, files::root::Root, proto::Host, system::command};
 
-/// Asked once for all resources of a run; 0 without systemd.
+/// Queried once for all resources of a run; 0 without systemd.
 static SYSTEMD_VERSION: LazyLock<u32> = LazyLock::new(|| {
     let text = command::run("systemctl", &["--version"]).unwrap_or_default();
     systemd_version(&text).unwrap_or(0)
@@ -41,8 +41,8 @@ pub(super) fn fact(root: &Root) -> Host {
     }
 }
 
-/// Own addresses from which the kernel would call these. Nothing is sent: a UDP socket that is connected
-/// only chooses its route.
+/// The source addresses that the kernel would use to reach `peers`. Connecting a UDP socket selects
+/// a route without sending anything.
 pub(super) fn sources(peers: &[String]) -> Vec<String> {
     let source = |peer: &String| {
         let peer: IpAddr = peer.parse().ok()?;
@@ -60,7 +60,7 @@ pub(super) fn sources(peers: &[String]) -> Vec<String> {
     found
 }
 
-/// Names that a hosts file maps to loopback addresses alone, each with the first of them.
+/// The names that a hosts file maps only to loopback addresses, each with its first address.
 fn loopback_names(hosts: &str) -> HashMap<String, String> {
     let mut names: BTreeMap<&str, Vec<IpAddr>> = BTreeMap::new();
     for line in hosts.lines() {
@@ -102,8 +102,8 @@ fn systemd_version(text: &str) -> Option<u32> {
         .ok()
 }
 
-/// Addresses of the interfaces from the kernel's own tables, sorted, without loopback and link-local
-/// ones.
+/// The sorted interface addresses from the kernel's tables, excluding loopback and link-local
+/// addresses.
 fn addresses(trie: &str, inet6: &str) -> Vec<String> {
     let mut found = Vec::new();
     let mut candidate = "";
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_os_release_and_the_version_of_systemd() {
+    fn parses_os_release_and_the_systemd_version() {
         let release = "NAME=\"Debian GNU/Linux\"\nVERSION_ID=\"11\"\nID=debian\nID_LIKE='x'";
         assert_eq!(field(release, "ID"), "debian");
         assert_eq!(field(release, "VERSION_ID"), "11");
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_names_that_lead_back_to_the_host() {
+    fn finds_names_that_resolve_only_to_loopback() {
         let hosts = "127.0.0.1 localhost\n127.0.1.1\tDB1.example db1 # by the installer\n\
             #127.0.1.1 off\n::1 localhost both\n10.0.1.10 both etcd1\nrubbish\n";
         let mut names: Vec<_> = loopback_names(hosts).into_iter().collect();
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn tells_from_which_address_another_is_called() {
+    fn finds_the_source_address_for_a_peer() {
         let own = ["127.0.0.5", "no address", "127.0.0.6"].map(str::to_owned);
         assert_eq!(sources(&own), ["127.0.0.1"]);
     }

@@ -1,4 +1,4 @@
-//! Facts about the host. Nothing here changes anything.
+//! Collects facts about the host, without changing anything.
 
 mod ca;
 mod conflict;
@@ -28,13 +28,13 @@ use crate::{
 
 pub(crate) use etcd::{Client, fact as member, failed as etcd_failed, member as etcd_member};
 
-/// Looks at everything that was asked for, side by side.
+/// Collects all requested facts concurrently.
 pub(crate) async fn observe(
     root: &Root,
     request: ObserveRequest,
 ) -> Result<ObserveResponse, Failed> {
     let ledger = Ledger::load(root)?;
-    ledger.remember_programs();
+    ledger.seed_hash_cache();
     let members =
         futures::future::join_all(request.etcd.iter().map(|query| etcd::fact(root, query)));
     let cas = futures::future::join_all(request.cas.iter().map(|query| ca::fact(root, query)));
@@ -62,14 +62,15 @@ pub(crate) async fn observe(
     });
     let local = task::spawn_blocking({
         let (root, request) = (root.clone(), request.clone());
-        move || look(&root, &request, &ledger)
+        move || local_facts(&root, &request, &ledger)
     });
     let dials = dial::all(&request.dials);
     let names = resolve::unresolved(root, &request.names);
     let (etcd, cas, issuers, host, units, local, dials, unresolved) =
         tokio::join!(members, cas, issuers, host, units, local, dials, names);
     let mut response = local.map_err(|error| panicked(&error))??;
-    // What went wrong at the last trial may be mended by now. A refresh waits for that, and no change.
+    // The error of the last renewal dry run may be fixed by now, so retry it. Only a refresh, which
+    // asks for issuers, waits for this.
     let failing = response.certificates.iter_mut();
     let failing =
         failing.filter(|fact| !fact.renewal_error.is_empty() && !request.issuers.is_empty());
@@ -98,13 +99,17 @@ async fn issuer(root: &Root, path: &str) -> IssuerFact {
 fn panicked(error: &JoinError) -> Failed {
     Failed::internal(
         "Observe",
-        format!("looking at the host ended early: {error}"),
+        format!("observing the host was aborted: {error}"),
     )
 }
 
-/// What needs nothing but files.
-fn look(root: &Root, request: &ObserveRequest, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
-    let is_wanted = |name: &String| request.whole_ledger || request.owners.contains(name);
+/// The facts that need only local, blocking reads.
+fn local_facts(
+    root: &Root,
+    request: &ObserveRequest,
+    ledger: &Ledger,
+) -> Result<ObserveResponse, Failed> {
+    let is_requested = |name: &String| request.whole_ledger || request.owners.contains(name);
     let others = if request.strangers {
         processes::all(root, ledger)?
     } else {
@@ -134,12 +139,12 @@ fn look(root: &Root, request: &ObserveRequest, ledger: &Ledger) -> Result<Observ
         owners: ledger
             .owners
             .keys()
-            .filter(|name| is_wanted(name))
+            .filter(|name| is_requested(name))
             .map(|name| owner(ledger, name))
             .collect(),
         journal: journal::all(root)?
             .into_iter()
-            .filter(|entry| is_wanted(&entry.owner))
+            .filter(|entry| is_requested(&entry.owner))
             .collect(),
         sources: host::sources(&request.peers),
         processes: others.processes,

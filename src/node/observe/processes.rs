@@ -1,4 +1,4 @@
-//! Every etcd and step-ca here, ours or not.
+//! Finds every etcd and step-ca on the host, managed or not.
 
 use std::{
     collections::HashMap,
@@ -12,7 +12,7 @@ use crate::{
     failure::Failed,
     files::{bounded, root::Root},
     proto::{EtcdProcess, ObserveResponse},
-    state::ledger::{Ledger, Standing},
+    state::ledger::{Ledger, Ownership},
     system::{
         account,
         port::unit_of,
@@ -21,7 +21,7 @@ use crate::{
     takeover::jobs,
 };
 
-/// Members, CAs and jobs.
+/// Running and stopped members, CA units, and the jobs of other tools.
 pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
     let (mut processes, enabled) = (processes(root), unit_file::enabled(root));
     for process in &mut processes {
@@ -31,7 +31,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
             .environment_files
             .retain(|path| root.at(path).exists());
         let path = format!("/etc/systemd/system/{}", process.unit);
-        let is_unmanaged = ledger.standing(&path, "") == Standing::Unknown;
+        let is_unmanaged = ledger.ownership(&path, "") == Ownership::Unknown;
         if is_unmanaged && !process.is_contained && !process.unit.is_empty() {
             process.dependents = unit::dependents(&process.unit)?;
         }
@@ -50,7 +50,7 @@ pub(super) fn all(root: &Root, ledger: &Ledger) -> Result<ObserveResponse, Faile
     })
 }
 
-/// The etcd that a service would start.
+/// The etcd that a stopped service would start.
 fn stopped(root: &Root, unit: String) -> Option<EtcdProcess> {
     let arguments = unit_file::command(root, &unit, "etcd")?;
     let text = |path: String| bounded::text(&root.at(&path));
@@ -73,7 +73,7 @@ fn stopped(root: &Root, unit: String) -> Option<EtcdProcess> {
     })
 }
 
-/// All processes of a program that is called etcd.
+/// All running etcd processes.
 fn processes(root: &Root) -> Vec<EtcdProcess> {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
     let found = processes.filter_map(|entry| {
@@ -86,7 +86,8 @@ fn processes(root: &Root) -> Vec<EtcdProcess> {
 fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     let text = |name: &str| fs::read_to_string(place.join(name)).unwrap_or_default();
     let executable = fs::read_link(place.join("exe")).unwrap_or_default();
-    // One is started by a link with its version, another is a binary of some other name that calls itself etcd.
+    // Check both names: etcd may be started through a versioned link, or be a renamed binary that
+    // calls itself etcd.
     let name = executable.file_name().and_then(OsStr::to_str);
     let is_etcd = matches!(name, Some("etcd" | "etcd (deleted)")) || text("comm").trim() == "etcd";
     if !is_etcd {
@@ -94,7 +95,7 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     }
     let arguments = words(&fs::read(place.join("cmdline")).unwrap_or_default());
     let environment = environment(&fs::read(place.join("environ")).unwrap_or_default());
-    // A container has a root directory of its own.
+    // A container has its own root directory.
     let of = |path: &Path| {
         fs::metadata(path)
             .map(|found| (found.dev(), found.ino()))
@@ -111,7 +112,7 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     let unit = unit_of(&text("cgroup"));
     Some(EtcdProcess {
         pid,
-        unit: if is_contained || runs_only(&unit, pid) {
+        unit: if is_contained || is_dedicated(&unit, pid) {
             unit
         } else {
             String::new()
@@ -128,13 +129,14 @@ fn process(root: &Root, pid: u32, place: &Path) -> Option<EtcdProcess> {
     })
 }
 
-/// Whether a unit exists for this etcd. One such as cron or supervisor runs other things too, and must never be stopped for it.
-fn runs_only(name: &str, pid: u32) -> bool {
+/// Whether a unit is dedicated to this etcd. Units such as cron or supervisor run other processes
+/// too, and must never be stopped on its behalf.
+fn is_dedicated(name: &str, pid: u32) -> bool {
     name.contains("etcd")
         || unit::facts(&[name.to_owned()]).is_ok_and(|facts| facts[0].main_pid == pid)
 }
 
-/// Words that end with a zero byte each.
+/// Splits NUL-terminated strings.
 fn words(bytes: &[u8]) -> Vec<String> {
     let words = bytes
         .split(|byte| *byte == 0)
@@ -144,7 +146,8 @@ fn words(bytes: &[u8]) -> Vec<String> {
         .collect()
 }
 
-/// Variables that are options of etcd. Images of others keep a password beside them.
+/// The variables that configure etcd, without the passwords that some third-party images store
+/// among them.
 fn environment(bytes: &[u8]) -> HashMap<String, String> {
     let variables = words(bytes).into_iter();
     let option = |variable: String| {
@@ -177,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_the_file_that_an_etcd_is_configured_by() {
+    fn finds_the_configuration_file_of_an_etcd() {
         let none = HashMap::new();
         let file = |line: &[u8]| configuration_file(&words(line), &none);
         for line in [

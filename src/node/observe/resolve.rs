@@ -8,10 +8,10 @@ use tokio::task;
 use crate::{files::root::Root, system::command};
 
 /// Long enough for the resolver to give up on its first name server, which takes five seconds.
-const LIMIT: Duration = Duration::from_secs(8);
+const TIMEOUT: Duration = Duration::from_secs(8);
 
-/// The names that do not resolve, sorted. A static binary cannot use the name service of the host, so `getent` is asked.
-/// Without `getent` nothing is reported.
+/// The names that do not resolve, sorted. A static binary cannot use the host's name service, so
+/// this runs `getent`. If that is not installed, nothing is reported.
 pub(super) async fn unresolved(root: &Root, names: &[String]) -> Vec<String> {
     let Some(getent) = getent(root) else {
         return Vec::new();
@@ -19,7 +19,7 @@ pub(super) async fn unresolved(root: &Root, names: &[String]) -> Vec<String> {
     let lookups = names.iter().cloned().map(|name| {
         let getent = getent.clone();
         task::spawn_blocking(move || {
-            let result = command::run_with(&getent, &["ahosts", "--", &name], &[], LIMIT);
+            let result = command::run_with(&getent, &["ahosts", "--", &name], &[], TIMEOUT);
             result.is_err().then_some(name)
         })
     });

@@ -1,4 +1,4 @@
-//! Which certificates ports show.
+//! Fingerprints the TLS certificate that a local port serves.
 
 use std::{
     collections::HashMap,
@@ -16,17 +16,17 @@ use rustls::{
 
 use crate::files::digest;
 
-/// For each step of a handshake with a program on this host.
-const LIMIT: Duration = Duration::from_secs(2);
+/// The timeout for each step of the handshake.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Writes down the certificate that it is shown, and rejects it: the handshake ends with it.
+/// Records the server's certificate and then rejects it, which ends the handshake.
 #[derive(Debug)]
-struct Witness {
+struct Recorder {
     schemes: Vec<SignatureScheme>,
-    seen: Mutex<Option<String>>,
+    fingerprint: Mutex<Option<String>>,
 }
 
-impl ServerCertVerifier for Witness {
+impl ServerCertVerifier for Recorder {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -35,9 +35,12 @@ impl ServerCertVerifier for Witness {
         _ocsp_response: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        *seen = Some(digest::bytes(end_entity));
-        Err(nothing_more())
+        let mut fingerprint = self
+            .fingerprint
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        *fingerprint = Some(digest::bytes(end_entity));
+        Err(abort_handshake())
     }
 
     fn verify_tls12_signature(
@@ -46,7 +49,7 @@ impl ServerCertVerifier for Witness {
         _certificate: &CertificateDer<'_>,
         _signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Err(nothing_more())
+        Err(abort_handshake())
     }
 
     fn verify_tls13_signature(
@@ -55,7 +58,7 @@ impl ServerCertVerifier for Witness {
         _certificate: &CertificateDer<'_>,
         _signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Err(nothing_more())
+        Err(abort_handshake())
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -63,41 +66,44 @@ impl ServerCertVerifier for Witness {
     }
 }
 
-fn nothing_more() -> Error {
-    Error::General("only its certificate was wanted".to_owned())
+fn abort_handshake() -> Error {
+    Error::General("the handshake was aborted after the certificate was recorded".to_owned())
 }
 
-/// SHA-256 of the certificates that ports show, in hex. One where none is shown is left out.
+/// SHA-256 (hex) of the certificate that each port serves. Ports that serve none are omitted.
 pub(super) fn fingerprints(ports: &[String]) -> HashMap<String, String> {
-    let shown = ports
+    let served = ports
         .iter()
         .filter_map(|port| Some((port.clone(), fingerprint(port)?)));
-    shown.collect()
+    served.collect()
 }
 
 fn fingerprint(port: &str) -> Option<String> {
     let address: SocketAddr = port.parse().ok()?;
     let provider: Arc<CryptoProvider> = aws_lc_rs::default_provider().into();
-    let witness = Arc::new(Witness {
+    let recorder = Arc::new(Recorder {
         schemes: provider
             .signature_verification_algorithms
             .supported_schemes(),
-        seen: Mutex::default(),
+        fingerprint: Mutex::default(),
     });
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .ok()?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::clone(&witness) as Arc<dyn ServerCertVerifier>)
+        .with_custom_certificate_verifier(Arc::clone(&recorder) as Arc<dyn ServerCertVerifier>)
         .with_no_client_auth();
     let mut connection = ClientConnection::new(config.into(), address.ip().into()).ok()?;
-    let mut stream = TcpStream::connect_timeout(&address, LIMIT).ok()?;
-    stream.set_read_timeout(Some(LIMIT)).ok()?;
-    stream.set_write_timeout(Some(LIMIT)).ok()?;
-    // It fails in any case, mostly after the certificate was seen.
+    let mut stream = TcpStream::connect_timeout(&address, TIMEOUT).ok()?;
+    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
+    stream.set_write_timeout(Some(TIMEOUT)).ok()?;
+    // The handshake always fails, normally after the certificate was recorded.
     let _ = connection.complete_io(&mut stream);
-    let mut seen = witness.seen.lock().unwrap_or_else(PoisonError::into_inner);
-    seen.take()
+    let mut fingerprint = recorder
+        .fingerprint
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
+    fingerprint.take()
 }
 
 #[cfg(test)]
@@ -110,11 +116,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tells_the_certificate_of_whoever_listens() {
+    fn fingerprints_the_served_certificate() {
         let key = KeyPair::generate().expect("a key");
         let certificate = CertificateParams::default().self_signed(&key);
         let certificate = certificate.expect("a certificate").der().clone();
-        let wanted = digest::bytes(&certificate);
+        let expected = digest::bytes(&certificate);
         let config = ServerConfig::builder_with_provider(aws_lc_rs::default_provider().into())
             .with_safe_default_protocol_versions()
             .expect("versions")
@@ -131,8 +137,8 @@ mod tests {
             let mut connection = ServerConnection::new(config.into()).expect("a connection");
             let _ = connection.complete_io(&mut stream);
         });
-        let shown = fingerprints(&[port.clone(), "no port".to_owned()]);
+        let found = fingerprints(&[port.clone(), "no port".to_owned()]);
         server.join().expect("it ends");
-        assert_eq!(shown, HashMap::from([(port, wanted)]));
+        assert_eq!(found, HashMap::from([(port, expected)]));
     }
 }

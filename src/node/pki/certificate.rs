@@ -1,4 +1,4 @@
-//! Keys that never leave the host, requests on them, and the certificates that come back.
+//! Generates private keys and CSRs on the host, and installs the signed certificates.
 
 use std::{net::IpAddr, path::Path};
 
@@ -8,7 +8,7 @@ use x509_parser::{certificate::X509Certificate, pem::Pem, prelude::FromDer};
 use super::x509;
 use crate::{
     clock,
-    ensure::{self, DesiredFile, Tenure},
+    ensure::{self, DesiredFile, Sharing},
     failure::Failed,
     files::{atomic, bounded, root::Root},
     proto::{
@@ -23,13 +23,13 @@ use crate::{
     system::account,
 };
 
-/// Makes the key where there is none, and a request on it.
+/// Returns a CSR, generating the key if it is missing.
 pub(crate) fn request(
     root: &Root,
     request: &CreateCertificateRequestRequest,
     operator: &str,
 ) -> Result<CreateCertificateRequestResponse, Failed> {
-    // Anything that is wrong with the names is told before a key is made.
+    // Validate the names before generating a key.
     let params = params(request)?;
     let (key, outcome) = key(root, request, operator)?;
     let csr_pem = params
@@ -38,7 +38,7 @@ pub(crate) fn request(
         .map_err(|error| {
             Failed::internal(
                 &request.key_path,
-                format!("making a request failed: {error}"),
+                format!("creating the CSR failed: {error}"),
             )
         })?;
     Ok(CreateCertificateRequestResponse {
@@ -54,36 +54,35 @@ fn params(request: &CreateCertificateRequestRequest) -> Result<CertificateParams
         .distinguished_name
         .push(DnType::CommonName, &request.common_name);
     for name in &request.dns_names {
-        let name = name
-            .as_str()
-            .try_into()
-            .map_err(|error| Failed::invalid(name, format!("{name} is not a DNS name: {error}")))?;
+        let name = name.as_str().try_into().map_err(|error| {
+            Failed::invalid(name, format!("{name} is not a valid DNS name: {error}"))
+        })?;
         params.subject_alt_names.push(SanType::DnsName(name));
     }
     for address in &request.ip_addresses {
         let address: IpAddr = address
             .parse()
-            .map_err(|_| Failed::invalid(address, format!("{address} is not an address")))?;
+            .map_err(|_| Failed::invalid(address, format!("{address} is not an IP address")))?;
         params.subject_alt_names.push(SanType::IpAddress(address));
     }
     Ok(params)
 }
 
-/// The key is made once and used again, so a re-issue swaps one file and no handshake meets a pair
-/// that does not fit.
+/// Loads or generates the key. It is reused, so reissuing replaces only one file and no handshake
+/// can see a mismatched pair.
 fn key(
     root: &Root,
     request: &CreateCertificateRequestRequest,
     operator: &str,
 ) -> Result<(KeyPair, Outcome), Failed> {
-    let path = root.wanted(&request.key_path)?;
+    let path = root.checked_path(&request.key_path)?;
     let desired = |content| DesiredFile {
         path: &request.key_path,
         user: &request.user,
         group: &request.group,
         mode: request.mode,
         content,
-        tenure: Tenure::Own(ItemKind::Key),
+        sharing: Sharing::Own(ItemKind::Key),
         is_hashed: false,
     };
     if ensure::is_own(root, &request.owner, &request.key_path)? {
@@ -100,7 +99,10 @@ fn key(
         }
     }
     let key = KeyPair::generate().map_err(|error| {
-        Failed::internal(&request.key_path, format!("making a key failed: {error}"))
+        Failed::internal(
+            &request.key_path,
+            format!("generating the private key failed: {error}"),
+        )
     })?;
     let pem = Secret::new(key.serialize_pem());
     let outcome = ensure::one_file(
@@ -113,20 +115,23 @@ fn key(
     Ok((key, outcome))
 }
 
-/// Puts a chain beside its key after checking that they belong together.
+/// Verifies that a chain matches its key and is currently valid, and installs it.
 pub(crate) fn install(
     root: &Root,
     request: &InstallCertificateRequest,
     operator: &str,
 ) -> Result<InstallCertificateResponse, Failed> {
-    let key_path = root.wanted(&request.key_path)?;
+    let key_path = root.checked_path(&request.key_path)?;
     check_chain(&request.chain_pem, &key_path).map_err(|why| {
         Failed::invalid(
             &request.path,
-            format!("the chain for {} is refused: {why}", request.path),
+            format!(
+                "the certificate chain for {} was rejected: {why}",
+                request.path
+            ),
         )
     })?;
-    // A CA with a wrong clock would otherwise shut out all members by one apply.
+    // Otherwise a CA with a wrong clock could lock out all members in one apply.
     let mut leaf = CertificateFact::default();
     x509::describe(&mut leaf, request.chain_pem.as_bytes(), None);
     check_period(&leaf, clock::now_ms()).map_err(|why| {
@@ -134,9 +139,9 @@ pub(crate) fn install(
             &request.path,
             format!("{} was not written: {why}", request.path),
         )
-        .hint("Set the clocks of this host and of the CA's host, and apply again.")
+        .hint("Synchronize the clocks of this host and the CA host, and apply again.")
     })?;
-    // A renewal that runs now has made a newer one, or waits and finds this.
+    // A concurrent renewal either finishes first, or waits and then sees this certificate.
     let _lock = lock::take(
         root,
         &lock_name(&request.path),
@@ -149,8 +154,8 @@ pub(crate) fn install(
         group: &request.group,
         mode: request.mode,
         content: request.chain_pem.as_bytes(),
-        tenure: Tenure::Own(ItemKind::File),
-        // It renews itself.
+        sharing: Sharing::Own(ItemKind::File),
+        // Renewal rewrites it.
         is_hashed: false,
     };
     let outcome = ensure::one_file(root, &request.owner, &request.id, &desired, operator)?;
@@ -161,25 +166,26 @@ pub(crate) fn install(
     })
 }
 
-/// Name of the lock on a certificate, for a timer and an apply.
+/// The name of the lock that serializes a certificate's renewal and installation.
 pub(crate) fn lock_name(path: &str) -> String {
     lock::name_of("certificate", path)
 }
 
-/// Why a certificate that was just signed is not valid on this host.
+/// Checks that a newly signed certificate is valid by this host's clock.
 pub(crate) fn check_period(leaf: &CertificateFact, now_ms: i64) -> Result<(), String> {
     if (leaf.not_before_ms..leaf.not_after_ms).contains(&now_ms) {
         return Ok(());
     }
     Err(format!(
-        "its new certificate is good from {} to {}, and here it is {}: one of the clocks is wrong",
+        "the new certificate is valid from {} to {}, but the time on this host is {}: one of the \
+         clocks is wrong",
         clock::text(leaf.not_before_ms),
         clock::text(leaf.not_after_ms),
         clock::text(now_ms)
     ))
 }
 
-/// Why a chain cannot stand beside a key.
+/// Checks that a chain is well formed and matches the key.
 pub(crate) fn check_chain(chain_pem: &str, key_path: &Path) -> Result<(), String> {
     let blocks: Vec<Pem> = Pem::iter_from_buffer(chain_pem.as_bytes())
         .collect::<Result<_, _>>()
@@ -188,7 +194,7 @@ pub(crate) fn check_chain(chain_pem: &str, key_path: &Path) -> Result<(), String
         .iter()
         .map(|block| match X509Certificate::from_der(&block.contents) {
             Ok((_, certificate)) if block.label == "CERTIFICATE" => Ok(certificate),
-            _ => Err("it holds something else than certificates"),
+            _ => Err("it contains a PEM block that is not a certificate"),
         })
         .collect::<Result<_, _>>()?;
     let leaf = chain.first().ok_or("it is empty")?;
@@ -200,7 +206,7 @@ pub(crate) fn check_chain(chain_pem: &str, key_path: &Path) -> Result<(), String
         .and_then(|pem| KeyPair::from_pem(pem).ok())
         .ok_or_else(|| format!("its key {} is not a private key", key_path.display()))?;
     if key.subject_public_key_info() != leaf.public_key().raw {
-        return Err("it does not belong to the key on this host".to_owned());
+        return Err("it does not match the private key on this host".to_owned());
     }
     for pair in chain.windows(2) {
         if pair[0]
@@ -279,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_made_once_and_closed_again_when_somebody_opened_it() {
+    fn generates_a_key_once_and_repairs_its_mode() {
         let host = TestHost::new();
         let made = request(host.root(), &key_request(&host), "test").expect("made");
         assert_eq!(made.key(), Outcome::Added);
@@ -297,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_foreign_key_is_neither_used_nor_replaced() {
+    fn an_unmanaged_key_is_neither_used_nor_replaced() {
         let host = TestHost::new();
         host.write(KEY, "not ours");
         let failed = request(host.root(), &key_request(&host), "test").expect_err("foreign");
@@ -311,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_stands_only_beside_its_own_key_and_in_order() {
+    fn installs_only_a_valid_chain_that_matches_the_key() {
         let host = TestHost::new();
         request(host.root(), &key_request(&host), "test").expect("made");
         let (own, other) = (ca(), ca());
@@ -339,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_cannot_be_are_told_before_a_key_is_made() {
+    fn rejects_invalid_names_before_generating_a_key() {
         let host = TestHost::new();
         let desired = CreateCertificateRequestRequest {
             ip_addresses: vec!["10.0.1".to_owned()],

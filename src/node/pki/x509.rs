@@ -1,4 +1,4 @@
-//! What a certificate says, and whether its key belongs to it.
+//! Parses certificates, and verifies their chains and keys.
 
 use std::{io, net::IpAddr, os::unix::fs::MetadataExt};
 
@@ -15,19 +15,19 @@ use crate::{
     system::account,
 };
 
-/// The same with a check of its issuer.
+/// Like [`fact`], and also verifies the chain against the query's root.
 pub(crate) fn queried(root: &Root, query: &CertificateQuery) -> CertificateFact {
     let mut fact = fact(root, &query.path, &query.key_path);
     if fact.present && fact.error.is_empty() && !query.root_path.is_empty() {
-        let wanted = bounded::read(&root.at(&query.root_path))
+        let trusted = bounded::read(&root.at(&query.root_path))
             .ok()
             .and_then(|pem| first_in_pem(std::str::from_utf8(&pem.bytes).ok()?))
             .filter(|der| digest::bytes(der) == query.root_fingerprint);
-        // With another root in its place nothing can be told.
-        if let Some(wanted) = wanted {
+        // The chain cannot be verified if the root file has the wrong fingerprint.
+        if let Some(trusted) = trusted {
             fact.chain_error = bounded::read(&root.at(&query.path))
                 .map_err(|error| error.to_string())
-                .and_then(|chain| leads_to(&chain.bytes, &wanted))
+                .and_then(|chain| verify_chain(&chain.bytes, &trusted))
                 .err()
                 .unwrap_or_default();
         }
@@ -35,8 +35,8 @@ pub(crate) fn queried(root: &Root, query: &CertificateQuery) -> CertificateFact 
     fact
 }
 
-/// Why a chain in PEM does not lead to a root in DER.
-pub(crate) fn leads_to(chain: &[u8], root: &[u8]) -> Result<(), String> {
+/// Verifies the signatures of a PEM chain up to a DER root.
+pub(crate) fn verify_chain(chain: &[u8], root: &[u8]) -> Result<(), String> {
     let blocks: Vec<Pem> = Pem::iter_from_buffer(chain)
         .collect::<Result<_, _>>()
         .map_err(|_| "it is not PEM")?;
@@ -52,7 +52,7 @@ pub(crate) fn leads_to(chain: &[u8], root: &[u8]) -> Result<(), String> {
         let [below, above] = [pair[0], pair[1]].map(X509Certificate::from_der);
         let ((_, below), (_, above)) = below
             .and_then(|below| Ok((below, above?)))
-            .map_err(|_| "it holds something else than certificates")?;
+            .map_err(|_| "it contains a PEM block that is not a certificate")?;
         if below.verify_signature(Some(above.public_key())).is_err() {
             return Err(format!(
                 "{} is not signed by {}",
@@ -98,7 +98,7 @@ pub(crate) fn fact(root: &Root, path: &str, key_path: &str) -> CertificateFact {
     fact
 }
 
-/// Enters what a chain in PEM says, and whether `key` is that of its first certificate.
+/// Fills in the facts of a PEM chain, and whether `key` matches its leaf.
 pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&str>) {
     let blocks: Result<Vec<Pem>, _> = Pem::iter_from_buffer(chain).collect();
     let Some(blocks) = blocks.ok().filter(|blocks| !blocks.is_empty()) else {
@@ -130,8 +130,8 @@ pub(crate) fn describe(fact: &mut CertificateFact, chain: &[u8], key: Option<&st
         .is_some_and(|key| key.subject_public_key_info() == leaf.public_key().raw);
 }
 
-/// When a certificate stops being valid: it ends with the first one that it was signed through.
-pub(crate) fn ends_ms(fact: &CertificateFact) -> i64 {
+/// The effective expiry: the earliest of the leaf and its issuers.
+pub(crate) fn expires_ms(fact: &CertificateFact) -> i64 {
     match fact.chain_not_after_ms {
         0 => fact.not_after_ms,
         chain_ms => chain_ms.min(fact.not_after_ms),
@@ -146,7 +146,7 @@ fn common_name(name: &X509Name<'_>) -> String {
         .to_owned()
 }
 
-/// DNS names and addresses of a list of names, and whether it holds anything else.
+/// The DNS names and IP addresses in a subjectAltName, and whether it has other entries.
 pub(crate) fn names_of(names: &[GeneralName<'_>]) -> (Vec<String>, Vec<String>, bool) {
     let (mut dns, mut addresses, mut has_others) = (Vec::new(), Vec::new(), false);
     for name in names {
@@ -175,7 +175,7 @@ pub(crate) fn first_in_pem(pem: &str) -> Option<Vec<u8>> {
         .map(|block| block.contents)
 }
 
-/// Fingerprint of a PEM certificate, and its end in milliseconds since 1970.
+/// The fingerprint of a PEM certificate, and its expiry in Unix milliseconds.
 pub(crate) fn summary(pem: &str) -> (String, i64) {
     let Some(der) = first_in_pem(pem) else {
         return Default::default();
@@ -203,7 +203,7 @@ mod tests {
     const PATH: &str = "/etc/etcd/ssl/peer.crt";
     const ROOT: &str = "/etc/etcd/ssl/main-root_ca.crt";
 
-    /// A certificate authority: its certificate, and what it signs with.
+    /// A CA certificate and its issuer.
     fn authority(above: Option<&Issuer<'_, KeyPair>>) -> (String, Issuer<'static, KeyPair>) {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::default();
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn tells_a_chain_that_does_not_lead_to_the_root() {
+    fn reports_a_chain_that_does_not_verify() {
         let host = TestHost::new();
         let (root, root_issuer) = authority(None);
         let (intermediate, issuer) = authority(Some(&root_issuer));
@@ -249,24 +249,24 @@ mod tests {
             host.write(PATH, &good);
             assert_eq!(chain_error(&host, &fingerprint), "", "{good}");
         }
-        for foreign in [
+        for untrusted in [
             other.clone(),
             leaf(&other_issuer),
             format!("{}{other}", leaf(&other_issuer)),
             format!("{}{intermediate}", leaf(&other_issuer)),
-            // Checking it needs the intermediate.
+            // It cannot be verified without the intermediate.
             signed.clone(),
         ] {
-            host.write(PATH, &foreign);
-            assert_ne!(chain_error(&host, &fingerprint), "", "{foreign}");
+            host.write(PATH, &untrusted);
+            assert_ne!(chain_error(&host, &fingerprint), "", "{untrusted}");
         }
-        // With another root in its place nothing can be told.
+        // With a different root file, no error is reported.
         host.write(ROOT, &other);
         assert_eq!(chain_error(&host, &fingerprint), "");
     }
 
     #[test]
-    fn tells_mode_and_owner_of_a_certificate() {
+    fn reports_the_mode_and_owner_of_a_certificate() {
         let host = TestHost::new();
         host.write(PATH, &authority(None).0);
         let mode = fs::Permissions::from_mode(0o640);

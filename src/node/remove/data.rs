@@ -1,7 +1,7 @@
-//! Directories that a service's user owns: moved aside, or removed with all that is in them.
+//! Moves aside or deletes directories that a service user owns.
 //!
-//! That user may exchange any name in them at any moment. So nothing here works by path: each directory
-//! is opened from the one above it, and stays open for as long as it is worked on.
+//! That user can replace any entry at any time, so nothing here uses paths. Each directory is
+//! opened relative to its parent, and stays open while it is in use.
 
 use std::{io, path::Path};
 
@@ -15,9 +15,9 @@ use crate::{
     },
 };
 
-/// Moves a directory to `<parent>/deleted/<name>-<UTC time>`, root's alone. One that was there
-/// before us, or has a file system of its own, stays and its content is moved below itself. Answers
-/// where to; `None` if there is nothing to keep.
+/// Moves a directory to the root-only `<parent>/deleted/<name>-<UTC time>`. If the directory is
+/// pre-existing or a mount point, it stays, and its content moves to `deleted` inside it. Returns
+/// the new path, or `None` if there was nothing to keep.
 pub(crate) fn set_aside(
     root: &Root,
     path: &str,
@@ -28,20 +28,20 @@ pub(crate) fn set_aside(
     let Some(data) = Tree::find(&place)?.filter(Tree::is_populated) else {
         return Ok(None);
     };
-    data.refuse_mounts()?;
+    data.check_no_mounts()?;
     let failed = |error: &io::Error| Failed::io("moving aside", &place, error);
     let (parent, name) = split(path);
-    let wanted = format!("{name}-{}", clock::stamp(now_ms));
+    let base_name = format!("{name}-{}", clock::stamp(now_ms));
     if made {
         let above = Tree::open(&root.at(parent))?;
         let kept = above.private(KEPT)?;
-        let new_name = kept.unused(&wanted);
-        match above.hand(name.as_ref(), &kept, new_name.as_ref()) {
+        let new_name = kept.unused(&base_name);
+        match above.move_entry(name.as_ref(), &kept, new_name.as_ref()) {
             Ok(()) => {
-                kept.private(&new_name)?.give(record::root_ids())?;
+                kept.private(&new_name)?.chown(record::root_ids())?;
                 return Ok(Some(format!("{parent}/{KEPT}/{new_name}")));
             }
-            // A file system of its own.
+            // It is a mount point.
             Err(error)
                 if matches!(
                     error.kind(),
@@ -56,17 +56,17 @@ pub(crate) fn set_aside(
         return Ok(None);
     }
     let kept = data.private(KEPT)?;
-    let new_name = kept.unused(&wanted);
+    let new_name = kept.unused(&base_name);
     let aside = kept.private(&new_name)?;
     for name in inside {
-        data.hand(&name, &aside, &name)
+        data.move_entry(&name, &aside, &name)
             .map_err(|error| failed(&error))?;
     }
-    aside.give(record::root_ids())?;
+    aside.chown(record::root_ids())?;
     Ok(Some(format!("{path}/{KEPT}/{new_name}")))
 }
 
-/// Removes a directory with its content. One that was there before us stays, empty.
+/// Deletes a directory recursively. A pre-existing directory is only emptied.
 pub(super) fn remove(root: &Root, path: &str, made: bool) -> Result<(), Failed> {
     let Some(directory) = Tree::find(&root.at(path))? else {
         return Ok(());
@@ -82,7 +82,7 @@ pub(super) fn remove(root: &Root, path: &str, made: bool) -> Result<(), Failed> 
     Ok(())
 }
 
-/// One that holds what was set aside before, or is a file system, stays.
+/// Removes a directory, unless it is a mount point or contains data that was moved aside.
 pub(super) fn remove_if_empty(root: &Root, path: &str) -> Result<(), Failed> {
     let (parent, name) = split(path);
     match Tree::find(&root.at(parent))? {
@@ -91,7 +91,7 @@ pub(super) fn remove_if_empty(root: &Root, path: &str) -> Result<(), Failed> {
     }
 }
 
-/// Removes a file of ours that lies somewhere below the directory `data`.
+/// Removes a managed file somewhere under the directory `data`.
 pub(super) fn remove_file(root: &Root, data: &str, path: &str) -> Result<(), Failed> {
     let below = path.strip_prefix(data).unwrap_or(path);
     match Tree::find(&root.at(data))? {

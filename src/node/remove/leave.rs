@@ -1,4 +1,4 @@
-//! Taking a resource off this host by hand, where no provider can any more.
+//! `etcd-node leave`: removes a resource from this host manually, when the provider no longer can.
 
 use std::time::Duration;
 
@@ -15,19 +15,18 @@ use crate::{
     },
 };
 
-/// The lock's holder meanwhile.
-const OPERATOR: &str = "a person on this host";
+/// The lock holder that other runs see.
+const OPERATOR: &str = "etcd-node leave on this host";
 
-/// Takes what `owner` made under `id` off this host. Its data is kept; what it says is for a person.
-/// Must be called from a thread for blocking work.
+/// Removes the resource `owner` with the ID `id` from this host, and moves its data aside. Returns
+/// a summary. Must be called from a blocking thread.
 ///
-/// # Errors
-/// One sentence: no owner has that name and id here, an apply is at work, or something cannot be removed.
+/// Fails if there is no such resource, an apply holds its lock, or something cannot be removed.
 pub fn leave(owner: &str, id: &str) -> Result<String, String> {
-    at(&Root::host(), owner, id).map_err(|failed| format!("{failed}. {}", failed.0.hint))
+    leave_at(&Root::host(), owner, id).map_err(|failed| format!("{failed}. {}", failed.0.hint))
 }
 
-fn at(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
+fn leave_at(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
     let ledger = Ledger::load(root)?;
     let known = ledger.owners.get(owner);
     if known.is_none_or(|known| known.id != id) {
@@ -39,13 +38,13 @@ fn at(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
         return Err(Failed::invalid(
             owner,
             format!(
-                "{owner} {id} is not on this host; here is: {}",
+                "{owner} {id} is not on this host, which has: {}",
                 here.join(", ")
             ),
         ));
     }
     if let Some(known) = known {
-        refuse_in_use(root, owner, known)?;
+        check_unused(root, owner, known)?;
     }
     let _lock = lock::take(root, owner, OPERATOR, Duration::ZERO)?;
     let request = RemoveRequest {
@@ -57,13 +56,13 @@ fn at(root: &Root, owner: &str, id: &str) -> Result<String, Failed> {
     let removed = remove(root, &request, OPERATOR)?;
     let kept = removed.kept.iter().map(|path| format!("kept {path}\n"));
     Ok(format!(
-        "{owner} is off this host\n{}",
+        "removed {owner} from this host\n{}",
         kept.collect::<String>()
     ))
 }
 
-/// A CA whose certificates are in use stays: no client would trust another one in its place.
-fn refuse_in_use(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> {
+/// Refuses to remove a CA that has consumers, because they would not trust a replacement.
+fn check_unused(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> {
     let directories = known
         .items
         .iter()
@@ -75,9 +74,12 @@ fn refuse_in_use(root: &Root, owner: &str, known: &Owner) -> Result<(), Failed> 
             return Err(Failed::new(
                 Kind::Conflict,
                 owner,
-                format!("{} have certificates from {owner}", names.join(", ")),
+                format!("{owner} has issued certificates to {}", names.join(", ")),
             )
-            .hint(format!("Without this CA they cannot be renewed. If all have another CA by now, delete {directory}/consumers.json first.")));
+            .hint(format!(
+                "They cannot be renewed without this CA. If all of them now use another CA, delete \
+             {directory}/consumers.json first."
+            )));
         }
     }
     Ok(())
@@ -94,7 +96,7 @@ mod tests {
     };
 
     #[test]
-    fn takes_off_what_is_named_with_its_id_and_keeps_its_data() {
+    fn removes_the_resource_with_a_matching_id_and_keeps_its_data() {
         const OWNER: &str = "etcd_cluster/a";
         const DATA: &str = "/var/lib/etcd/etcd-a-1";
         let host = TestHost::new();
@@ -107,19 +109,19 @@ mod tests {
         let id = Ledger::load(host.root()).expect("a ledger").owners[OWNER]
             .id
             .clone();
-        let refused = at(host.root(), OWNER, "another").expect_err("another id");
+        let refused = leave_at(host.root(), OWNER, "another").expect_err("another id");
         assert!(refused.0.message.contains(&id), "{refused}");
         assert!(host.exists("/etc/etcd/a.yaml"));
         host.write(
             &format!("{DATA}/consumers.json"),
             "{\"format\": 1, \"written_by\": \"test\", \"consumers\": {\"k8s\": \"1\"}}",
         );
-        let refused = at(host.root(), OWNER, &id).expect_err("in use");
+        let refused = leave_at(host.root(), OWNER, &id).expect_err("in use");
         assert!(refused.0.message.contains("k8s"), "{refused}");
         fs::remove_file(host.root().at(&format!("{DATA}/consumers.json"))).expect("removed");
-        let said = at(host.root(), OWNER, &id).expect("removed");
+        let output = leave_at(host.root(), OWNER, &id).expect("removed");
         assert!(!host.exists("/etc/etcd/a.yaml"));
-        let kept = said.lines().find_map(|line| line.strip_prefix("kept "));
+        let kept = output.lines().find_map(|line| line.strip_prefix("kept "));
         assert_eq!(
             host.read(&format!("{}/member/wal/0", kept.expect("data"))),
             "data"

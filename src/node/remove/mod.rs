@@ -1,7 +1,7 @@
-//! Undoes what was made for an owner, and for the host when the last owner goes.
+//! Removes an owner's items, and uninstalls the helper with the last owner.
 //!
-//! The owner's own things go first and without a lock, the shared ones under it, the entry in the
-//! ledger last: a run that is cut off is done again from the start.
+//! The owner's own items are removed first, without the host lock. Shared items follow under the
+//! lock, and the ledger entry comes last, so an interrupted removal can simply be repeated.
 
 mod data;
 mod leave;
@@ -22,7 +22,7 @@ use crate::{
         journal,
         ledger::{ItemKind, Ledger, Owner, SharedKind, check_owner, has_extension},
         lock,
-        uninstall::leave_if_last,
+        uninstall::remove_helper_if_unused,
     },
     system::{account, unit},
 };
@@ -30,15 +30,16 @@ use crate::{
 pub(crate) use data::set_aside;
 pub use leave::leave;
 
-/// `TimeoutStopSec` of members is 90 s.
-const STOP: Duration = Duration::from_mins(2);
+/// A member's `TimeoutStopSec` is 90 s.
+const STOP_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// How long a server that is removed may take to end. A leader whose peers stop too would wait 7 s for a successor
-/// (`TransferLeadership`, `etcdserver/server.go`). It takes no requests meanwhile, and commits
-/// those before to its database within 100 ms (`backend-batch-interval`).
-const GRACE: Duration = Duration::from_secs(1);
+/// How long a server that is being removed may take to exit before it is killed. A leader whose
+/// peers are also stopping would wait 7 s for a successor (`TransferLeadership` in
+/// `etcdserver/server.go`). It accepts no requests meanwhile, and commits earlier ones within 100
+/// ms (`backend-batch-interval`).
+const KILL_AFTER: Duration = Duration::from_secs(1);
 
-/// Where systemd remembers when a timer with `Persistent=` ran last.
+/// Where systemd records the last run of timers with `Persistent=`.
 const STAMPS: &str = "/var/lib/systemd/timers";
 
 pub(crate) fn remove(
@@ -51,7 +52,7 @@ pub(crate) fn remove(
     let Some(owner) = ledger.owners.get(&request.owner) else {
         let outcome = journal::clear(root, &request.owner, &request.id)?;
         let _lock = lock::host(root, operator)?;
-        let host_clean = leave_if_last(root, &Ledger::load(root)?)?;
+        let host_clean = remove_helper_if_unused(root, &Ledger::load(root)?)?;
         return Ok(RemoveResponse {
             outcome: outcome.into(),
             kept: Vec::new(),
@@ -63,7 +64,7 @@ pub(crate) fn remove(
             Kind::Conflict,
             &request.owner,
             format!(
-                "{} on this host was made under the id {}",
+                "{} on this host has a different ID: {}",
                 request.owner, owner.id
             ),
         ));
@@ -78,7 +79,7 @@ pub(crate) fn remove(
     ledger.owners.remove(&request.owner);
     ledger.save(root)?;
     journal::clear(root, &request.owner, "")?;
-    let host_clean = leave_if_last(root, &ledger)?;
+    let host_clean = remove_helper_if_unused(root, &ledger)?;
     Ok(RemoveResponse {
         outcome: Outcome::Updated.into(),
         kept,
@@ -86,7 +87,8 @@ pub(crate) fn remove(
     })
 }
 
-/// Stops and disables, and makes systemd forget. Shared units go with their last user.
+/// Stops, disables and deletes the owner's own units. Shared units are removed with their last
+/// owner.
 fn stop_units(
     root: &Root,
     owner: &Owner,
@@ -108,26 +110,30 @@ fn stop_units(
         return Ok(());
     }
 
-    // Each call of systemctl loads the units anew, and each reload all of the host's: so one call for all, and one reload.
+    // Every systemctl call reloads its units, and every daemon-reload all units, so batch them into
+    // one call each.
     let facts = unit::facts(&units)?;
-    let those = |is_meant: fn(&UnitFact) -> bool| -> Vec<String> {
-        let meant = facts.iter().filter(|fact| is_meant(fact));
-        meant.map(|fact| fact.name.clone()).collect()
+    let names_where = |is_selected: fn(&UnitFact) -> bool| -> Vec<String> {
+        let selected = facts.iter().filter(|fact| is_selected(fact));
+        selected.map(|fact| fact.name.clone()).collect()
     };
-    unit::disable(&those(|fact| fact.unit_file_state.starts_with("enabled")))?;
-    // Also those that are down: a timer may just start one. So timers go first.
-    let mut known = those(|fact| fact.load_state == "loaded" || unit::is_up(fact));
+    unit::disable(&names_where(|fact| {
+        fact.unit_file_state.starts_with("enabled")
+    }))?;
+    // Include inactive services, because a timer may be about to start one. Stop timers first for
+    // the same reason.
+    let mut known = names_where(|fact| fact.load_state == "loaded" || unit::is_up(fact));
     known.sort_by_key(|name| has_extension(name, "service"));
     let is_server = !owner.ports.is_empty();
-    let patience = if is_server || is_data_deleted {
-        GRACE
+    let timeout = if is_server || is_data_deleted {
+        KILL_AFTER
     } else {
-        STOP
+        STOP_TIMEOUT
     };
-    // The time counts from when systemd has taken the jobs, however busy it is.
-    unit::for_all(&["stop", "--no-block"], &known, STOP)?;
+    // Queue the jobs first, so that a busy systemd does not use up the timeout.
+    unit::for_all(&["stop", "--no-block"], &known, STOP_TIMEOUT)?;
     known.retain(|name| has_extension(name, "service"));
-    if unit::for_all(&["stop"], &known, patience).is_err() {
+    if unit::for_all(&["stop"], &known, timeout).is_err() {
         kill(&known)?;
     }
     for path in paths {
@@ -138,23 +144,23 @@ fn stop_units(
         remove_file(&root.at(&format!("{STAMPS}/stamp-{timer}")))?;
     }
     unit::reload()?;
-    // Only units that failed have something to forget.
-    let _ = unit::for_all(&["reset-failed"], &units, STOP);
+    // Ignore errors: only failed units have a state to reset.
+    let _ = unit::for_all(&["reset-failed"], &units, STOP_TIMEOUT);
     Ok(())
 }
 
-/// Ends what is still up. A service can ask systemd for more time again and again.
+/// Kills the units that are still running. A service can extend its stop timeout indefinitely.
 fn kill(units: &[String]) -> Result<(), Failed> {
     for fact in unit::facts(units)?.into_iter().filter(unit::is_up) {
         let name = [fact.name];
-        // One that runs no more needs no signal.
-        let _ = unit::for_all(&["kill", "--signal=KILL"], &name, STOP);
-        unit::order(&name[0], Verb::Stop, false, STOP)?;
+        // This fails if the unit has exited in the meantime.
+        let _ = unit::for_all(&["kill", "--signal=KILL"], &name, STOP_TIMEOUT);
+        unit::apply_verb(&name[0], Verb::Stop, false, STOP_TIMEOUT)?;
     }
     Ok(())
 }
 
-/// Links to a unit whose file a person removed before it was disabled.
+/// Removes the links to a unit whose file was deleted manually before it was disabled.
 fn remove_wants(root: &Root, unit_path: &str) {
     let Some((directory, name)) = unit_path.rsplit_once('/') else {
         return;
@@ -171,7 +177,7 @@ fn remove_wants(root: &Root, unit_path: &str) {
             .is_some_and(|end| end == "wants" || end == "requires");
         if is_wants && fs::read_link(&link).is_ok_and(|target| target == Path::new(unit_path)) {
             let _ = fs::remove_file(&link);
-            // One that systemd made for this link alone.
+            // Also remove the directory if systemd created it only for this link.
             let _ = fs::remove_dir(entry.path());
         }
     }
@@ -192,13 +198,13 @@ fn remove_items(
         }
         match parents(path).find(is_data) {
             None => remove_file(&root.at(path))?,
-            // What lies in a data directory is kept or goes with it; keys never stay.
+            // Files in a data directory share its fate, except for keys, which are always deleted.
             Some(data) if item.kind == ItemKind::Key => data::remove_file(root, data, path)?,
             Some(_) => {}
         }
     }
     let mut kept = Vec::new();
-    // Deepest first: a directory in a directory.
+    // Deepest first, for nested directories.
     for (path, item) in owner.items.iter().rev() {
         let place = root.at(path);
         match item.kind {
@@ -229,7 +235,7 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
             unused.push((shared.kind, order, key.clone()));
         }
     }
-    // Units, links and files before the directories that hold them, the deepest first; users last.
+    // Units, links and files first, then their directories from the deepest up, and users last.
     unused.sort();
     let mut units_changed = false;
     for (_, _, key) in unused {
@@ -240,17 +246,17 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
         match shared.kind {
             SharedKind::Unit => {
                 let name = key.rsplit('/').next().unwrap_or_default();
-                unit::order(name, Verb::Disable, false, STOP)?;
-                unit::order(name, Verb::Stop, false, STOP)?;
+                unit::apply_verb(name, Verb::Disable, false, STOP_TIMEOUT)?;
+                unit::apply_verb(name, Verb::Stop, false, STOP_TIMEOUT)?;
                 remove_file(&place)?;
                 units_changed = true;
             }
             SharedKind::Link | SharedKind::File => remove_file(&place)?,
-            SharedKind::Programs | SharedKind::Directory => leave_directory(&place)?,
+            SharedKind::Programs | SharedKind::Directory => remove_shared_directory(&place)?,
             SharedKind::User => account::remove(root, ledger, &key)?,
         }
     }
-    mend_links(root, ledger)?;
+    repair_links(root, ledger)?;
     if units_changed {
         unit::reload()
     } else {
@@ -258,9 +264,9 @@ fn release_shared(root: &Root, ledger: &mut Ledger, owner: &str) -> Result<(), F
     }
 }
 
-/// Links that others use too, such as /opt/bin/etcdctl, and that led to programs which are gone: they
-/// lead to the same program of the newest version that is still there.
-fn mend_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
+/// Repoints shared links such as /opt/bin/etcdctl whose target was removed to the newest remaining
+/// version.
+fn repair_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
     let of_kind = |kind| {
         let shared = ledger.shared.iter();
         shared
@@ -272,7 +278,7 @@ fn mend_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
         let Ok(target) = fs::read_link(&place) else {
             continue;
         };
-        let is_there = root.at(&target.to_string_lossy()).exists();
+        let exists = root.at(&target.to_string_lossy()).exists();
         let (Some(name), Some(home)) = (target.file_name(), target.ancestors().nth(2)) else {
             continue;
         };
@@ -282,14 +288,14 @@ fn mend_links(root: &Root, ledger: &Ledger) -> Result<(), Failed> {
             .map(|other| Path::new(other).join(name))
             .filter(|program| root.at(&program.to_string_lossy()).exists())
             .max_by_key(|program| ensure::program_version(program));
-        if let (false, Some(program)) = (is_there, newest) {
+        if let (false, Some(program)) = (exists, newest) {
             atomic::link(&place, &program.to_string_lossy())?;
         }
     }
     Ok(())
 }
 
-/// Gives a directory that stays to root: its user may go, and another user get that user's number.
+/// Makes root the owner of a directory that is kept. Its user may be deleted, and the UID reused.
 fn disown(path: &Path) -> Result<(), Failed> {
     let root = record::root_ids();
     match lchown(path, Some(root.uid), Some(root.gid)) {
@@ -300,8 +306,9 @@ fn disown(path: &Path) -> Result<(), Failed> {
     }
 }
 
-/// One that holds something by now, such as data that is kept, or is a mount, stays.
-fn leave_directory(path: &Path) -> Result<(), Failed> {
+/// Removes a shared directory, unless it is a mount point or not empty, for example because it
+/// contains kept data.
+fn remove_shared_directory(path: &Path) -> Result<(), Failed> {
     match fs::remove_dir(path) {
         Err(error)
             if matches!(
@@ -311,7 +318,8 @@ fn leave_directory(path: &Path) -> Result<(), Failed> {
         {
             disown(path)
         }
-        // An operator moved the directory to another disk and left a symlink, which is theirs.
+        // An operator moved the directory to another disk and left a symbolic link, which is
+        // unmanaged.
         Err(_) if path.is_symlink() => Ok(()),
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             Err(Failed::io("removing", path, &error))

@@ -1,4 +1,4 @@
-//! Nothing of ours stays, and nothing of others goes.
+//! Tests that removal deletes all managed items and nothing else.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::{
     ensure::tests::{directory, file, put},
     proto::JournalEntry,
-    test_host::{EVERYWHERE, TestHost},
+    test_host::{BASE_DIRECTORIES, TestHost},
 };
 
 const A: &str = "etcd_cluster/a";
@@ -14,7 +14,7 @@ const B: &str = "etcd_cluster/b";
 const DATA: &str = "/var/lib/etcd/etcd-a-1";
 const NOW_MS: i64 = 1_795_233_599_000;
 
-fn make(host: &TestHost, owner: &str) {
+fn create_owner(host: &TestHost, owner: &str) {
     let name = owner.rsplit('/').next().expect("a name");
     let items = vec![
         directory("/var/lib/etcd", true, false),
@@ -26,7 +26,7 @@ fn make(host: &TestHost, owner: &str) {
     put(host, owner, items.into_iter().take(count).collect()).expect("made");
 }
 
-fn gone(host: &TestHost, owner: &str, delete_data: bool) -> RemoveResponse {
+fn remove_owner(host: &TestHost, owner: &str, delete_data: bool) -> RemoveResponse {
     let request = RemoveRequest {
         owner: owner.to_owned(),
         id: String::new(),
@@ -36,7 +36,7 @@ fn gone(host: &TestHost, owner: &str, delete_data: bool) -> RemoveResponse {
     remove(host.root(), &request, "test").expect("removed")
 }
 
-/// Everything below the root, but for what the test host itself has.
+/// All paths on the host, except those that the test host starts with.
 fn all(host: &TestHost) -> Vec<String> {
     fn walk(path: &Path, base: &Path, found: &mut Vec<String>) {
         for entry in fs::read_dir(path).expect("a directory").flatten() {
@@ -57,26 +57,27 @@ fn all(host: &TestHost) -> Vec<String> {
     walk(&base, &base, &mut found);
     found.retain(|name| {
         let path = format!("/{name}");
-        !EVERYWHERE.contains(&path.as_str()) && !["/etc/passwd", "/etc/group"].contains(&&*path)
+        !BASE_DIRECTORIES.contains(&path.as_str())
+            && !["/etc/passwd", "/etc/group"].contains(&&*path)
     });
     found.sort();
     found
 }
 
 #[test]
-fn the_last_owner_leaves_the_host_as_it_was() {
+fn removing_the_last_owner_leaves_the_host_clean() {
     let host = TestHost::new();
-    make(&host, A);
-    make(&host, B);
+    create_owner(&host, A);
+    create_owner(&host, B);
     host.write(&format!("{DATA}/member/snap/db"), "data");
-    let first = gone(&host, A, true);
+    let first = remove_owner(&host, A, true);
     assert_eq!(first.outcome(), Outcome::Updated);
     assert!(!first.host_clean && first.kept.is_empty());
     assert!(!host.exists(DATA) && host.exists("/etc/etcd/b.yaml"));
-    let last = gone(&host, B, true);
+    let last = remove_owner(&host, B, true);
     assert!(last.host_clean);
     assert_eq!(all(&host), Vec::<String>::new(), "nothing is left");
-    let again = gone(&host, B, true);
+    let again = remove_owner(&host, B, true);
     assert_eq!(
         (again.outcome(), again.host_clean),
         (Outcome::NotNeeded, true)
@@ -84,11 +85,11 @@ fn the_last_owner_leaves_the_host_as_it_was() {
 }
 
 #[test]
-fn data_is_moved_aside_unless_it_is_to_be_deleted() {
+fn data_is_moved_aside_unless_deletion_is_requested() {
     let host = TestHost::new();
-    make(&host, A);
+    create_owner(&host, A);
     host.write(&format!("{DATA}/member/snap/db"), "data");
-    let response = gone(&host, A, false);
+    let response = remove_owner(&host, A, false);
     assert_eq!(
         response.kept,
         ["/var/lib/etcd/deleted/etcd-a-1-20261121T035959Z"]
@@ -99,10 +100,10 @@ fn data_is_moved_aside_unless_it_is_to_be_deleted() {
         "data"
     );
     assert!(!host.exists("/etc/etcd") && !host.exists("/var/lib/etcd-node"));
-    // The same again, in the same second.
-    make(&host, A);
+    // Repeat within the same second.
+    create_owner(&host, A);
     host.write(&format!("{DATA}/member/snap/db"), "newer");
-    let response = gone(&host, A, false);
+    let response = remove_owner(&host, A, false);
     assert_eq!(
         response.kept,
         ["/var/lib/etcd/deleted/etcd-a-1-20261121T035959Z-2"]
@@ -110,75 +111,75 @@ fn data_is_moved_aside_unless_it_is_to_be_deleted() {
 }
 
 #[test]
-fn an_empty_data_directory_is_not_worth_keeping() {
+fn an_empty_data_directory_is_not_kept() {
     let host = TestHost::new();
-    make(&host, A);
-    assert_eq!(gone(&host, A, false).kept, Vec::<String>::new());
+    create_owner(&host, A);
+    assert_eq!(remove_owner(&host, A, false).kept, Vec::<String>::new());
     assert_eq!(all(&host), Vec::<String>::new());
 }
 
 #[test]
-fn a_directory_that_was_there_before_us_stays() {
+fn a_preexisting_directory_is_kept() {
     let host = TestHost::new();
     fs::create_dir_all(host.root().at(&format!("{DATA}/lost+found"))).expect("a file system");
-    make(&host, A);
+    create_owner(&host, A);
     host.write(&format!("{DATA}/member/wal/0.wal"), "data");
-    let kept = gone(&host, A, false).kept;
+    let kept = remove_owner(&host, A, false).kept;
     assert_eq!(kept, [format!("{DATA}/deleted/etcd-a-1-20261121T035959Z")]);
     assert_eq!(host.read(&format!("{}/member/wal/0.wal", kept[0])), "data");
     assert!(host.exists(&format!("{DATA}/lost+found")));
     let host = TestHost::new();
     fs::create_dir_all(host.root().at(&format!("{DATA}/lost+found"))).expect("a file system");
-    make(&host, A);
+    create_owner(&host, A);
     host.write(&format!("{DATA}/member/wal/0.wal"), "data");
-    gone(&host, A, true);
+    remove_owner(&host, A, true);
     assert!(host.exists(DATA) && !host.exists(&format!("{DATA}/member")));
 }
 
 #[test]
-fn what_others_put_beside_ours_stays() {
+fn unmanaged_files_in_a_managed_directory_are_kept() {
     let host = TestHost::new();
-    make(&host, A);
+    create_owner(&host, A);
     host.write("/etc/etcd/theirs.yaml", "theirs");
-    assert!(gone(&host, A, true).host_clean);
+    assert!(remove_owner(&host, A, true).host_clean);
     assert_eq!(all(&host), ["etc/etcd", "etc/etcd/theirs.yaml"]);
 }
 
 #[test]
-fn another_id_removes_nothing() {
+fn a_different_id_removes_nothing() {
     let host = TestHost::new();
-    make(&host, A);
+    create_owner(&host, A);
     let request = RemoveRequest {
         owner: A.to_owned(),
         id: "another".to_owned(),
         ..RemoveRequest::default()
     };
-    let failed = remove(host.root(), &request, "test").expect_err("not his");
+    let failed = remove(host.root(), &request, "test").expect_err("a different ID");
     assert_eq!(failed.0.kind(), Kind::Conflict);
     assert!(host.exists("/etc/etcd/a.yaml"));
 }
 
 #[test]
-fn an_unfinished_creation_of_another_keeps_the_host() {
+fn another_owners_unfinished_creation_keeps_the_helper_installed() {
     let host = TestHost::new();
-    make(&host, A);
+    create_owner(&host, A);
     let entry = JournalEntry {
         owner: B.to_owned(),
         id: "2".to_owned(),
         ..JournalEntry::default()
     };
     journal::write(host.root(), entry).expect("written");
-    assert!(!gone(&host, A, true).host_clean);
+    assert!(!remove_owner(&host, A, true).host_clean);
     assert_eq!(journal::all(host.root()).expect("one").len(), 1);
-    assert!(gone(&host, B, true).host_clean);
+    assert!(remove_owner(&host, B, true).host_clean);
     assert_eq!(all(&host), Vec::<String>::new());
 }
 
 #[test]
-fn a_link_that_others_use_leads_to_the_newest_program_that_is_there() {
+fn a_shared_link_moves_to_the_newest_remaining_version() {
     let host = TestHost::new();
-    make(&host, A);
-    make(&host, B);
+    create_owner(&host, A);
+    create_owner(&host, B);
     let mut ledger = Ledger::load(host.root()).expect("a ledger");
     for (owner, version) in [(A, "3.5.9"), (A, "3.5.35"), (B, "3.6.16")] {
         let home = format!("/opt/etcd/{version}");
@@ -200,13 +201,13 @@ fn a_link_that_others_use_leads_to_the_newest_program_that_is_there() {
     )
     .expect("a link");
     fs::remove_dir_all(host.root().at("/opt/etcd/3.6.16")).expect("gone");
-    gone(&host, B, true);
+    remove_owner(&host, B, true);
     let target = fs::read_link(host.root().at("/opt/bin/etcdctl")).expect("a link");
     assert_eq!(target, Path::new("/opt/etcd/3.5.35/etcdctl"));
 }
 
-/// Puts a link to a foreign directory, with a file in it, in the place of `path`.
-fn lead_elsewhere(host: &TestHost, path: &str) {
+/// Replaces `path` with a link to an unmanaged directory that contains a file.
+fn replace_with_link(host: &TestHost, path: &str) {
     host.write("/srv/theirs/file", "theirs");
     let place = host.root().at(path);
     let _ = fs::remove_dir_all(&place);
@@ -224,29 +225,29 @@ fn refused(host: &TestHost, delete_data: bool) -> Failed {
 }
 
 #[test]
-fn data_goes_nowhere_that_a_link_of_the_members_user_leads() {
+fn data_is_not_moved_through_a_planted_link() {
     let host = TestHost::new();
-    make(&host, A);
+    create_owner(&host, A);
     host.write(&format!("{DATA}/member/snap/db"), "data");
-    lead_elsewhere(&host, "/var/lib/etcd/deleted");
+    replace_with_link(&host, "/var/lib/etcd/deleted");
     let failed = refused(&host, false);
     assert!(
         failed.0.message.contains("/var/lib/etcd/deleted"),
         "{failed}"
     );
     let theirs = fs::read_dir(host.root().at("/srv/theirs")).expect("theirs");
-    assert_eq!(theirs.count(), 1, "nothing came there");
+    assert_eq!(theirs.count(), 1, "nothing was moved there");
     assert!(host.exists(&format!("{DATA}/member/snap/db")));
 }
 
 #[test]
-fn a_link_in_the_place_of_data_empties_no_other_directory() {
+fn a_link_in_place_of_the_data_directory_is_not_followed() {
     for delete_data in [true, false] {
         let host = TestHost::new();
-        // It was there before us, so it would only be emptied.
+        // A pre-existing directory would be emptied rather than deleted.
         fs::create_dir_all(host.root().at(DATA)).expect("a directory");
-        make(&host, A);
-        lead_elsewhere(&host, DATA);
+        create_owner(&host, A);
+        replace_with_link(&host, DATA);
         let failed = refused(&host, delete_data);
         assert!(failed.0.message.contains(DATA), "{failed}");
         assert_eq!(host.read("/srv/theirs/file"), "theirs");

@@ -2,7 +2,7 @@
 
 use tonic::Request;
 
-use super::summary::Recorded;
+use super::summary::Summary;
 use crate::{failure::Failed, files::root::Root, state::audit_log};
 
 /// A call as the audit log records it.
@@ -37,9 +37,9 @@ impl Call {
         }
     }
 
-    pub(super) fn log<T: Recorded>(&self, root: &Root, result: &Result<T, Failed>) {
+    pub(super) fn log<T: Summary>(&self, root: &Root, result: &Result<T, Failed>) {
         let outcome = match result {
-            Ok(response) => response.recorded(),
+            Ok(response) => response.summary(),
             Err(failed) => Some(format!("failed: {failed}")),
         };
         if let Some(outcome) = outcome {
@@ -71,9 +71,9 @@ pub(super) fn panicked(call: &str, error: tokio::task::JoinError) -> Failed {
                 .downcast_ref::<&str>()
                 .map(|text| (*text).to_owned())
                 .or_else(|| payload.downcast_ref::<String>().cloned());
-            text.unwrap_or_else(|| "without a text".to_owned())
+            text.unwrap_or_else(|| "no panic message".to_owned())
         },
     );
     Failed::internal(call, format!("the helper panicked in {call}: {what}"))
-        .hint("This is a defect: please report it with these words.")
+        .hint("This is a bug. Please report it with this message.")
 }

@@ -51,8 +51,10 @@ impl Node for Service {
         let request = request.into_inner();
         let labels: Vec<&str> = request.items.iter().map(ensure::label).collect();
         let call = call.of(&request.owner, &labels.join(" "));
-        self.change(call, move |root, by| ensure::ensure(root, &request, by))
-            .await
+        self.change(call, move |root, operator| {
+            ensure::ensure(root, &request, operator)
+        })
+        .await
     }
 
     async fn install(
@@ -64,17 +66,19 @@ impl Node for Service {
         let mut stream = request.into_inner();
         let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part)
         else {
-            return Err(Failed::invalid("Install", "the header does not come first").into());
+            return Err(
+                Failed::invalid("Install", "the stream does not start with a header").into(),
+            );
         };
         let call = call.of(&header.owner, &header.directory);
-        let (sender, pieces) = install::channel();
+        let (sender, chunks) = install::channel();
         let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
             Some(Part::Chunk(chunk)) => Some(chunk),
             _ => None,
         }));
         let answer = self
-            .change(call, move |root, by| {
-                install::install(root, &header, pieces, by)
+            .change(call, move |root, operator| {
+                install::install(root, &header, chunks, operator)
             })
             .await;
         pump.abort();
@@ -101,13 +105,15 @@ impl Node for Service {
         let call = Call::new("Remove", &request);
         let request = request.into_inner();
         let subject = if request.delete_data {
-            "with its data"
+            "deleting its data"
         } else {
-            "but for its data"
+            "keeping its data"
         };
         let call = call.of(&request.owner, subject);
-        self.change(call, move |root, by| remove::remove(root, &request, by))
-            .await
+        self.change(call, move |root, operator| {
+            remove::remove(root, &request, operator)
+        })
+        .await
     }
 
     async fn create_certificate_request(
@@ -117,8 +123,8 @@ impl Node for Service {
         let call = Call::new("CreateCertificateRequest", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.key_path);
-        self.change(call, move |root, by| {
-            certificate::request(root, &request, by)
+        self.change(call, move |root, operator| {
+            certificate::request(root, &request, operator)
         })
         .await
     }
@@ -130,8 +136,8 @@ impl Node for Service {
         let call = Call::new("InstallCertificate", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.path);
-        self.change(call, move |root, by| {
-            certificate::install(root, &request, by)
+        self.change(call, move |root, operator| {
+            certificate::install(root, &request, operator)
         })
         .await
     }
@@ -143,8 +149,8 @@ impl Node for Service {
         let call = Call::new("RenewCertificate", &request);
         let request = request.into_inner();
         let call = call.of("", &request.path);
-        self.change_async(call, |root, by| async move {
-            renew::renew(&root, request, &by).await
+        self.change_async(call, |root, operator| async move {
+            renew::renew(&root, request, &operator).await
         })
         .await
     }
@@ -156,8 +162,10 @@ impl Node for Service {
         let call = Call::new("InitialiseCa", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.directory);
-        self.change(call, move |root, by| ca::initialise(root, &request, by))
-            .await
+        self.change(call, move |root, operator| {
+            ca::initialise(root, &request, operator)
+        })
+        .await
     }
 
     async fn sign(&self, request: Request<wire::SignRequest>) -> Answer<wire::SignResponse> {
@@ -191,8 +199,10 @@ impl Node for Service {
         let call = Call::new("PlaceCa", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.ca_directory);
-        self.change(call, move |root, by| ca::place(root, &request, by))
-            .await
+        self.change(call, move |root, operator| {
+            ca::place(root, &request, operator)
+        })
+        .await
     }
 
     async fn enter_consumer(
@@ -204,7 +214,7 @@ impl Node for Service {
         let name = request.consumer.clone().unwrap_or_default().name;
         let call = call.of(&request.ca_directory, &name);
         self.change(call, move |root, _| {
-            let outcome = ca::enter_again(root, &request)?.into();
+            let outcome = ca::reregister(root, &request)?.into();
             Ok(wire::EnterConsumerResponse { outcome })
         })
         .await
@@ -380,8 +390,8 @@ impl Node for Service {
         let call = Call::new("TakeOver", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.unit);
-        self.change(call, move |root, by| {
-            takeover::take_over(root, &request, by)
+        self.change(call, move |root, operator| {
+            takeover::take_over(root, &request, operator)
         })
         .await
     }
@@ -393,8 +403,8 @@ impl Node for Service {
         let call = Call::new("RetireJob", &request);
         let request = request.into_inner();
         let call = call.of(&request.owner, &request.job);
-        self.change(call, move |root, by| {
-            takeover::retire_job(root, &request.job, by)
+        self.change(call, move |root, operator| {
+            takeover::retire_job(root, &request.job, operator)
         })
         .await
     }
@@ -409,7 +419,7 @@ impl Node for Service {
         let request = request.into_inner();
         let call = call.of("", &request.cluster);
         let result = backup::send(self.root.clone(), &request).await;
-        // It holds all that the cluster knows, so the host logs the operator.
+        // A snapshot contains all of the cluster's data, so log who read it.
         call.log(&self.root, &result);
         Ok(Response::new(result?))
     }
@@ -431,8 +441,8 @@ impl Node for Service {
         let request = request.into_inner();
         let header = request.header.clone().unwrap_or_default();
         let call = call.of(&header.owner, &header.path);
-        self.change_async(call, |root, by| async move {
-            restore::keep(&root, request, by).await
+        self.change_async(call, |root, operator| async move {
+            restore::keep(&root, request, operator).await
         })
         .await
     }
@@ -446,17 +456,21 @@ impl Node for Service {
         let mut stream = request.into_inner();
         let Some(Part::Header(header)) = stream.message().await?.and_then(|first| first.part)
         else {
-            return Err(Failed::invalid("StageSnapshot", "the header does not come first").into());
+            return Err(Failed::invalid(
+                "StageSnapshot",
+                "the stream does not start with a header",
+            )
+            .into());
         };
         let call = call.of(&header.owner, &header.path);
-        let (sender, pieces) = install::channel();
+        let (sender, chunks) = install::channel();
         let pump = tokio::spawn(pump(stream, sender, |message| match message.part {
             Some(Part::Chunk(chunk)) => Some(chunk),
             _ => None,
         }));
         let answer = self
-            .change(call, move |root, by| {
-                restore::stage(root, &header, pieces, by)
+            .change(call, move |root, operator| {
+                restore::stage(root, &header, chunks, operator)
             })
             .await;
         pump.abort();
@@ -495,14 +509,14 @@ impl Node for Service {
         let call = call.of("", &request.output);
         let (events, stream) = imager::Events::channel();
         let (root, progress) = (self.root.clone(), events.clone());
-        let guard = self.busy().begin(&call.owner);
+        let guard = self.in_flight().begin(&call.owner);
         let task = tokio::task::spawn_blocking(move || {
             let _guard = guard;
             let result = imager::build(&root, request, &call.operator, &progress);
             call.log(&root, &result);
             result
         });
-        // The answer is the stream: it is there before the build is.
+        // Return the stream immediately, and send any failure through it.
         tokio::spawn(async move {
             let result = task.await;
             if let Err(failed) = result.unwrap_or_else(|error| Err(panicked("BuildImage", error))) {

@@ -1,29 +1,27 @@
-//! Work that is finished even when its caller is gone.
+//! Tracks running work, which is completed even if its caller disconnects.
 
 use std::collections::BTreeMap;
 
 use tokio::sync::watch;
 
-/// How much runs, by owner.
+/// The number of running calls, by owner.
 type Running = BTreeMap<String, usize>;
 
-/// Counts what runs.
 #[derive(Clone, Debug)]
-pub(crate) struct Busy(watch::Sender<Running>);
+pub(crate) struct InFlight(watch::Sender<Running>);
 
-/// One thing that runs.
+/// Counts as one running call until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Guard {
     running: watch::Sender<Running>,
     owner: String,
 }
 
-impl Busy {
+impl InFlight {
     pub(crate) fn new() -> Self {
         Self(watch::Sender::new(Running::new()))
     }
 
-    /// Work for an owner begins; it ends with the guard.
     pub(crate) fn begin(&self, owner: &str) -> Guard {
         let count = |running: &mut Running| *running.entry(owner.to_owned()).or_default() += 1;
         self.0.send_modify(count);
@@ -33,19 +31,19 @@ impl Busy {
         }
     }
 
-    /// Whether something runs for an owner.
-    pub(crate) fn runs(&self, owner: &str) -> bool {
+    /// Whether a call is running for `owner`.
+    pub(crate) fn is_running(&self, owner: &str) -> bool {
         self.0.borrow().contains_key(owner)
     }
 
-    /// Waits until nothing runs for an owner.
-    pub(crate) async fn without(&self, owner: &str) {
-        // It cannot be closed: we hold a sender.
+    /// Waits until no call is running for `owner`.
+    pub(crate) async fn wait_for(&self, owner: &str) {
+        // The channel cannot close, because `self` holds a sender.
         let mut running = self.0.subscribe();
         let _ = running.wait_for(|all| !all.contains_key(owner)).await;
     }
 
-    /// Waits until nothing runs.
+    /// Waits until no call is running.
     pub(crate) async fn idle(&self) {
         let mut running = self.0.subscribe();
         let _ = running.wait_for(BTreeMap::is_empty).await;
@@ -70,18 +68,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_runs_is_counted_for_each_owner() {
-        let busy = Busy::new();
-        let (first, second) = (busy.begin("a"), busy.begin("a"));
-        let other = busy.begin("b");
+    async fn counts_running_calls_per_owner() {
+        let in_flight = InFlight::new();
+        let (first, second) = (in_flight.begin("a"), in_flight.begin("a"));
+        let other = in_flight.begin("b");
         drop(first);
-        assert!(busy.runs("a") && busy.runs("b"));
+        assert!(in_flight.is_running("a") && in_flight.is_running("b"));
         drop(second);
-        assert!(!busy.runs("a"));
-        busy.without("a").await;
+        assert!(!in_flight.is_running("a"));
+        in_flight.wait_for("a").await;
         let waiting = tokio::spawn({
-            let busy = busy.clone();
-            async move { busy.idle().await }
+            let in_flight = in_flight.clone();
+            async move { in_flight.idle().await }
         });
         drop(other);
         waiting.await.expect("no panic");

@@ -10,7 +10,7 @@ use crate::{
 };
 
 pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<(), Failed> {
-    let (root, held) = (service.root.clone(), service.holds());
+    let (root, held) = (service.root.clone(), service.held_locks());
     let LockRequest {
         name,
         holder,
@@ -25,24 +25,29 @@ pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<(), 
 }
 
 pub(super) async fn unlock(service: &Service, request: UnlockRequest) -> Result<(), Failed> {
-    let (root, held, busy) = (service.root.clone(), service.holds(), service.busy());
+    let (root, held, in_flight) = (
+        service.root.clone(),
+        service.held_locks(),
+        service.in_flight(),
+    );
     let UnlockRequest { name, token } = request;
-    if busy.runs(&name) {
-        // The caller gave up waiting for it; no other run begins before it has ended.
+    if in_flight.is_running(&name) {
+        // The caller stopped waiting for a call that is still running. Keep the lock until it ends,
+        // so that no other run starts.
         tokio::spawn(async move {
-            busy.without(&name).await;
+            in_flight.wait_for(&name).await;
             held.release(&name, &token);
         });
         return Ok(());
     }
     let task = tokio::task::spawn_blocking(move || {
         held.release(&name, &token);
-        // An owner leaving the host while this was held could not remove its file.
+        // If the helper was uninstalled while this lock was held, the lock file is still there.
         if root.at(ledger::HOME).exists() {
             return Ok(());
         }
         let _lock = lock::host(&root, &name)?;
-        lock::leave(&root);
+        lock::remove_files(&root);
         Ok::<_, Failed>(())
     });
     task.await.map_err(|error| panicked("Unlock", error))?

@@ -1,4 +1,4 @@
-//! gRPC on standard input and output: one connection, for as long as the other end is there.
+//! Serves one gRPC connection on standard input and output.
 
 use std::{io, time::Duration};
 
@@ -14,27 +14,23 @@ use crate::{
     proto::node_server::NodeServer,
 };
 
-/// Observations of many members fit with room to spare; archives come in pieces.
+/// Ample for the facts of many members. Archives are sent in chunks.
 const MESSAGE_LIMIT: usize = 64 << 20;
 
-/// What one call may send ahead of its reader.
+/// How much one call may send ahead of its reader.
 const STREAM_WINDOW: u32 = 4 << 20;
 
-/// What all calls together may: as much as HTTP/2 knows (RFC 9113, 6.9.1). Archives whose
-/// installation waits for a lock are not read meanwhile, and must not take the room of the one that
-/// holds it.
+/// The HTTP/2 maximum (RFC 9113, 6.9.1). Uploads that wait for an installation lock are not read
+/// meanwhile, and must not use up the window of the upload that holds it.
 const CONNECTION_WINDOW: u32 = (1 << 31) - 1;
 /// Fewer, larger frames for uploads.
 const FRAME: u32 = 1 << 20;
-/// Without an answer to a ping for this long after it, the other end is gone.
+/// The connection is considered dead if a ping is not answered within the timeout.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 const PING_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Announces itself with `nonce` and serves until the input ends; then finishes what runs and gives
-/// all locks back.
-///
-/// # Errors
-/// The connection cannot be used at all.
+/// Prints a ready line with `nonce` and serves until the input ends. Then completes the running
+/// calls and releases all locks.
 pub async fn serve(nonce: &str) -> io::Result<()> {
     let plain = !nonce.is_empty()
         && nonce.len() <= 128
@@ -42,10 +38,10 @@ pub async fn serve(nonce: &str) -> io::Result<()> {
     if !plain {
         return Err(io::Error::new(
             io::ErrorKind::InvalidInput,
-            "the nonce is not a plain word",
+            "the nonce must be 1 to 128 printable ASCII characters without spaces",
         ));
     }
-    // What sudo and sshd send when the line breaks must not stop a step half-way.
+    // The signals that sudo and sshd send when the connection drops must not interrupt a step.
     let mut hang_up = signal(SignalKind::hangup())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -56,7 +52,7 @@ pub async fn serve(nonce: &str) -> io::Result<()> {
             _ = terminate.recv() => {}
         }
     };
-    on(
+    serve_connection(
         Connection::open()?,
         Service::new(Root::host()),
         nonce,
@@ -65,8 +61,8 @@ pub async fn serve(nonce: &str) -> io::Result<()> {
     .await
 }
 
-/// Serves one connection until it or `ended` is over.
-async fn on(
+/// Serves one connection until it closes or `ended` completes.
+async fn serve_connection(
     mut connection: Connection,
     service: Service,
     nonce: &str,
@@ -75,8 +71,8 @@ async fn on(
     let line = format!("ETCD-NODE-READY {nonce} {}\n", record::VERSION);
     connection.write_all(line.as_bytes()).await?;
     connection.flush().await?;
-    let mut gone = connection.gone();
-    let (busy, holds) = (service.busy(), service.holds());
+    let mut closed = connection.closed();
+    let (in_flight, held_locks) = (service.in_flight(), service.held_locks());
     let incoming = tokio_stream::StreamExt::chain(
         tokio_stream::once(Ok::<_, io::Error>(connection)),
         tokio_stream::pending(),
@@ -95,12 +91,12 @@ async fn on(
         .serve_with_incoming(incoming);
     tokio::select! {
         result = server => result.map_err(io::Error::other)?,
-        _ = gone.wait_for(|gone| *gone) => {}
+        _ = closed.wait_for(|closed| *closed) => {}
         () = ended => {}
     }
-    // The caller is gone; what was begun is finished all the same, and no other run begins before.
-    busy.idle().await;
-    drop(holds);
+    // The caller is gone, but running calls still complete, and keep their locks until then.
+    in_flight.idle().await;
+    drop(held_locks);
     Ok(())
 }
 
@@ -112,14 +108,14 @@ mod tests {
     use crate::state::lock;
 
     #[tokio::test]
-    async fn announces_itself_and_ends_with_its_input() {
+    async fn announces_itself_and_exits_at_end_of_input() {
         let (ours, theirs) = tokio::io::duplex(1 << 16);
         let (input, output) = tokio::io::split(theirs);
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let connection = Connection::over(Box::new(input), Box::new(output));
         let server = tokio::spawn(async move {
-            on(
+            serve_connection(
                 connection,
                 Service::new(root),
                 "n0nce",
@@ -140,26 +136,28 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn locks_are_held_until_what_runs_has_ended() {
+    async fn locks_are_held_until_running_calls_end() {
         let (ours, theirs) = tokio::io::duplex(1 << 16);
         let (input, output) = tokio::io::split(theirs);
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let connection = Connection::over(Box::new(input), Box::new(output));
-        let mut gone = connection.gone();
+        let mut closed = connection.closed();
         let service = Service::new(root.clone());
         let take = |held: &lock::Held| held.take(&root, "cluster", "us", "", Duration::ZERO);
-        take(&service.holds()).expect("a lock that is free");
-        let running = service.busy().begin("cluster");
-        let server =
-            tokio::spawn(
-                async move { on(connection, service, "n0nce", std::future::pending()).await },
-            );
+        take(&service.held_locks()).expect("a lock that is free");
+        let running = service.in_flight().begin("cluster");
+        let server = tokio::spawn(async move {
+            serve_connection(connection, service, "n0nce", std::future::pending()).await
+        });
         let mut ours = BufReader::new(ours);
         let mut line = String::new();
         ours.read_line(&mut line).await.expect("a line");
         drop(ours);
-        gone.wait_for(|gone| *gone).await.expect("the end is seen");
+        closed
+            .wait_for(|closed| *closed)
+            .await
+            .expect("the end is seen");
         for _ in 0..100 {
             tokio::task::yield_now().await;
         }
@@ -171,7 +169,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn takes_only_a_plain_nonce() {
+    async fn rejects_an_invalid_nonce() {
         for nonce in ["", "a b", "a\nb"] {
             assert_eq!(
                 serve(nonce).await.expect_err(nonce).kind(),

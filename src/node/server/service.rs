@@ -9,18 +9,18 @@ use tonic::{Response, Status};
 
 use super::{
     call::{Call, panicked},
-    in_flight::Busy,
-    summary::Recorded,
+    in_flight::InFlight,
+    summary::Summary,
 };
 use crate::{failure::Failed, files::root::Root, state::lock};
 
 pub(super) type Answer<T> = Result<Response<T>, Status>;
 
-/// One connection's view of the host.
+/// The state of one connection.
 pub(crate) struct Service {
     pub(super) root: Root,
     held: Arc<lock::Held>,
-    busy: Busy,
+    in_flight: InFlight,
 }
 
 impl Service {
@@ -28,26 +28,30 @@ impl Service {
         Self {
             root,
             held: Arc::default(),
-            busy: Busy::new(),
+            in_flight: InFlight::new(),
         }
     }
 
-    pub(crate) fn busy(&self) -> Busy {
-        self.busy.clone()
+    pub(crate) fn in_flight(&self) -> InFlight {
+        self.in_flight.clone()
     }
 
-    /// What this connection holds against others; given back when the last copy goes.
-    pub(crate) fn holds(&self) -> Arc<lock::Held> {
+    /// The locks that this connection holds. They are released when the last reference is dropped.
+    pub(crate) fn held_locks(&self) -> Arc<lock::Held> {
         Arc::clone(&self.held)
     }
 
-    /// Changes the host in a thread for blocking work.
-    pub(super) async fn change<T: Recorded + Send + 'static>(
+    /// Runs a mutating call on a blocking thread.
+    pub(super) async fn change<T: Summary + Send + 'static>(
         &self,
         call: Call,
         work: impl FnOnce(&Root, &str) -> Result<T, Failed> + Send + 'static,
     ) -> Answer<T> {
-        let (root, guard, name) = (self.root.clone(), self.busy.begin(&call.owner), call.name);
+        let (root, guard, name) = (
+            self.root.clone(),
+            self.in_flight.begin(&call.owner),
+            call.name,
+        );
         let task = tokio::task::spawn_blocking(move || {
             let _guard = guard;
             let result = work(&root, &call.operator);
@@ -59,8 +63,8 @@ impl Service {
         ))
     }
 
-    /// The same for what waits for other programs' answers.
-    pub(super) async fn change_async<T: Recorded + Send + 'static, F>(
+    /// Like [`Self::change`], for calls that wait on the network.
+    pub(super) async fn change_async<T: Summary + Send + 'static, F>(
         &self,
         call: Call,
         work: impl FnOnce(Root, String) -> F + Send + 'static,
@@ -68,7 +72,11 @@ impl Service {
     where
         F: Future<Output = Result<T, Failed>> + Send + 'static,
     {
-        let (root, guard, name) = (self.root.clone(), self.busy.begin(&call.owner), call.name);
+        let (root, guard, name) = (
+            self.root.clone(),
+            self.in_flight.begin(&call.owner),
+            call.name,
+        );
         let task = tokio::spawn(async move {
             let _guard = guard;
             let result = work(root.clone(), call.operator.clone()).await;
@@ -95,7 +103,7 @@ mod tests {
     };
 
     #[tokio::test]
-    async fn a_panic_is_a_failure_of_one_call() {
+    async fn a_panic_fails_only_its_own_call() {
         let host = TestHost::new();
         let service = Service::new(host.root().clone());
         let call = Call::new("Ensure", &Request::new(()));
@@ -106,34 +114,34 @@ mod tests {
         let failure = wire::Failure::decode(status.details()).expect("details");
         assert_eq!(failure.kind(), Kind::Internal);
         assert!(failure.message.contains("something is odd"));
-        tokio::time::timeout(Duration::from_secs(5), service.busy().idle())
+        tokio::time::timeout(Duration::from_secs(5), service.in_flight().idle())
             .await
             .expect("idle");
     }
 
     #[tokio::test]
-    async fn what_was_begun_goes_on_when_the_caller_goes_away() {
+    async fn a_started_call_completes_after_the_caller_disconnects() {
         let host = TestHost::new();
         let service = Service::new(host.root().clone());
-        let busy = service.busy();
-        let (begun, has_begun) = tokio::sync::oneshot::channel();
+        let in_flight = service.in_flight();
+        let (started, has_started) = tokio::sync::oneshot::channel();
         let (proceed, may_proceed) = std::sync::mpsc::channel::<()>();
         let call = tokio::spawn(async move {
             let call = Call::new("WriteJournal", &Request::new(()));
             service
                 .change(call, move |root, _| {
-                    begun.send(()).expect("the test waits");
+                    started.send(()).expect("the test waits");
                     may_proceed.recv().expect("the test lets it go on");
                     std::fs::write(root.at("/done"), "").expect("a file");
                     Ok(wire::WriteJournalResponse {})
                 })
                 .await
         });
-        has_begun.await.expect("begun");
+        has_started.await.expect("begun");
         call.abort();
         assert!(call.await.expect_err("the caller is gone").is_cancelled());
         proceed.send(()).expect("it waits");
-        tokio::time::timeout(Duration::from_secs(10), busy.idle())
+        tokio::time::timeout(Duration::from_secs(10), in_flight.idle())
             .await
             .expect("finished");
         assert!(host.exists("/done"));

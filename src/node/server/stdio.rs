@@ -1,7 +1,7 @@
 //! Standard input and output as one connection.
 //!
-//! sshd gives pipes or sockets, sudo with `use_pty` pipes that it relays, a person a terminal.
-//! The first two are driven by the kernel's readiness; anything else by threads.
+//! sshd provides pipes or sockets, sudo with `use_pty` relays pipes, and an interactive user has a
+//! terminal. Pipes and sockets use non-blocking I/O; anything else uses threads.
 
 use std::{
     io,
@@ -27,7 +27,6 @@ use tonic::transport::server::Connected;
 type Input = Box<dyn AsyncRead + Send + Unpin>;
 type Output = Box<dyn AsyncWrite + Send + Unpin>;
 
-/// What a descriptor is.
 enum Kind {
     Pipe,
     Socket,
@@ -69,11 +68,11 @@ fn output() -> io::Result<Output> {
     })
 }
 
-/// The connection. It says when its other end, or its holder here, is gone.
+/// The connection, which signals when either side closes it.
 pub(crate) struct Connection {
     input: Input,
     output: Output,
-    gone: watch::Sender<bool>,
+    closed: watch::Sender<bool>,
 }
 
 impl Connection {
@@ -81,7 +80,7 @@ impl Connection {
         Ok(Self {
             input: input()?,
             output: output()?,
-            gone: watch::Sender::new(false),
+            closed: watch::Sender::new(false),
         })
     }
 
@@ -90,20 +89,20 @@ impl Connection {
         Self {
             input,
             output,
-            gone: watch::Sender::new(false),
+            closed: watch::Sender::new(false),
         }
     }
 
-    /// Becomes true when the connection ends, from either side.
-    pub(crate) fn gone(&self) -> watch::Receiver<bool> {
-        self.gone.subscribe()
+    /// Becomes true when either side closes the connection.
+    pub(crate) fn closed(&self) -> watch::Receiver<bool> {
+        self.closed.subscribe()
     }
 }
 
 impl Drop for Connection {
     fn drop(&mut self) {
-        // HTTP/2 gave up, for example on unanswered pings.
-        self.gone.send_replace(true);
+        // HTTP/2 dropped the connection, for example after unanswered pings.
+        self.closed.send_replace(true);
     }
 }
 
@@ -126,7 +125,7 @@ impl AsyncRead for Connection {
             Poll::Pending => false,
         };
         if has_ended {
-            self.gone.send_replace(true);
+            self.closed.send_replace(true);
         }
         result
     }

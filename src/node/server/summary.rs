@@ -1,4 +1,4 @@
-//! What the host's log says of a call that went well; nothing of one that had nothing to do.
+//! Summarizes successful calls for the audit log. Calls that changed nothing are not logged.
 
 use crate::{
     backup,
@@ -14,12 +14,12 @@ use crate::{
     },
 };
 
-pub(crate) trait Recorded {
-    /// What came of the call; `None` if nothing changed.
-    fn recorded(&self) -> Option<String>;
+pub(crate) trait Summary {
+    /// The call's outcome; `None` if nothing changed.
+    fn summary(&self) -> Option<String>;
 }
 
-fn word(outcome: Outcome) -> Option<String> {
+fn describe(outcome: Outcome) -> Option<String> {
     match outcome {
         Outcome::NotNeeded => None,
         Outcome::Added => Some("added".to_owned()),
@@ -29,9 +29,9 @@ fn word(outcome: Outcome) -> Option<String> {
 
 macro_rules! by_outcome {
     ($($response:ty),* $(,)?) => {
-        $(impl Recorded for $response {
-            fn recorded(&self) -> Option<String> {
-                word(self.outcome())
+        $(impl Summary for $response {
+            fn summary(&self) -> Option<String> {
+                describe(self.outcome())
             }
         })*
     };
@@ -53,82 +53,86 @@ by_outcome!(
     TakeOverResponse,
 );
 
-impl Recorded for SealCaResponse {
-    fn recorded(&self) -> Option<String> {
+impl Summary for SealCaResponse {
+    fn summary(&self) -> Option<String> {
         Some("sealed".to_owned())
     }
 }
 
-impl Recorded for backup::Stream {
-    fn recorded(&self) -> Option<String> {
+impl Summary for backup::Stream {
+    fn summary(&self) -> Option<String> {
         Some("sent a snapshot".to_owned())
     }
 }
 
-impl Recorded for CompactResponse {
-    fn recorded(&self) -> Option<String> {
-        word(self.outcome()).map(|_| format!("compacted to revision {}", self.revision))
+impl Summary for CompactResponse {
+    fn summary(&self) -> Option<String> {
+        describe(self.outcome()).map(|_| format!("compacted to revision {}", self.revision))
     }
 }
 
-impl Recorded for BackUpResponse {
-    fn recorded(&self) -> Option<String> {
+impl Summary for BackUpResponse {
+    fn summary(&self) -> Option<String> {
         Some(format!("wrote {}", self.path))
     }
 }
 
-impl Recorded for Built {
-    fn recorded(&self) -> Option<String> {
+impl Summary for Built {
+    fn summary(&self) -> Option<String> {
         let Self { output, size_bytes } = self;
         Some(format!("built {output}, {size_bytes} bytes"))
     }
 }
 
-impl Recorded for EnsureResponse {
-    fn recorded(&self) -> Option<String> {
-        let count = |wanted: Outcome| self.outcomes().filter(|outcome| *outcome == wanted).count();
+impl Summary for EnsureResponse {
+    fn summary(&self) -> Option<String> {
+        let count = |expected: Outcome| {
+            self.outcomes()
+                .filter(|outcome| *outcome == expected)
+                .count()
+        };
         let (added, updated) = (count(Outcome::Added), count(Outcome::Updated));
         (added + updated > 0).then(|| format!("{added} added, {updated} updated"))
     }
 }
 
-impl Recorded for CreateCertificateRequestResponse {
-    fn recorded(&self) -> Option<String> {
-        word(self.key())
+impl Summary for CreateCertificateRequestResponse {
+    fn summary(&self) -> Option<String> {
+        describe(self.key())
     }
 }
 
-impl Recorded for SignResponse {
-    fn recorded(&self) -> Option<String> {
+impl Summary for SignResponse {
+    fn summary(&self) -> Option<String> {
         Some("signed".to_owned())
     }
 }
 
-impl Recorded for WriteJournalResponse {
-    fn recorded(&self) -> Option<String> {
+impl Summary for WriteJournalResponse {
+    fn summary(&self) -> Option<String> {
         Some("written".to_owned())
     }
 }
 
-impl Recorded for AddLearnerResponse {
-    fn recorded(&self) -> Option<String> {
+impl Summary for AddLearnerResponse {
+    fn summary(&self) -> Option<String> {
         Some(format!("learner {:x}", self.member_id))
     }
 }
 
-impl Recorded for SetDataAsideResponse {
-    fn recorded(&self) -> Option<String> {
+impl Summary for SetDataAsideResponse {
+    fn summary(&self) -> Option<String> {
         (!self.moved_to.is_empty()).then(|| format!("moved to {}", self.moved_to))
     }
 }
 
-impl Recorded for RemoveResponse {
-    fn recorded(&self) -> Option<String> {
+impl Summary for RemoveResponse {
+    fn summary(&self) -> Option<String> {
         let kept = if self.kept.is_empty() {
             String::new()
         } else {
             format!(", kept {}", self.kept.join(" "))
         };
-        word(self.outcome()).map(|_| format!("removed{kept}"))
+        describe(self.outcome()).map(|_| format!("removed{kept}"))
     }
 }

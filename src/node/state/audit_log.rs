@@ -1,5 +1,5 @@
-//! An append-only account of the work on this host, with time and operator. For people; it holds
-//! no content and no secrets.
+//! An append-only log of changes on this host, with time and operator. It contains no file contents
+//! or secrets.
 
 use std::{
     fs,
@@ -14,16 +14,13 @@ use crate::{clock, files::root::Root};
 
 const FILE: &str = "/var/lib/etcd-node/log.jsonl";
 
-/// One line.
 #[derive(Debug, Serialize)]
 pub(crate) struct Line<'a> {
-    /// The operator, from the provider.
+    /// Who made the call, as the provider reports it.
     pub(crate) operator: &'a str,
     pub(crate) call: &'a str,
     pub(crate) owner: &'a str,
-    /// What it was about.
     pub(crate) subject: &'a str,
-    /// What came of it.
     pub(crate) outcome: &'a str,
 }
 
@@ -35,24 +32,24 @@ struct Stamped<'a> {
     line: &'a Line<'a>,
 }
 
-/// Adds a line, on a host where there is anything of ours. A host where it cannot be written has worse
-/// troubles, which the caller hears of.
+/// Appends a line, if the helper is installed. Errors are ignored: a host that cannot write the log
+/// has worse problems, which the call itself reports.
 pub(crate) fn add(root: &Root, line: &Line<'_>) {
     if root.at(ledger::HOME).is_dir() {
         let _ = try_add(root, line);
     }
 }
 
-/// The same for what must not be done without a record.
+/// Like [`add`], for operations that must not happen without a record.
 pub(crate) fn try_add(root: &Root, line: &Line<'_>) -> io::Result<()> {
     let stamped = Stamped {
         format: 1,
         time: clock::text(clock::now_ms()),
         line,
     };
-    let mut text = serde_json::to_string(&stamped).expect("texts and numbers are JSON");
+    let mut text = serde_json::to_string(&stamped).expect("plain data serializes to JSON");
     text.push('\n');
-    // One write of one line: those of several helpers do not mix (`O_APPEND`, open(2)).
+    // A single `O_APPEND` write keeps the lines of concurrent helpers from interleaving (open(2)).
     fs::OpenOptions::new()
         .create(true)
         .append(true)
@@ -61,33 +58,32 @@ pub(crate) fn try_add(root: &Root, line: &Line<'_>) -> io::Result<()> {
         .and_then(|mut file| file.write_all(text.as_bytes()))
 }
 
-/// Most lines that are told at once.
-const MOST: u32 = 100;
+const MAX_LINES: u32 = 100;
 
-/// Part of the file that these are looked for in, in bytes.
-const END: u64 = 64 * 1024;
+/// Only this much of the end of the file is read.
+const TAIL_BYTES: u64 = 64 * 1024;
 
-/// The last lines, the newest last.
+/// The last lines, oldest first.
 pub(crate) fn last(root: &Root, lines: u32) -> Vec<String> {
-    let lines = usize::try_from(lines.min(MOST)).unwrap_or_default();
+    let lines = usize::try_from(lines.min(MAX_LINES)).unwrap_or_default();
     if lines == 0 {
         return Vec::new();
     }
     let read = || {
         let mut file = fs::File::open(root.at(FILE))?;
-        let start = file.metadata()?.len().saturating_sub(END);
+        let start = file.metadata()?.len().saturating_sub(TAIL_BYTES);
         file.seek(SeekFrom::Start(start))?;
         let mut bytes = Vec::new();
-        file.take(END).read_to_end(&mut bytes)?;
+        file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
         io::Result::Ok((start, bytes))
     };
     let (start, bytes) = read().unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
-    // The first may have lost its beginning.
-    let whole = text.lines().skip(usize::from(start > 0));
-    let whole: Vec<&str> = whole.collect();
-    let first = whole.len().saturating_sub(lines);
-    whole[first..]
+    // The first line may be incomplete.
+    let complete = text.lines().skip(usize::from(start > 0));
+    let complete: Vec<&str> = complete.collect();
+    let first = complete.len().saturating_sub(lines);
+    complete[first..]
         .iter()
         .map(|line| (*line).to_owned())
         .collect()
@@ -98,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn adds_lines_only_where_we_are_at_home() {
+    fn appends_only_if_the_helper_is_installed() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let line = Line {

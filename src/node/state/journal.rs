@@ -1,4 +1,4 @@
-//! Unfinished creations, so that the next apply knows its own and goes on.
+//! Records unfinished creations, so that the next apply can recognize and resume its own.
 
 use std::{fs, io, path::PathBuf};
 
@@ -21,7 +21,7 @@ struct Entry {
     written_by: String,
     owner: String,
     id: String,
-    /// Called "wish" in journals since 0.1.0.
+    /// Stored as "wish" since 0.1.0.
     #[serde(rename = "wish")]
     fingerprint: String,
     by: String,
@@ -30,29 +30,27 @@ struct Entry {
 }
 
 fn path(root: &Root, owner: &str) -> PathBuf {
-    // A character that no owner holds stands for the slash.
+    // Replace the slash with a character that no owner name contains.
     root.at(DIRECTORY)
         .join(format!("{}.json", owner.replace('/', "@")))
 }
 
-/// Writes the entry of an owner; one that another id began is not replaced.
+/// Writes an owner's entry. Fails if an entry with a different ID exists.
 pub(crate) fn write(root: &Root, entry: JournalEntry) -> Result<(), Failed> {
     check_owner(&entry.owner)?;
     if entry.id.is_empty() {
-        return Err(Failed::invalid(
-            &entry.owner,
-            "a journal entry comes without an id",
-        ));
+        return Err(Failed::invalid(&entry.owner, "the journal entry has no ID"));
     }
     let path = path(root, &entry.owner);
-    if let Some(there) = record::read::<Entry>(&path, FORMAT)?.filter(|there| there.id != entry.id)
+    if let Some(existing) =
+        record::read::<Entry>(&path, FORMAT)?.filter(|existing| existing.id != entry.id)
     {
         return Err(Failed::new(
             Kind::Conflict,
             &entry.owner,
             format!(
-                "a creation of {} by {} is unfinished here",
-                entry.owner, there.by
+                "this host has an unfinished creation of {}, started by {}",
+                entry.owner, existing.by
             ),
         )
         .hint("Apply the same configuration again to finish it."));
@@ -85,20 +83,20 @@ pub(crate) fn write(root: &Root, entry: JournalEntry) -> Result<(), Failed> {
     )
 }
 
-/// Forgets the entry; with an id, only if it is that one's.
+/// Removes an owner's entry. If `id` is not empty, it must match.
 pub(crate) fn clear(root: &Root, owner: &str, id: &str) -> Result<Outcome, Failed> {
     check_owner(owner)?;
     let path = path(root, owner);
-    let mine =
+    let matches =
         record::read::<Entry>(&path, FORMAT)?.is_some_and(|entry| id.is_empty() || entry.id == id);
-    if !mine {
+    if !matches {
         return Ok(Outcome::NotNeeded);
     }
     fs::remove_file(&path).map_err(|error| Failed::io("removing", &path, &error))?;
     Ok(Outcome::Updated)
 }
 
-/// All entries, by owner.
+/// All entries, sorted by owner.
 pub(crate) fn all(root: &Root) -> Result<Vec<JournalEntry>, Failed> {
     let directory = root.at(DIRECTORY);
     let entries = match fs::read_dir(&directory) {
@@ -155,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unfinished_creation_is_kept_until_its_own_id_clears_it() {
+    fn an_entry_is_kept_until_its_own_id_clears_it() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         assert_eq!(all(&root).expect("none"), []);
@@ -179,7 +177,7 @@ mod tests {
             ("etcd_cluster/k8s", "started")
         );
         assert_eq!(
-            clear(&root, "etcd_cluster/k8s", "3").expect("not his"),
+            clear(&root, "etcd_cluster/k8s", "3").expect("a different ID"),
             Outcome::NotNeeded
         );
         assert_eq!(
@@ -190,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn an_owner_cannot_leave_the_directory() {
+    fn rejects_owner_names_with_path_traversal() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         for owner in ["../x", "k8s", "a/b/c", "/etc", "a/..", ""] {

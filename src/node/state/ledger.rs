@@ -1,7 +1,8 @@
-//! What we made on this host and its owners. Nothing that is not in it is replaced or removed.
+//! The ledger of everything that the helper manages on this host, by owner. Nothing outside it is
+//! ever replaced or removed.
 //!
-//! A writer holds the host's lock. A change is entered before it is made (`pending`) and confirmed
-//! afterwards, so that what a killed run leaves is known to be ours.
+//! Writers hold the host lock. A change is recorded as `pending` before it is made and confirmed
+//! afterwards, so the files of a killed run are still recognized as managed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,11 +22,11 @@ use crate::{
     secret::Secret,
 };
 
-/// Our own directory.
+/// The helper's state directory.
 pub(crate) const HOME: &str = "/var/lib/etcd-node";
 const FILE: &str = "/var/lib/etcd-node/ledger.json";
-/// Written after it, and read where it is gone or broken: without a ledger nothing on the host would
-/// be ours any more, and no run could mend or remove it.
+/// Written after the ledger, and read if the ledger is missing or corrupt. Without either, nothing
+/// on the host could be repaired or removed.
 const COPY: &str = "/etc/etcd-node/ledger.json";
 const FORMAT: u32 = 1;
 
@@ -33,16 +34,16 @@ const FORMAT: u32 = 1;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ledger {
     format: u32,
-    /// Counts its writes: the higher one of file and copy is the newer.
+    /// Incremented on each write, to tell whether the ledger or its copy is newer.
     #[serde(default)]
     serial: u64,
     /// Version of the helper that wrote it last.
     written_by: String,
-    /// Goes into hashes of secrets, which leave the host, so that they don't help guessing.
+    /// Salts the hashes of secrets, which leave the host, against brute-force guessing.
     salt: String,
     /// Resources by name: `etcd_cluster/k8s`.
     pub(crate) owners: BTreeMap<String, Owner>,
-    /// Things with several users, by path, `user:NAME` or `group:NAME`.
+    /// Items with several owners, by path, `user:NAME` or `group:NAME`.
     pub(crate) shared: BTreeMap<String, Shared>,
 }
 
@@ -55,69 +56,68 @@ pub(crate) struct Owner {
     pub(crate) items: BTreeMap<String, Item>,
 }
 
-/// Something that belongs to one owner.
+/// An item with a single owner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Item {
     pub(crate) kind: ItemKind,
-    /// It was not there before us.
+    /// Whether the helper created it, as opposed to adopting it.
     pub(crate) made: bool,
-    /// Hash at our last write; empty for what has none or changes by itself.
+    /// The hash at the last write. Empty for items without content, and for files that renewal
+    /// rewrites.
     pub(crate) sha256: String,
-    /// Hash of what is about to be written.
+    /// The hash of a write in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) pending: Option<String>,
 }
 
-/// What an item is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ItemKind {
     File,
     Unit,
-    /// A private key: never kept when its owner goes.
+    /// A private key, which is always deleted with its owner.
     Key,
     Directory,
-    /// A directory whose content outlives its owner, unless that is told otherwise.
+    /// A directory whose content outlives its owner, unless deletion is requested.
     Data,
     Link,
 }
 
-/// Something with several users.
+/// An item with several owners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Shared {
     pub(crate) kind: SharedKind,
-    /// It was not there before us; else it stays when the last user goes.
+    /// Whether the helper created it. If not, it is kept when its last owner is removed.
     pub(crate) made: bool,
     pub(crate) owners: BTreeSet<String>,
     pub(crate) sha256: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) pending: Option<String>,
-    /// Of a program: the file that has this hash, so that it is not hashed in each plan.
+    /// For a binary: the file that has this hash, so that it is not rehashed on every plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) identity: Option<Identity>,
 }
 
-/// What a shared thing is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SharedKind {
     Unit,
     Link,
     File,
-    /// A directory with programs out of a release.
+    /// A directory with the binaries of a release.
     Programs,
     Directory,
     User,
 }
 
-/// Whose a path is.
+/// Who owns a path, from one owner's point of view.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Standing<'a> {
-    /// No known owner.
+pub(crate) enum Ownership<'a> {
+    /// It is unmanaged.
     Unknown,
     Own,
     Shared,
-    /// Another owner's alone.
+    /// It belongs to this other owner.
     Other(&'a str),
 }
 
@@ -133,8 +133,8 @@ impl Ledger {
         }
     }
 
-    /// Reads it; a host without one is new. An older one that a person put in its place knows less than
-    /// its copy, which then counts.
+    /// Loads the ledger, or an empty one on a new host. The copy is used if it is newer, as when an
+    /// operator has restored an old ledger.
     pub(crate) fn load(root: &Root) -> Result<Self, Failed> {
         let copy = || record::read(&root.at(COPY), FORMAT);
         match record::read::<Self>(&root.at(FILE), FORMAT) {
@@ -156,8 +156,8 @@ impl Ledger {
         }
     }
 
-    /// Lets hashes of programs that were taken at their installation count for the same files.
-    pub(crate) fn remember_programs(&self) {
+    /// Seeds the hash cache with the hashes recorded when the binaries were installed.
+    pub(crate) fn seed_hash_cache(&self) {
         for shared in self.shared.values() {
             if let (Some(identity), None) = (&shared.identity, &shared.pending) {
                 digest::remember(identity.clone(), shared.sha256.clone());
@@ -173,13 +173,13 @@ impl Ledger {
         record::write(&root.at(COPY), self)
     }
 
-    /// The owner's entry, made if it is absent; another id under the same name is a conflict.
+    /// The owner's entry, created if it is missing. Fails if the owner exists with a different ID.
     pub(crate) fn owner_mut(&mut self, owner: &str, id: &str) -> Result<&mut Owner, Failed> {
         check_owner(owner)?;
         if id.is_empty() {
             return Err(Failed::invalid(
                 owner,
-                format!("{owner} comes without an id"),
+                format!("{owner} has no ID in the request"),
             ));
         }
         let entry = self
@@ -196,31 +196,30 @@ impl Ledger {
             Kind::Conflict,
             owner,
             format!(
-                "{owner} is on this host already, made under the id {}",
+                "{owner} already exists on this host, with the ID {}",
                 entry.id
             ),
         )
         .hint("Import it, or choose another name."))
     }
 
-    /// Whose a path is, as `owner` sees it.
-    pub(crate) fn standing(&self, path: &str, owner: &str) -> Standing<'_> {
+    pub(crate) fn ownership(&self, path: &str, owner: &str) -> Ownership<'_> {
         if self.shared.contains_key(path) {
-            return Standing::Shared;
+            return Ownership::Shared;
         }
         match self
             .owners
             .iter()
             .find(|(_, entry)| entry.items.contains_key(path))
         {
-            Some((name, _)) if name == owner => Standing::Own,
-            Some((name, _)) => Standing::Other(name),
-            None => Standing::Unknown,
+            Some((name, _)) if name == owner => Ownership::Own,
+            Some((name, _)) => Ownership::Other(name),
+            None => Ownership::Unknown,
         }
     }
 
-    /// Owner of a path and the hashes that were recorded for it: at our last write, and of one that
-    /// was begun. Of several users one of `preferred` is named.
+    /// Returns a path's owner, its recorded hash and its pending hash. For a shared path, an owner
+    /// in `preferred` is chosen.
     pub(crate) fn find(
         &self,
         path: &str,
@@ -240,7 +239,7 @@ impl Ledger {
         })
     }
 
-    /// Whether a path is a directory with data of an owner.
+    /// Whether a path is a managed data directory.
     pub(crate) fn is_data(&self, path: &str) -> bool {
         let mut owners = self.owners.values();
         owners.any(|owner| {
@@ -249,7 +248,7 @@ impl Ledger {
         })
     }
 
-    /// Whether a path was not there before us.
+    /// Whether the helper created a path, as opposed to adopting it.
     pub(crate) fn made(&self, path: &str) -> bool {
         let item = || {
             let mut owners = self.owners.values();
@@ -262,8 +261,8 @@ impl Ledger {
             .unwrap_or_default()
     }
 
-    /// Enters an item of an owner; `pending` is the hash of what is about to be written.
-    pub(crate) fn enter(
+    /// Records an owner's item. `pending` is the hash of the content that is about to be written.
+    pub(crate) fn track(
         &mut self,
         root: &Root,
         owner: &str,
@@ -271,7 +270,7 @@ impl Ledger {
         kind: ItemKind,
         pending: Option<String>,
     ) {
-        self.enter_parents(root, owner, path);
+        self.track_parents(root, owner, path);
         let made = !exists(&root.at(path));
         let Some(entry) = self.owners.get_mut(owner) else {
             return;
@@ -286,7 +285,7 @@ impl Ledger {
         item.pending = pending.filter(|pending| *pending != item.sha256);
     }
 
-    /// Enters a user of a shared thing.
+    /// Records an owner of a shared path.
     pub(crate) fn share(
         &mut self,
         root: &Root,
@@ -296,11 +295,11 @@ impl Ledger {
         pending: Option<String>,
     ) {
         let made = !exists(&root.at(path));
-        self.enter_parents(root, owner, path);
+        self.track_parents(root, owner, path);
         self.share_key(owner, path, kind, made, pending);
     }
 
-    /// The same for what has no path.
+    /// Like [`Self::share`], for users and groups.
     pub(crate) fn share_key(
         &mut self,
         owner: &str,
@@ -309,12 +308,12 @@ impl Ledger {
         made: bool,
         pending: Option<String>,
     ) {
-        let shared = self.count_user(owner, key, kind, made);
+        let shared = self.add_owner(owner, key, kind, made);
         shared.pending = pending.filter(|pending| *pending != shared.sha256);
     }
 
-    /// Counts an owner among the users of a shared thing, whatever is about to be written to it.
-    fn count_user(&mut self, owner: &str, key: &str, kind: SharedKind, made: bool) -> &mut Shared {
+    /// Adds an owner to a shared item without changing its pending hash.
+    fn add_owner(&mut self, owner: &str, key: &str, kind: SharedKind, made: bool) -> &mut Shared {
         let shared = self.shared.entry(key.to_owned()).or_insert_with(|| Shared {
             kind,
             made,
@@ -327,9 +326,9 @@ impl Ledger {
         shared
     }
 
-    /// Directories on the way to a path that are not there will be made by us, and those that we made
-    /// have one user more: they go with the last.
-    fn enter_parents(&mut self, root: &Root, owner: &str, path: &str) {
+    /// Records the parents of `path` that the helper has created or is about to create as shared
+    /// directories, so that they are removed with their last owner.
+    fn track_parents(&mut self, root: &Root, owner: &str, path: &str) {
         for parent in parents(path) {
             if self.shared.contains_key(parent) || !exists(&root.at(parent)) {
                 let inside = self
@@ -337,13 +336,13 @@ impl Ledger {
                     .values()
                     .any(|entry| entry.items.contains_key(parent));
                 if !inside {
-                    self.count_user(owner, parent, SharedKind::Directory, true);
+                    self.add_owner(owner, parent, SharedKind::Directory, true);
                 }
             }
         }
     }
 
-    /// Confirms that what was entered for a path was written.
+    /// Confirms the pending write of a path.
     pub(crate) fn confirm(&mut self, owner: &str, path: &str) {
         if let Some(shared) = self.shared.get_mut(path) {
             if let Some(sha256) = shared.pending.take() {
@@ -359,18 +358,18 @@ impl Ledger {
         }
     }
 
-    /// Hash of a file's content as it is recorded and told: plain, but for secrets.
+    /// The hash that is recorded and reported for a file. It is salted for secrets.
     pub(crate) fn fingerprint(&self, path: &str, content: &[u8]) -> String {
         if !is_secret(path) {
             return digest::bytes(content);
         }
-        let mut running = digest::Running::new();
-        running.update(self.salt.as_bytes());
-        running.update(content);
-        running.finish()
+        let mut hasher = digest::Hasher::new();
+        hasher.update(self.salt.as_bytes());
+        hasher.update(content);
+        hasher.finish()
     }
 
-    /// Names of the units that an owner has here, in the order of their paths.
+    /// The names of an owner's units, in the order of their paths.
     pub(crate) fn units<'a>(&'a self, owner: &'a str) -> impl Iterator<Item = &'a str> {
         let own = self.owners.get(owner).into_iter().flat_map(|entry| {
             entry
@@ -390,7 +389,7 @@ impl Ledger {
     }
 }
 
-/// Files whose content and plain hash never leave the host.
+/// Whether a file's content and unsalted hash must never leave the host.
 pub(crate) fn is_secret(path: &str) -> bool {
     path.contains("/secrets/") || has_extension(path, "key")
 }
@@ -402,20 +401,20 @@ pub(crate) fn has_extension(path: &str, extension: &str) -> bool {
         .is_some_and(|found| found == extension)
 }
 
-/// An owner is `TYPE/NAME` of plain characters.
+/// Validates an owner name, which has the form `TYPE/NAME`.
 pub(crate) fn check_owner(owner: &str) -> Result<(), Failed> {
     let plain = |character: char| character.is_ascii_alphanumeric() || "-_.".contains(character);
-    let whole = owner.split_once('/').is_some_and(|(kind, name)| {
+    let is_valid = owner.split_once('/').is_some_and(|(kind, name)| {
         [kind, name]
             .iter()
             .all(|part| !part.is_empty() && !part.starts_with('.') && part.chars().all(plain))
     });
-    if whole && owner.len() <= 150 {
+    if is_valid && owner.len() <= 150 {
         Ok(())
     } else {
         Err(Failed::invalid(
             owner,
-            format!("{owner:?} is not an owner, such as etcd_cluster/k8s"),
+            format!("{owner:?} is not a valid owner name, such as etcd_cluster/k8s"),
         ))
     }
 }
@@ -452,27 +451,27 @@ mod tests {
     }
 
     #[test]
-    fn a_ledger_that_is_gone_or_torn_is_read_from_its_copy_and_written_again() {
+    fn a_missing_or_corrupt_ledger_is_recovered_from_its_copy() {
         let remove = |host: &TestHost| fs::remove_file(host.root().at(FILE)).expect("removed");
-        for spoil in [
+        for damage in [
             &remove as &dyn Fn(&TestHost),
             &|host: &TestHost| host.write(FILE, ""),
             &|host: &TestHost| host.write(FILE, "{\"format\": 1, \"own"),
         ] {
             let host = host();
-            spoil(&host);
+            damage(&host);
             assert_eq!(knows(&host), Ok(true));
             let mut ledger = Ledger::load(host.root()).expect("the copy");
             ledger.save(host.root()).expect("saved");
             assert_eq!(host.read(FILE), host.read(COPY));
             remove(&host);
             fs::remove_file(host.root().at(COPY)).expect("removed");
-            assert_eq!(knows(&host), Ok(false), "a host without one is new");
+            assert_eq!(knows(&host), Ok(false), "a host without a ledger is new");
         }
     }
 
     #[test]
-    fn an_older_ledger_does_not_take_the_place_of_its_newer_copy() {
+    fn a_newer_copy_wins_over_an_older_ledger() {
         let host = host();
         let older = host.read(FILE);
         let mut ledger = Ledger::load(host.root()).expect("a ledger");
@@ -486,14 +485,14 @@ mod tests {
     }
 
     #[test]
-    fn without_a_copy_a_torn_ledger_is_named_and_a_newer_one_is_refused_with_one() {
+    fn rejects_a_newer_format_and_a_corrupt_ledger_without_a_copy() {
         let host = host();
         host.write(FILE, "{\"format\": 2, \"written_by\": \"9.1.0\"}");
         assert_eq!(knows(&host), Err(Kind::NewerFormat));
         host.write(FILE, "");
         fs::remove_file(host.root().at(COPY)).expect("removed");
         assert_eq!(knows(&host), Err(Kind::BrokenFile));
-        host.write(COPY, "torn too");
+        host.write(COPY, "also corrupt");
         assert_eq!(knows(&host), Err(Kind::BrokenFile));
     }
     #[test]

@@ -1,4 +1,4 @@
-//! Locks that end with their holder: `flock` on a file that names the holder.
+//! Locks that are released when their holder exits: `flock` on a file that names the holder.
 
 use std::{
     collections::HashMap,
@@ -12,44 +12,43 @@ use std::{
 
 use crate::{failure::Failed, files::root::Root, proto::failure::Kind};
 
-/// Where lock files are; gone after a reboot, like their holders. It is root's alone: a user that opens
-/// a file can also lock it.
+/// It is cleared on reboot. Only root can access it, because any user who can open a file can also
+/// lock it.
 pub(crate) const DIRECTORY: &str = "/run/etcd-node/locks";
 
-/// Name of the lock on what several resources share on a host.
+/// The lock on state that the host's resources share.
 const HOST: &str = "host";
 
-/// Longest wait for the lock on shared things of a host, which is held for moments only.
+/// The host lock is only ever held briefly.
 const HOST_WAIT: Duration = Duration::from_mins(1);
 
-/// Longest wait for a certificate: a renewal asks each URL of a CA once.
+/// Long enough for a renewal to try each URL of a CA once.
 pub(crate) const CERTIFICATE_WAIT: Duration = Duration::from_mins(1);
 
-/// How often a lock that is taken is tried: another process gives no sign when it lets go.
-const PAUSE: Duration = Duration::from_millis(20);
+/// Locks are polled, because `flock` has no timeout.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long a lock is tried at least: a process that lists the locks holds each for a moment.
-const MOMENT: Duration = Duration::from_millis(100);
+/// The minimum wait, because a process that lists the locks holds each one briefly.
+const MIN_WAIT: Duration = Duration::from_millis(100);
 
-/// A held lock; dropping it gives it back.
+/// A held lock, which is released on drop.
 #[derive(Debug)]
 pub(crate) struct Lock(File);
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // Closing is not enough: a process that is just being started has a copy of the open file, and
-        // with it the lock, until it becomes its program.
+        // Closing is not enough: between fork and exec, a child process has a copy of the
+        // descriptor and so keeps the lock.
         let _ = self.0.unlock();
     }
 }
 
-/// Locks that the caller holds by name, each with the token of its taker, until it says so or goes
-/// away.
+/// The locks that one connection holds, by name, each with the token that acquired it.
 #[derive(Debug, Default)]
 pub(crate) struct Held(Mutex<HashMap<String, (String, Lock)>>);
 
 impl Held {
-    /// Takes a lock; one that was taken with the same token is not waited for.
+    /// Acquires a lock. Succeeds immediately if the same token already holds it.
     pub(crate) fn take(
         &self,
         root: &Root,
@@ -61,45 +60,48 @@ impl Held {
         if !token.is_empty() && self.has(name, token) {
             return Ok(());
         }
-        // Two resources of one provider share this helper and exclude each other all the same:
-        // `flock` tells open files apart, not processes.
+        // Two resources that share this helper still exclude each other, because `flock`
+        // distinguishes open files rather than processes.
         let lock = take(root, name, holder, wait)?;
-        let mut held = self.0.lock().expect("no holder panics");
+        let mut held = self.0.lock().expect("the mutex is not poisoned");
         held.insert(name.to_owned(), (token.to_owned(), lock));
         Ok(())
     }
 
     fn has(&self, name: &str, token: &str) -> bool {
-        let held = self.0.lock().expect("no holder panics");
+        let held = self.0.lock().expect("the mutex is not poisoned");
         held.get(name).is_some_and(|(by, _)| by == token)
     }
 
-    /// Gives back what was taken with this token; a lock that is not held is free already.
+    /// Releases a lock if this token holds it.
     pub(crate) fn release(&self, name: &str, token: &str) {
         if self.has(name, token) {
-            self.0.lock().expect("no holder panics").remove(name);
+            self.0
+                .lock()
+                .expect("the mutex is not poisoned")
+                .remove(name);
         }
     }
 }
 
-/// The lock on what several resources share on this host.
+/// Acquires the lock on state that the host's resources share.
 pub(crate) fn host(root: &Root, operator: &str) -> Result<Lock, Failed> {
     take(root, HOST, operator, HOST_WAIT)
 }
 
-/// Takes a lock, waiting at most `wait`. Must be called from a thread for blocking work.
+/// Acquires a lock, waiting at most `wait`. Must be called from a blocking thread.
 pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Result<Lock, Failed> {
     let plain = |character: char| character.is_ascii_alphanumeric() || "-_./".contains(character);
     if name.is_empty() || name.len() > 200 || !name.chars().all(plain) {
         return Err(Failed::invalid(
             name,
-            format!("{name:?} is not the name of a lock"),
+            format!("{name:?} is not a valid lock name"),
         ));
     }
     let directory = root.at(DIRECTORY);
-    // A character that no name holds stands for the slash.
+    // Replace the slash with a character that no lock name contains.
     let path = directory.join(format!("{}.lock", name.replace('/', "@")));
-    let deadline = Instant::now() + wait.max(MOMENT);
+    let deadline = Instant::now() + wait.max(MIN_WAIT);
     loop {
         match attempt(&directory, &path, holder) {
             Ok(Some(lock)) => return Ok(lock),
@@ -112,12 +114,14 @@ pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Res
                     &by
                 };
                 let mut failed =
-                    Failed::new(Kind::Locked, name, format!("{name} is locked by {shown}"))
-                        .hint("Wait until that is done; the lock ends with its holder.");
+                    Failed::new(Kind::Locked, name, format!("{name} is locked by {shown}")).hint(
+                        "Wait for that operation to finish. The lock is released when its holder \
+                         exits.",
+                    );
                 failed.0.holder.clone_from(&by);
                 return Err(failed);
             }
-            // The directory went away with an owner that left the host.
+            // The directory was removed together with the host's last owner.
             Err(error) if error.kind() == io::ErrorKind::NotFound && Instant::now() < deadline => {
                 pause();
             }
@@ -126,13 +130,13 @@ pub(crate) fn take(root: &Root, name: &str, holder: &str, wait: Duration) -> Res
     }
 }
 
-/// `None` if another run has it.
+/// Returns `None` if another run holds the lock.
 fn attempt(directory: &Path, path: &Path, holder: &str) -> io::Result<Option<Lock>> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(directory)?;
-    // An older build left it open to all.
+    // Older versions left it world-readable.
     if fs::metadata(directory)?.mode() & 0o077 != 0 {
         fs::set_permissions(directory, Permissions::from_mode(0o700))?;
     }
@@ -147,7 +151,7 @@ fn attempt(directory: &Path, path: &Path, holder: &str) -> io::Result<Option<Loc
         Err(fs::TryLockError::WouldBlock) => return Ok(None),
         Err(fs::TryLockError::Error(error)) => return Err(error),
     }
-    // The last owner to leave removed the file: then this is not the lock that others see.
+    // If the file was removed together with the last owner, this lock excludes no other run.
     let same = fs::metadata(path).is_ok_and(|now| {
         file.metadata()
             .is_ok_and(|own| (own.dev(), own.ino()) == (now.dev(), now.ino()))
@@ -161,7 +165,7 @@ fn attempt(directory: &Path, path: &Path, holder: &str) -> io::Result<Option<Loc
     Ok(Some(Lock(file)))
 }
 
-/// Name of the lock on something with a path.
+/// Derives a lock name from a path.
 pub(crate) fn name_of(what: &str, path: &str) -> String {
     let plain = |character: char| {
         if character.is_ascii_alphanumeric() || "-_./".contains(character) {
@@ -171,7 +175,7 @@ pub(crate) fn name_of(what: &str, path: &str) -> String {
         }
     };
     let path: String = path.chars().map(plain).collect();
-    // The end of a path tells files apart; a name has its limit.
+    // Truncate from the front, because the end of a path is what distinguishes it.
     format!("{what}{}", &path[path.len().saturating_sub(150)..])
 }
 
@@ -180,10 +184,10 @@ pub(crate) fn name_of(what: &str, path: &str) -> String {
     reason = "`flock` has no deadline, and this thread may block"
 )]
 pub(crate) fn pause() {
-    std::thread::sleep(PAUSE);
+    std::thread::sleep(POLL_INTERVAL);
 }
 
-/// Locks that are held now, with their holders.
+/// The locks that are currently held, with their holders.
 pub(crate) fn all(root: &Root) -> Vec<(String, String)> {
     let Ok(entries) = fs::read_dir(root.at(DIRECTORY)) else {
         return Vec::new();
@@ -205,9 +209,9 @@ pub(crate) fn all(root: &Root) -> Vec<(String, String)> {
     held
 }
 
-/// Removes the files of free locks, and the directories if none is left. The caller holds the
-/// host's lock, and gives its file back last.
-pub(crate) fn leave(root: &Root) {
+/// Removes the files of free locks, and the directories if they are then empty. The caller holds
+/// the host lock, whose file is removed last.
+pub(crate) fn remove_files(root: &Root) {
     let directory = root.at(DIRECTORY);
     let Ok(entries) = fs::read_dir(&directory) else {
         return;
@@ -232,11 +236,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_of_the_open_file_does_not_keep_a_lock_that_was_given_back() {
+    fn a_duplicated_descriptor_does_not_keep_a_released_lock() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let lock = take(&root, "etcd_cluster/k8s", "ops", Duration::ZERO).expect("free");
-        // As a process has it that is between fork and exec.
+        // Like the copy that a child has between fork and exec.
         let copy = lock.0.try_clone().expect("a copy");
         take(&root, "etcd_cluster/k8s", "others", Duration::ZERO).expect_err("taken");
         drop(lock);
@@ -245,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_held_lock_names_its_holder_and_ends_with_it() {
+    fn a_held_lock_names_its_holder_until_it_is_released() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let held = Held::default();
@@ -256,8 +260,8 @@ mod tests {
         lock("apply by ops", "1").expect("free");
         lock("apply by ops", "1").expect("ours already");
         lock("another apply", "2").expect_err("taken");
-        lock("apply by ops", "").expect_err("nobody's token");
-        // Two resources of one process have one name between them, and exclude each other.
+        lock("apply by ops", "").expect_err("an empty token");
+        // Two resources in one process have the same holder name, but still exclude each other.
         let failed = lock("apply by ops", "2").expect_err("taken by another change");
         assert_eq!(failed.0.kind(), Kind::Locked);
         assert_eq!(failed.0.holder, "apply by ops");
@@ -266,27 +270,27 @@ mod tests {
             [("etcd_cluster/k8s".to_owned(), "apply by ops".to_owned())]
         );
         held.release("etcd_cluster/k8s", "2");
-        assert!(!all(&root).is_empty(), "who has it not cannot give it back");
+        assert!(!all(&root).is_empty(), "another token cannot release it");
         held.release("etcd_cluster/k8s", "1");
         take(&root, "etcd_cluster/k8s", "another apply", Duration::ZERO).expect("free again");
         assert!(all(&root).is_empty());
     }
 
     #[test]
-    fn nobody_else_can_open_a_lock() {
+    fn only_root_can_open_a_lock() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let mode = || fs::metadata(root.at(DIRECTORY)).expect("there").mode() & 0o777;
         drop(host(&root, "ops").expect("free"));
         assert_eq!(mode(), 0o700);
         let open = Permissions::from_mode(0o755);
-        fs::set_permissions(root.at(DIRECTORY), open).expect("as an older build made it");
+        fs::set_permissions(root.at(DIRECTORY), open).expect("the mode that older versions set");
         drop(host(&root, "ops").expect("free"));
         assert_eq!(mode(), 0o700);
     }
 
     #[test]
-    fn a_name_made_of_a_path_is_plain_and_short() {
+    fn a_name_derived_from_a_path_is_valid() {
         let name = name_of("certificate", &format!("/etc/é {}/a.crt", "x".repeat(300)));
         assert!(name.len() <= 200 && name.ends_with("/a.crt"));
         assert_eq!(
@@ -296,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_differ_lock_different_things() {
+    fn different_names_are_different_locks() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let _first = take(&root, "a/b", "one", Duration::ZERO).expect("free");
@@ -309,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_whose_file_was_removed_excludes_nobody_unseen() {
+    fn a_waiter_relocks_after_the_lock_file_is_removed() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let path = root.at(DIRECTORY).join("host.lock");
@@ -318,7 +322,7 @@ mod tests {
             let root = root.clone();
             std::thread::spawn(move || host(&root, "second"))
         };
-        leave(&root);
+        remove_files(&root);
         assert!(!path.exists());
         drop(first);
         let second = waiting
@@ -330,13 +334,13 @@ mod tests {
     }
 
     #[test]
-    fn leaving_keeps_locks_that_others_hold() {
+    fn cleanup_keeps_locks_that_others_hold() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let _other = take(&root, "etcd_cluster/b", "other", Duration::ZERO).expect("free");
         drop(take(&root, "etcd_cluster/a", "gone", Duration::ZERO).expect("free"));
         let _host = host(&root, "leaver").expect("free");
-        leave(&root);
+        remove_files(&root);
         let names: Vec<_> = all(&root).into_iter().map(|(name, _)| name).collect();
         assert_eq!(names, ["etcd_cluster/b", "host"]);
         assert!(!root.at(DIRECTORY).join("etcd_cluster@a.lock").exists());

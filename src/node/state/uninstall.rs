@@ -1,4 +1,4 @@
-//! Leaves a host as it was once nothing on it needs us.
+//! Removes the helper from a host once nothing needs it.
 
 use std::{fs, io};
 
@@ -9,17 +9,18 @@ use super::{
 };
 use crate::{failure::Failed, files::root::Root};
 
-/// Directories of image builds. A build has no owner in the ledger: it is ours by its place alone.
+/// The directories of image builds. They have no owner in the ledger, and are managed by virtue of
+/// their location.
 pub(crate) const BUILDS: &str = "/var/lib/etcd-node/builds";
 
-/// Whether a build runs on this host, or was cut off.
+/// Whether a build is running on this host, or was interrupted.
 pub(crate) fn has_builds(root: &Root) -> bool {
     fs::read_dir(root.at(BUILDS)).is_ok_and(|mut builds| builds.next().is_some())
 }
 
-/// Removes the helper and its own files when no owner, no unfinished creation and no build is left. Data that a
-/// person keeps stays. The caller holds the host's lock.
-pub(crate) fn leave_if_last(root: &Root, ledger: &Ledger) -> Result<bool, Failed> {
+/// Removes the helper and its state if no owner, unfinished creation or build is left. Data that
+/// was moved aside is kept. The caller holds the host lock.
+pub(crate) fn remove_helper_if_unused(root: &Root, ledger: &Ledger) -> Result<bool, Failed> {
     if !ledger.owners.is_empty() || !journal::all(root)?.is_empty() || has_builds(root) {
         return Ok(false);
     }
@@ -32,6 +33,6 @@ pub(crate) fn leave_if_last(root: &Root, ledger: &Ledger) -> Result<bool, Failed
             _ => {}
         }
     }
-    lock::leave(root);
+    lock::remove_files(root);
     Ok(true)
 }

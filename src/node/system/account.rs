@@ -1,4 +1,4 @@
-//! Users and groups of the host: those of its own tables, then those that its name service knows.
+//! The host's users and groups, from /etc or else from the name service.
 
 use formats::system_user;
 
@@ -10,7 +10,6 @@ use crate::{
     state::ledger::{Ledger, SharedKind},
 };
 
-/// A user of the host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Account {
     pub(crate) uid: u32,
@@ -18,7 +17,6 @@ pub(crate) struct Account {
     pub(crate) home: String,
 }
 
-/// The user of a name.
 pub(crate) fn user(root: &Root, name: &str) -> Option<Account> {
     row(root, "passwd", 0, name).and_then(|fields| {
         Some(Account {
@@ -33,24 +31,24 @@ fn group(root: &Root, name: &str) -> Option<u32> {
     row(root, "group", 0, name)?.get(2)?.parse().ok()
 }
 
-/// Name of a uid, or the number where there is none.
+/// The name of a UID, or the number if it has none.
 pub(crate) fn user_name(root: &Root, uid: u32) -> String {
     row(root, "passwd", 2, &uid.to_string())
         .map_or_else(|| uid.to_string(), |fields| fields[0].clone())
 }
 
-/// Name of a gid, or the number where there is none.
+/// The name of a GID, or the number if it has none.
 pub(crate) fn group_name(root: &Root, gid: u32) -> String {
     row(root, "group", 2, &gid.to_string())
         .map_or_else(|| gid.to_string(), |fields| fields[0].clone())
 }
 
 fn row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<String>> {
-    own_row(root, table, column, value).or_else(|| name_service::entry(root, table, value))
+    local_row(root, table, column, value).or_else(|| name_service::entry(root, table, value))
 }
 
-/// A row of a table in /etc: what is not there, no program of the host can remove.
-fn own_row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<String>> {
+/// A row of a table in /etc. Only these accounts can be removed with the host's tools.
+fn local_row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<String>> {
     let text = root.read_text(&format!("/etc/{table}")).ok()?;
     text.lines().find_map(|line| {
         let fields: Vec<&str> = line.split(':').collect();
@@ -59,13 +57,13 @@ fn own_row(root: &Root, table: &str, column: usize, value: &str) -> Option<Vec<S
     })
 }
 
-/// Numbers of a user and a group by name.
+/// Resolves a user name and a group name.
 pub(crate) fn ids(root: &Root, user_name: &str, group_name: &str) -> Result<Ids, Failed> {
     let missing = |what: &str, name: &str| {
         Failed::new(
             Kind::NotFound,
             name,
-            format!("there is no {what} {name} on this host"),
+            format!("the {what} {name} does not exist on this host"),
         )
     };
     let uid = user(root, user_name)
@@ -75,7 +73,7 @@ pub(crate) fn ids(root: &Root, user_name: &str, group_name: &str) -> Result<Ids,
     Ok(Ids { uid, gid })
 }
 
-/// The group of a user that a request names.
+/// The requested primary group, which defaults to the user's name.
 fn group_of(desired: &User) -> &str {
     if desired.group.is_empty() {
         &desired.name
@@ -84,9 +82,9 @@ fn group_of(desired: &User) -> &str {
     }
 }
 
-/// Enters `owner` among those that need a user and its group. An owner of the user named like the group needs
-/// the group too: older builds made both as one.
-pub(crate) fn enter(
+/// Records that `owner` needs a user and its group. Owners of a user with the group's name need the
+/// group too, because older versions recorded both as one item.
+pub(crate) fn track(
     root: &Root,
     ledger: &mut Ledger,
     owner: &str,
@@ -96,7 +94,7 @@ pub(crate) fn enter(
     let lacks_user = found.is_none();
     let key = format!("user:{}", desired.name);
     if let Some(found) = found.filter(|_| !ledger.shared.contains_key(&key)) {
-        refuse_foreign(root, desired, &found)?;
+        check_dedicated(root, desired, &found)?;
     }
     ledger.share_key(owner, &key, SharedKind::User, lacks_user, None);
     let name = group_of(desired);
@@ -111,31 +109,32 @@ pub(crate) fn enter(
     Ok(())
 }
 
-/// A user that was there before us is meant for this if its name or its first group says so. Any other runs something
-/// else, such as a database, which could read keys and data.
-fn refuse_foreign(root: &Root, desired: &User, found: &Account) -> Result<(), Failed> {
-    let (name, wanted) = (&desired.name, group_of(desired));
-    if name.starts_with(wanted) || group(root, wanted) == Some(found.gid) {
+/// Accepts a pre-existing user only if its name or primary group shows that it is meant for this
+/// service. Any other user runs something else, such as a database, which could then read keys and
+/// data.
+fn check_dedicated(root: &Root, desired: &User, found: &Account) -> Result<(), Failed> {
+    let (name, expected) = (&desired.name, group_of(desired));
+    if name.starts_with(expected) || group(root, expected) == Some(found.gid) {
         return Ok(());
     }
     let group = group_name(root, found.gid);
-    let message = format!("the user {name} of this host is in the group {group}, not in {wanted}");
+    let message = format!("the existing user {name} has the primary group {group}, not {expected}");
     Err(Failed::new(Kind::Foreign, name, message).hint(format!(
-        "What else runs as {name} could read keys and data. Name a user that nothing else has; if {name} is one, run \
-         `usermod --gid {wanted} {name}`."
+        "Other processes that run as {name} could read keys and data. Choose a dedicated user, \
+         or, if {name} is one, run `usermod --gid {expected} {name}`."
     )))
 }
 
-/// Whether a key of the ledger is that of a group. No group goes before the users that are in it.
+/// Whether a ledger key is a group. Groups are removed after their users.
 pub(crate) fn is_group(key: &str) -> bool {
     key.starts_with("group:")
 }
 
-/// Makes a system user and its group where there is none.
+/// Creates a system user and its group, if they are missing.
 pub(crate) fn create(root: &Root, desired: &User) -> Result<Outcome, Failed> {
     for name in [&desired.name, group_of(desired)] {
         if !system_user::is_name(name) {
-            let why = format!("{name:?} is not the name of a user or group");
+            let why = format!("{name:?} is not a valid user or group name");
             return Err(Failed::invalid(name, why));
         }
     }
@@ -167,12 +166,12 @@ pub(crate) fn create(root: &Root, desired: &User) -> Result<Outcome, Failed> {
     Ok(Outcome::Added)
 }
 
-/// Removes a user or a group that we made: `user:NAME` or `group:NAME`. A group of the user's name that is not in
-/// the ledger was made with it, and goes with it.
+/// Removes a managed `user:NAME` or `group:NAME`. A group with the user's name and no ledger entry
+/// was created with the user, and is removed with it.
 pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Failed> {
     let (kind, name) = key.split_once(':').unwrap_or(("user", key));
     if kind == "user" {
-        if own_row(root, "passwd", 0, name).is_none() {
+        if local_row(root, "passwd", 0, name).is_none() {
             return Ok(());
         }
         let gid = group(root, name);
@@ -181,18 +180,19 @@ pub(crate) fn remove(root: &Root, ledger: &Ledger, key: &str) -> Result<(), Fail
             return keep_group(root, name, gid);
         }
     }
-    // `groupdel` refuses the first group of a user, and that user is not ours.
-    let is_first = group(root, name)
-        .and_then(|gid| own_row(root, "passwd", 3, &gid.to_string()))
+    // `groupdel` refuses to remove a user's primary group, and that user is unmanaged.
+    let is_primary = group(root, name)
+        .and_then(|gid| local_row(root, "passwd", 3, &gid.to_string()))
         .is_some();
-    if own_row(root, "group", 0, name).is_some() && !is_first {
+    if local_row(root, "group", 0, name).is_some() && !is_primary {
         change(root, "groupdel", &["--", name])?;
     }
     Ok(())
 }
 
-/// `userdel` takes a group of the user's name along where `USERGROUPS_ENAB` says so, unless it is another user's first
-/// one. Services of others may run in it all the same.
+/// Recreates a group that `userdel` removed. With `USERGROUPS_ENAB`, it removes the group with the
+/// user's name unless that is another user's primary group, but other services may still run with
+/// it.
 fn keep_group(root: &Root, name: &str, gid: Option<u32>) -> Result<(), Failed> {
     if let (Some(gid), None) = (gid, group(root, name)) {
         change(
@@ -204,10 +204,11 @@ fn keep_group(root: &Root, name: &str, gid: Option<u32>) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Changes the users of the host. Nothing but the host itself has any: a test would change the machine that it runs on.
+/// Runs an account tool. It is refused under a test root, where it would change the developer's
+/// machine.
 fn change(root: &Root, program: &str, arguments: &[&str]) -> Result<(), Failed> {
     if *root != Root::host() {
-        let why = format!("{program} is for the host itself");
+        let why = format!("{program} can only be run on a real host");
         return Err(Failed::invalid(program, why));
     }
     command::run(program, arguments).map(|_| ())
@@ -256,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_names_that_are_options_or_worse() {
+    fn rejects_invalid_names() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         for name in ["", "-o", "a b", "Etcd", "a:b", "../x"] {
@@ -275,10 +276,10 @@ mod tests {
     }
 
     #[test]
-    fn a_group_stays_while_anybody_is_in_it() {
+    fn a_group_is_kept_while_any_owner_needs_it() {
         let host = TestHost::new();
         let mut ledger = Ledger::load(host.root()).expect("new");
-        // An older build made user and group as one.
+        // Older versions recorded the user and its group as one item.
         ledger.share_key("etcd_cluster/a", "user:etcd", SharedKind::User, true, None);
         host.write("/etc/group", "etcd:x:997:\n");
         let desired = |name: &str| User {
@@ -286,15 +287,15 @@ mod tests {
             home: "/".to_owned(),
             group: "etcd".to_owned(),
         };
-        let mut enter = |name| enter(host.root(), &mut ledger, "etcd_cluster/b", &desired(name));
-        enter("etcd-b").expect("a new one");
+        let mut track = |name| track(host.root(), &mut ledger, "etcd_cluster/b", &desired(name));
+        track("etcd-b").expect("a new one");
         host.write(
             "/etc/passwd",
             "postgres:x:5:5::/:/bin/sh\nkeeper:x:6:997::/:/bin/sh\n",
         );
-        let refused = enter("postgres").expect_err("somebody else's");
+        let refused = track("postgres").expect_err("an unrelated user");
         assert_eq!(refused.0.kind(), Kind::Foreign);
-        enter("keeper").expect("made for etcd by hand");
+        track("keeper").expect("made for etcd by hand");
         let needed = |key: &str| {
             let shared = &ledger.shared[key];
             let owners = shared.owners.iter().map(|owner| owner.rsplit('/').next());
@@ -310,6 +311,6 @@ mod tests {
         let host = TestHost::new();
         let table = b"m:x:1000:1000:M\xfcller:/home/m:/bin/sh\netcd:x:998:997::/:/bin/false\n";
         fs::write(host.root().at("/etc/passwd"), table).expect("a table");
-        assert!(own_row(host.root(), "passwd", 0, "etcd").is_some());
+        assert!(local_row(host.root(), "passwd", 0, "etcd").is_some());
     }
 }

@@ -1,4 +1,4 @@
-//! The system's own programs, run with fixed words, an empty environment and a deadline.
+//! Runs system commands without a shell, with a clean environment and a timeout.
 
 use std::{
     io,
@@ -15,21 +15,21 @@ use tokio::{
 
 use crate::{failure::Failed, files::ownership::Ids, proto::failure::Kind};
 
-/// Where programs are looked for, whatever sudo left of the path.
+/// A fixed search path, regardless of what sudo sets.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// For programs that only look something up or change a table.
-const USUAL: Duration = Duration::from_mins(1);
+/// For commands that only query or update a table.
+const DEFAULT_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Most bytes that are taken from a program. A service chooses what stands in its log, and each line may have megabytes.
-const LONGEST: u64 = 8 << 20;
+/// A service controls its own log, and a single line can have megabytes.
+const MAX_OUTPUT_BYTES: u64 = 8 << 20;
 
-/// Runs a program and answers what it printed. Must be called from a thread for blocking work.
+/// Runs a command and returns its standard output. Must be called from a blocking thread.
 pub(crate) fn run(program: &str, arguments: &[&str]) -> Result<String, Failed> {
-    run_with(program, arguments, &[], USUAL)
+    run_with(program, arguments, &[], DEFAULT_TIMEOUT)
 }
 
-/// The same as another user of the host, with nothing of root's.
+/// Like [`run`], as another user and with a custom timeout.
 pub(crate) fn run_as(
     ids: Ids,
     program: &str,
@@ -39,7 +39,8 @@ pub(crate) fn run_as(
     spawn(program, arguments, &[], limit, Some(ids))
 }
 
-/// The same with more environment and a deadline; the program is killed when it is over.
+/// Like [`run`], with extra environment variables and a custom timeout, after which the command is
+/// killed.
 pub(crate) fn run_with(
     program: &str,
     arguments: &[&str],
@@ -66,7 +67,7 @@ fn spawn(
             .args(arguments)
             .env_clear()
             .env("PATH", PATH)
-            // Times are read back.
+            // Timestamps in the output are parsed.
             .env("TZ", "UTC")
             .env("LC_ALL", "C")
             .envs(environment.iter().copied())
@@ -76,8 +77,8 @@ fn spawn(
             .stderr(Stdio::piped())
             .kill_on_drop(true)
             .spawn()?;
-        let (said, complained) = (read(child.stdout.take()), read(child.stderr.take()));
-        let (stdout, stderr) = tokio::try_join!(said, complained)?;
+        let (stdout, stderr) = (read(child.stdout.take()), read(child.stderr.take()));
+        let (stdout, stderr) = tokio::try_join!(stdout, stderr)?;
         let status = child.wait().await?;
         io::Result::Ok(Output {
             status,
@@ -86,7 +87,7 @@ fn spawn(
         })
     };
     let work = async { timeout(limit, work).await };
-    let words = || format!("{program} {}", arguments.join(" "));
+    let command_line = || format!("{program} {}", arguments.join(" "));
     let output = Handle::current()
         .block_on(work)
         .map_err(|_| {
@@ -94,27 +95,29 @@ fn spawn(
             Failed::new(
                 Kind::Deadline,
                 program,
-                format!("{} took over {seconds} s", words()),
+                format!("{} timed out after {seconds} s", command_line()),
             )
         })?
         .map_err(|error| failed(format!("starting {program} failed: {error}")))?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    Err(failed(format!("{} ended with {}", words(), output.status))
-        .output(&String::from_utf8_lossy(&output.stderr)))
+    Err(
+        failed(format!("{} failed with {}", command_line(), output.status))
+            .output(&String::from_utf8_lossy(&output.stderr)),
+    )
 }
 
-/// What a program says, until it ends or has said too much: then it is ended by its closed pipe.
+/// Reads output up to the size limit. A command that writes more is terminated by the closed pipe.
 async fn read(from: Option<impl AsyncRead + Unpin>) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if let Some(from) = from {
-        from.take(LONGEST).read_to_end(&mut bytes).await?;
+        from.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes).await?;
     }
     Ok(bytes)
 }
 
-/// Runs what asks programs in a thread for blocking work.
+/// Runs `work` on a blocking thread of a new runtime.
 #[cfg(test)]
 pub(crate) fn on_a_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
@@ -128,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_output_and_tells_the_last_words_of_a_failure() {
+    fn returns_stdout_or_the_end_of_stderr() {
         let output = on_a_thread(|| run("sh", &["-c", "echo $TZ $HOME"]));
         assert_eq!(output.expect("a success"), "UTC\n");
         let failed = on_a_thread(|| run("sh", &["-c", "echo why >&2; exit 3"])).expect_err("3");
@@ -137,13 +140,13 @@ mod tests {
     }
 
     #[test]
-    fn ends_a_program_that_says_too_much() {
-        let failed = on_a_thread(|| run("cat", &["/dev/zero"])).expect_err("without end");
+    fn terminates_a_command_with_endless_output() {
+        let failed = on_a_thread(|| run("cat", &["/dev/zero"])).expect_err("endless output");
         assert!(failed.0.message.contains("signal: 13"), "{failed}");
     }
 
     #[test]
-    fn ends_a_program_that_takes_too_long() {
+    fn kills_a_command_that_times_out() {
         let limit = Duration::from_millis(50);
         let failed = on_a_thread(move || run_with("sleep", &["60"], &[], limit)).expect_err("late");
         assert_eq!(failed.0.kind(), Kind::Deadline);

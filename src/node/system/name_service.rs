@@ -1,8 +1,8 @@
-//! Users and groups that no table in /etc has: a directory service, systemd or the system's image
-//! knows them.
+//! Looks up users and groups that are not in /etc, but in a directory service, systemd or the
+//! system image.
 //!
-//! A static program cannot load the modules of the system's name service, so a program that can is
-//! asked: `getent`, or `id` where there is none.
+//! A static binary cannot load NSS modules, so this runs `getent`, or `id` if that is not
+//! installed.
 
 use std::{
     collections::BTreeMap,
@@ -14,17 +14,17 @@ use std::{
 use super::command;
 use crate::files::root::Root;
 
-/// A directory service may be at the other end of a network.
-const LIMIT: Duration = Duration::from_secs(10);
+/// A directory service may be remote.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Entries that were found, by the program that told them, table and key: each file of a member asks
-/// for its user. What was not found is asked for again, since a person may have added it.
-static KNOWN: Mutex<BTreeMap<(PathBuf, String, String), Vec<String>>> = Mutex::new(BTreeMap::new());
+/// Successful lookups by command, table and key, because every file of a member needs its user.
+/// Failed lookups are not cached, since an operator may add the account.
+static CACHE: Mutex<BTreeMap<(PathBuf, String, String), Vec<String>>> = Mutex::new(BTreeMap::new());
 
-/// Fields of the entry of a name or number in `table`, `passwd` or `group`, as in the file of that
-/// name. Must be called from a thread for blocking work.
+/// Looks up a name or number in `table` (`passwd` or `group`), and returns the fields as in the
+/// file of that name. Must be called from a blocking thread.
 pub(crate) fn entry(root: &Root, table: &str, key: &str) -> Option<Vec<String>> {
-    // No name or number, but an option.
+    // The command would parse this as an option.
     if key.is_empty() || key.starts_with('-') {
         return None;
     }
@@ -38,38 +38,38 @@ pub(crate) fn entry(root: &Root, table: &str, key: &str) -> Option<Vec<String>> 
     let getent = installed("getent");
     let has_getent = getent.is_some();
     let program = getent.or_else(|| installed("id"))?;
-    let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    let place = (program, table.to_owned(), key.to_owned());
-    if let Some(fields) = known().get(&place) {
+    let cache = || CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+    let cache_key = (program, table.to_owned(), key.to_owned());
+    if let Some(fields) = cache().get(&cache_key) {
         return Some(fields.clone());
     }
-    let path = place.0.to_str()?;
+    let path = cache_key.0.to_str()?;
     let fields = if has_getent {
-        let line = ask(path, &[table, key])?;
+        let line = first_line(path, &[table, key])?;
         line.split(':').map(str::to_owned).collect()
     } else {
         by_id(path, table, key)?
     };
-    known().insert(place, fields.clone());
+    cache().insert(cache_key, fields.clone());
     Some(fields)
 }
 
-/// `id` tells the groups of users alone: one is found if a user of its name has it.
+/// `id` reports only users' groups, so a group is found only if a user with the same name has it.
 fn by_id(id: &str, table: &str, key: &str) -> Option<Vec<String>> {
-    let told = |option| ask(id, &[option, key]);
+    let query = |option| first_line(id, &[option, key]);
     let (name, number) = match table {
-        "passwd" => (told("-un")?, told("-u")?),
-        _ => (told("-gn").filter(|name| name == key)?, told("-g")?),
+        "passwd" => (query("-un")?, query("-u")?),
+        _ => (query("-gn").filter(|name| name == key)?, query("-g")?),
     };
     let mut fields = vec![name, String::new(), number];
     if table == "passwd" {
-        fields.extend([told("-g")?, String::new(), String::new()]);
+        fields.extend([query("-g")?, String::new(), String::new()]);
     }
     Some(fields)
 }
 
-fn ask(path: &str, arguments: &[&str]) -> Option<String> {
-    let text = command::run_with(path, arguments, &[], LIMIT).ok()?;
+fn first_line(path: &str, arguments: &[&str]) -> Option<String> {
+    let text = command::run_with(path, arguments, &[], TIMEOUT).ok()?;
     let line = text.lines().next()?.trim();
     (!line.is_empty()).then(|| line.to_owned())
 }
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tables_of_the_host_come_first() {
+    fn local_tables_take_precedence() {
         let host = host_with("getent", "echo \"$2:*:1:1::/:/bin/false\"");
         host.write("/etc/passwd", "etcd:x:998:997::/var/lib/etcd:/bin/false\n");
         host.write("/etc/group", "etcd:x:997:\n");

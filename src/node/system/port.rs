@@ -1,4 +1,4 @@
-//! The listener on a port, by the kernel's tables.
+//! Finds the process that listens on a port, from the kernel's tables.
 
 use std::{
     cell::LazyCell,
@@ -15,22 +15,23 @@ use crate::{
 /// State of a listening socket in /proc/net/tcp (`TCP_LISTEN`, `include/net/tcp_states.h`).
 const LISTEN: &str = "0A";
 
-/// The owner of each port, and the process on those that none of `askers` has claimed. The latter takes a walk through
-/// all sockets and open files of the host, which a refresh must not pay for each cluster.
-pub(crate) fn facts(wanted: &[u32], ledger: &Ledger, askers: &[String]) -> Vec<PortFact> {
+/// Reports each port's claiming owner and, unless one of `requesters` claims it, its listening
+/// process. Finding that process scans all sockets and open files, which is too slow to do for each
+/// cluster on every refresh.
+pub(crate) fn facts(ports: &[u32], ledger: &Ledger, requesters: &[String]) -> Vec<PortFact> {
     let sockets = LazyCell::new(|| {
         let all = all_listeners().into_iter();
         all.map(|(address, socket)| (u32::from(address.port()), socket))
             .collect::<HashMap<_, _>>()
     });
-    let facts = wanted.iter().map(|port| {
+    let facts = ports.iter().map(|port| {
         let claimed_by = ledger
             .owners
             .iter()
             .find(|(_, owner)| owner.ports.iter().any(|own| u32::from(*own) == *port))
             .map(|(name, _)| name.clone())
             .unwrap_or_default();
-        let socket = if askers.contains(&claimed_by) {
+        let socket = if requesters.contains(&claimed_by) {
             None
         } else {
             sockets.get(port)
@@ -47,7 +48,7 @@ pub(crate) fn facts(wanted: &[u32], ledger: &Ledger, askers: &[String]) -> Vec<P
     facts.collect()
 }
 
-/// Sockets that listen, each with its address.
+/// All listening sockets, with their addresses.
 pub(crate) fn all_listeners() -> Vec<(SocketAddr, String)> {
     let mut sockets = Vec::new();
     for table in ["/proc/net/tcp", "/proc/net/tcp6"] {
@@ -103,7 +104,8 @@ pub(crate) fn holder(socket: &str) -> (String, String) {
     Default::default()
 }
 
-/// The unit in /proc/PID/cgroup, of either hierarchy. Below that of a user, its own can have any name.
+/// The service in /proc/PID/cgroup, for cgroup v1 or v2. The outermost one is used, because users
+/// can name their own units freely.
 pub(crate) fn unit_of(cgroup: &str) -> String {
     cgroup
         .lines()
@@ -117,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tells_listeners_from_connections() {
+    fn distinguishes_listeners_from_connections() {
         let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n   \
             0: 0100007F:094B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0\n   \
             1: 0100007F:094C 0100007F:1234 01 00000000:00000000 00:00000000 00000000     0        0 4712 1 0\n";
@@ -147,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn finds_our_own_listener() {
+    fn finds_this_process_as_the_listener() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         let port = u32::from(listener.local_addr().expect("an address").port());
         let directory = tempfile::tempdir().expect("a directory");

@@ -1,4 +1,5 @@
-//! What other tools run for etcd or its certificates, and how each is switched off. Nothing is deleted.
+//! Finds and disables the jobs that other tools run for etcd or its certificates. Nothing is
+//! deleted.
 
 use std::{os::unix::fs::MetadataExt, time::Duration};
 
@@ -6,37 +7,38 @@ use crate::{
     failure::Failed,
     files::{atomic, bounded, digest, ownership::Ids, root::Root},
     proto::{Outcome, control_unit_request::Verb},
-    state::ledger::{Ledger, Standing},
+    state::ledger::{Ledger, Ownership},
     system::unit::{self, unit_file},
 };
 
-/// Where cron has tables.
-const TABLES: [&str; 3] = ["/etc/cron.d", "/var/spool/cron/crontabs", "/var/spool/cron"];
+/// Directories of crontabs.
+const CRONTAB_DIRECTORIES: [&str; 3] =
+    ["/etc/cron.d", "/var/spool/cron/crontabs", "/var/spool/cron"];
 
-/// Where it runs every executable file.
-const SCRIPTS: [&str; 4] = [
+/// Directories in which cron runs every executable file.
+const SCRIPT_DIRECTORIES: [&str; 4] = [
     "/etc/cron.hourly",
     "/etc/cron.daily",
     "/etc/cron.weekly",
     "/etc/cron.monthly",
 ];
 
-/// Words of a job that does something for etcd or its certificates.
-const ABOUT: [&str; 3] = ["etcd", "step ca", "step-renew"];
+/// A job that contains one of these concerns etcd or its certificates.
+const KEYWORDS: [&str; 3] = ["etcd", "step ca", "step-renew"];
 
-/// Jobs are kept in the state, and any user of the host can write a table.
-const MOST: usize = 100;
+/// Jobs are stored in the state, and any user of the host can write a crontab.
+const MAX_JOBS: usize = 100;
 
 const EXECUTABLE: u32 = 0o111;
 
 enum Job {
     Unit,
     Script,
-    /// A table, and the index of a line in it.
+    /// A crontab, and the index of a line in it.
     Line(String, usize),
 }
 
-/// The name of each job. It never has a whole command, which may hold a password.
+/// The name of each job. It never includes the whole command, which may contain a password.
 pub(crate) fn names(root: &Root, ledger: &Ledger) -> Vec<String> {
     all(root, ledger)
         .into_iter()
@@ -45,18 +47,18 @@ pub(crate) fn names(root: &Root, ledger: &Ledger) -> Vec<String> {
 }
 
 fn all(root: &Root, ledger: &Ledger) -> Vec<(String, Job)> {
-    let is_foreign = |unit: &String| {
-        ledger.standing(&format!("/etc/systemd/system/{unit}"), "") == Standing::Unknown
+    let is_unmanaged = |unit: &String| {
+        ledger.ownership(&format!("/etc/systemd/system/{unit}"), "") == Ownership::Unknown
     };
     let units = unit_file::enabled(root)
         .into_iter()
-        .filter(|unit| is_foreign(unit) && is_job(root, unit));
+        .filter(|unit| is_unmanaged(unit) && is_job(root, unit));
     let mut found: Vec<_> = units.map(|unit| (unit, Job::Unit)).collect();
     let paths = |directory: &'static str| {
         let names = unit_file::names_in(root, directory).into_iter();
         names.map(move |name| format!("{directory}/{name}"))
     };
-    for path in SCRIPTS.into_iter().flat_map(paths) {
+    for path in SCRIPT_DIRECTORIES.into_iter().flat_map(paths) {
         let runs = bounded::read(&root.at(&path)).is_ok_and(|script| {
             script.found.mode() & EXECUTABLE != 0
                 && String::from_utf8_lossy(&script.bytes)
@@ -67,11 +69,12 @@ fn all(root: &Root, ledger: &Ledger) -> Vec<(String, Job)> {
     }
     for path in ["/etc/crontab".to_owned()]
         .into_iter()
-        .chain(TABLES.into_iter().flat_map(paths))
+        .chain(CRONTAB_DIRECTORIES.into_iter().flat_map(paths))
     {
         let text = bounded::text(&root.at(&path)).unwrap_or_default();
         let jobs = text.lines().enumerate().filter_map(|(index, line)| {
-            // Another job may get this line number later. So few digits give no password away.
+            // The hash distinguishes a later job on the same line. Four digits are too few to
+            // reveal a password.
             let name = format!(
                 "{path}:{} ({}, {})",
                 index + 1,
@@ -82,15 +85,15 @@ fn all(root: &Root, ledger: &Ledger) -> Vec<(String, Job)> {
         });
         found.extend(jobs);
     }
-    found.truncate(MOST);
+    found.truncate(MAX_JOBS);
     found
 }
 
 fn is_about_etcd(line: &str) -> bool {
-    !line.trim_start().starts_with('#') && ABOUT.iter().any(|word| line.contains(word))
+    !line.trim_start().starts_with('#') && KEYWORDS.iter().any(|word| line.contains(word))
 }
 
-/// A timer for etcd, or a service that renews certificates. Never a member.
+/// Whether a unit is a timer for etcd or a certificate renewal service. A member never is.
 fn is_job(root: &Root, unit: &str) -> bool {
     let commands = |service: &str| unit_file::values(root, service, "ExecStart").concat();
     match unit.strip_suffix(".timer") {
@@ -99,22 +102,22 @@ fn is_job(root: &Root, unit: &str) -> bool {
     }
 }
 
-/// What a line of a table runs, in a word; `None` if it is no job for etcd.
+/// A short label for a crontab line; `None` if it is not an etcd job.
 fn subject(line: &str) -> Option<&str> {
     let is_timed = line
         .trim_start()
         .starts_with(|first: char| first.is_ascii_digit() || "*@".contains(first));
-    let about = ABOUT
+    let keyword = KEYWORDS
         .into_iter()
         .find(|word| is_timed && line.contains(word))?;
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
     let is_path =
         |word: &&str| word.starts_with('/') && word.len() < 100 && word.chars().all(is_plain);
     let mut paths = line.split_whitespace().filter(is_path);
-    Some(paths.find(|path| path.contains(about)).unwrap_or(about))
+    Some(paths.find(|path| path.contains(keyword)).unwrap_or(keyword))
 }
 
-/// Switches a job off. A name that is no job's changes nothing.
+/// Disables a job. Does nothing if no job has this name.
 pub(crate) fn retire(root: &Root, name: &str) -> Result<Outcome, Failed> {
     let mut jobs = all(root, &Ledger::load(root)?).into_iter();
     let Some((_, job)) = jobs.find(|(other, _)| other == name) else {
@@ -125,10 +128,11 @@ pub(crate) fn retire(root: &Root, name: &str) -> Result<Outcome, Failed> {
         bounded::read(&path).map_err(|error| Failed::io("reading", &path, &error))
     };
     match job {
-        // It is found as long as it is enabled, so that comes last.
+        // Disable it last: it is found only while it is enabled, so an interrupted run can be
+        // repeated.
         Job::Unit => {
             for verb in [Verb::Stop, Verb::Disable] {
-                unit::order(name, verb, false, Duration::from_mins(2))?;
+                unit::apply_verb(name, verb, false, Duration::from_mins(2))?;
             }
         }
         Job::Script => {
@@ -139,7 +143,7 @@ pub(crate) fn retire(root: &Root, name: &str) -> Result<Outcome, Failed> {
             let table = read(&path)?;
             let mut lines: Vec<&[u8]> =
                 table.bytes.split_inclusive(|byte| *byte == b'\n').collect();
-            // On the same line: the jobs below keep their numbers, and so their names.
+            // Comment it out in place, so that later jobs keep their line numbers and names.
             lines.insert(
                 index.min(lines.len()),
                 b"# retired by terraform-provider-etcd: ",
@@ -167,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn jobs_of_cron_are_retired_one_by_one() {
+    fn cron_jobs_are_retired_individually() {
         let host = TestHost::new();
         let table = "# for etcd\nHOME=/var/lib/etcd\n0 3 * * * root /opt/backup-etcd.sh\n1 * * * * root date\n\
                      @daily root etcdctl --user etcd:secret defrag\n";
@@ -198,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn timers_and_renewers_are_jobs_and_a_member_is_none() {
+    fn timers_and_renewal_services_are_jobs_but_members_are_not() {
         let host = TestHost::new();
         for (stem, enabled, command) in [
             ("etcd", "service", "/usr/bin/etcd"),

@@ -1,7 +1,8 @@
-//! Members that another tool runs: their certificates are copied, and their data becomes that of an owner here.
+//! Takes over a member from another tool: copies its certificates, stops its unit and moves its
+//! data to a managed directory.
 //!
-//! The user of such a member may exchange any name in its directories at any moment. So nothing there is worked on by
-//! its path: directories are opened one from the other, through no link.
+//! The member's user can replace any entry in its directories at any time, so nothing there is
+//! accessed by path. Each directory is opened relative to its parent, without following links.
 
 pub(crate) mod jobs;
 
@@ -10,7 +11,7 @@ use std::{fs, io, os::unix::fs::MetadataExt, path::Path, time::Duration};
 use formats::member;
 
 use crate::{
-    ensure::{self, DesiredFile, Tenure},
+    ensure::{self, DesiredFile, Sharing},
     failure::Failed,
     files::{
         root::{Root, parents},
@@ -21,20 +22,20 @@ use crate::{
         failure::Kind,
     },
     state::{
-        ledger::{ItemKind, Ledger, Standing, has_extension, is_secret},
+        ledger::{ItemKind, Ledger, Ownership, has_extension, is_secret},
         lock,
     },
     system::{account, command, unit},
 };
 
-/// What a data directory holds of a member.
+/// The subdirectory in which etcd stores its data.
 const MEMBER: &str = "member";
 
-/// Where administrators, and tools like this one, have their units.
+/// The directory of administrator-installed units.
 const UNITS: &str = "/etc/systemd/system/";
 
 /// Members have 90 s to stop.
-const STOP: Duration = Duration::from_mins(2);
+const STOP_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(crate) fn take_over(
     root: &Root,
@@ -43,7 +44,8 @@ pub(crate) fn take_over(
 ) -> Result<TakeOverResponse, Failed> {
     let mut outcome = Outcome::NotNeeded;
     let mut copies = request.copies.iter();
-    // The tool may renew them until it is stopped; afterwards there may be none.
+    // Copy only before the stop: the previous tool may renew the files until then, and they may be
+    // gone afterwards.
     if !request.stops {
         copies.try_for_each(|file| {
             let written = copy(root, request, file, operator)?;
@@ -65,13 +67,13 @@ pub(crate) fn take_over(
     })
 }
 
-/// Switches off a job that another tool runs for etcd.
+/// Disables a job that another tool runs for etcd.
 pub(crate) fn retire_job(
     root: &Root,
     job: &str,
     operator: &str,
 ) -> Result<TakeOverResponse, Failed> {
-    // Jobs of two clusters may stand in one table.
+    // The jobs of two clusters may share one crontab.
     let _lock = lock::host(root, operator)?;
     let outcome = jobs::retire(root, job)?.into();
     Ok(TakeOverResponse { outcome })
@@ -83,10 +85,10 @@ fn copy(
     file: &CopiedFile,
     operator: &str,
 ) -> Result<Outcome, Failed> {
-    root.wanted(&file.from)?;
+    root.checked_path(&file.from)?;
     let (directory, name) = file.from.rsplit_once('/').unwrap_or_default();
     let content = Tree::reach(root, directory)?.read(name.as_ref())?;
-    refuse_others(root, request, &file.from)?;
+    check_not_owned_by_others(root, request, &file.from)?;
     let public;
     let (kind, content) = if is_secret(&file.to) {
         (ItemKind::Key, content.expose())
@@ -100,13 +102,14 @@ fn copy(
         group: &file.group,
         mode: file.mode,
         content,
-        tenure: Tenure::Own(kind),
+        sharing: Sharing::Own(kind),
         is_hashed: false,
     };
     ensure::one_file(root, &request.owner, &request.id, &desired, operator)
 }
 
-/// The certificates in a file, and nothing else: the member's user may have named any file, and all can read the copy.
+/// Extracts only the certificates from a file. The member's user could have configured any file,
+/// and the copy is world-readable.
 fn certificates(path: &str, content: &[u8]) -> Result<String, Failed> {
     const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
     const END: &str = "-----END CERTIFICATE-----";
@@ -119,32 +122,39 @@ fn certificates(path: &str, content: &[u8]) -> Result<String, Failed> {
         .flat_map(|(body, _)| [BEGIN, body, END, "\n"])
         .collect();
     if blocks.is_empty() {
-        return Err(
-            Failed::new(Kind::Conflict, path, format!("{path} holds no certificate"))
-                .hint("Check cert-file in the configuration of this member."),
-        );
+        return Err(Failed::new(
+            Kind::Conflict,
+            path,
+            format!("{path} contains no certificate"),
+        )
+        .hint("Check `cert-file` in this member's configuration."));
     }
     Ok(blocks)
 }
 
-/// Refuses what belongs to another resource on this host.
-fn refuse_others(root: &Root, request: &TakeOverRequest, path: &str) -> Result<(), Failed> {
+/// Fails if `path` or one of its parents belongs to another owner.
+fn check_not_owned_by_others(
+    root: &Root,
+    request: &TakeOverRequest,
+    path: &str,
+) -> Result<(), Failed> {
     let ledger = Ledger::load(root)?;
     for part in std::iter::once(path).chain(parents(path)) {
-        if let Standing::Other(other) = ledger.standing(part, &request.owner) {
+        if let Ownership::Other(other) = ledger.ownership(part, &request.owner) {
             return Err(Failed::conflict(path, other));
         }
     }
     Ok(())
 }
 
-/// What would fail only after the member was stopped, or would move the data of another etcd.
+/// Checks for problems that would otherwise appear only after the member is stopped, or would move
+/// another etcd's data.
 fn check_stop(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let TakeOverRequest { unit, from, .. } = request;
     if from != member::HOME
         && let Ok(home) = fs::symlink_metadata(root.at(member::HOME))
     {
-        ensure::refuse_data_of_others(root, member::HOME, &home)?;
+        ensure::check_not_unmanaged_data(root, member::HOME, &home)?;
     }
     let Ok(data) = fs::symlink_metadata(root.at(from).join(MEMBER)) else {
         return Ok(());
@@ -156,49 +166,53 @@ fn check_stop(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     if ["", "root", &owner].contains(&user.as_str()) {
         return Ok(());
     }
-    let message = format!("{unit} runs as {user}, and the data in {from} belongs to {owner}");
+    let message = format!("{unit} runs as {user}, but the data in {from} belongs to {owner}");
     Err(Failed::new(Kind::Conflict, from, message)
-        .hint("See that this is its data directory, and give it to that user."))
+        .hint("Check that this is the member's data directory, and make that user its owner."))
 }
 
-/// Whether the data can be moved. No member stops for data that would stay where it is.
+/// Checks that the data can be moved, so that no member is stopped in vain.
 fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let TakeOverRequest { from, to, .. } = request;
-    refuse_others(root, request, from)?;
-    let there = Tree::find(&root.at(to))?.is_some_and(|tree| tree.has(MEMBER.as_ref()));
+    check_not_owned_by_others(root, request, from)?;
+    let is_moved = Tree::find(&root.at(to))?.is_some_and(|tree| tree.has(MEMBER.as_ref()));
     let refuse =
         |message: String, hint: &str| Err(Failed::new(Kind::Conflict, from, message).hint(hint));
     let data = match Tree::reach(root, from) {
         Ok(data) if data.has(MEMBER.as_ref()) => data,
-        // It was moved before.
-        _ if there => return Ok(()),
+        // It has already been moved.
+        _ if is_moved => return Ok(()),
         Err(failed) => return Err(failed),
         Ok(_) => {
             return refuse(
-                format!("{from} holds no data of a member"),
-                "See that its disk is mounted.",
+                format!("{from} contains no member data"),
+                "Check that its disk is mounted.",
             );
         }
     };
     if from == to {
-        return data.refuse_mounts();
+        return data.check_no_mounts();
     }
-    if there {
+    if is_moved {
         return refuse(
-            format!("{from} and {to} both hold data of a member"),
-            "Move that away which no member uses.",
+            format!("both {from} and {to} contain member data"),
+            "Move the one that no member uses out of the way.",
         );
     }
-    data.refuse_mounts()?;
+    data.check_no_mounts()?;
     let mut above = parents(to).map(|parent| Tree::find(&root.at(parent)));
     let Some(above) = above.find_map(Result::transpose) else {
         return Ok(());
     };
-    match data.try_hand(&above?) {
+    match data.check_rename_to(&above?) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::CrossesDevices => refuse(
-            format!("{from} is on another file system than {to}, and data is not copied"),
-            "Set data_dir to a directory on that file system that only root can write, and apply again.",
+            format!(
+                "{from} and {to} are on different file systems, and the data is moved rather than \
+             copied"
+            ),
+            "Set `data_dir` to a directory on the data's file system that only root can write \
+             to, and apply again.",
         ),
         Err(error) => Err(Failed::io(
             "moving a directory out of",
@@ -208,40 +222,41 @@ fn check_data(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     }
 }
 
-/// Stops the unit of the other tool, and sees to it that nothing starts it again.
+/// Stops the previous tool's unit, and ensures that nothing starts it again.
 fn retire(root: &Root, request: &TakeOverRequest) -> Result<(), Failed> {
     let TakeOverRequest { owner, unit, .. } = request;
-    unit::order(unit, Verb::Stop, false, STOP)?;
+    unit::apply_verb(unit, Verb::Stop, false, STOP_TIMEOUT)?;
     let ledger = Ledger::load(root)?;
     let path = format!("{UNITS}{unit}");
-    let is_own = |path: &str| ledger.standing(path, owner) != Standing::Unknown;
-    let mut foreign: Vec<&String> = request
+    let is_own = |path: &str| ledger.ownership(path, owner) != Ownership::Unknown;
+    let mut unmanaged: Vec<&String> = request
         .replaced
         .iter()
         .chain([&path])
         .filter(|path| !is_own(path))
         .collect();
-    // The other tool may have renewal units under our names. Timers go first, or they start their services again.
-    foreign.sort_by_key(|path| !has_extension(path, "timer"));
-    for path in foreign {
+    // The previous tool's renewal units may have the same names as the managed ones. Stop timers
+    // first, or they would restart their services.
+    unmanaged.sort_by_key(|path| !has_extension(path, "timer"));
+    for path in unmanaged {
         if let Some(unit) = path.strip_prefix(UNITS) {
-            unit::order(unit, Verb::Disable, false, STOP)?;
-            unit::order(unit, Verb::Stop, false, STOP)?;
+            unit::apply_verb(unit, Verb::Disable, false, STOP_TIMEOUT)?;
+            unit::apply_verb(unit, Verb::Stop, false, STOP_TIMEOUT)?;
         }
-        keep_beside(root, path)?;
+        rename_aside(root, path)?;
     }
     unit::reload()?;
     let fact = unit::facts(std::slice::from_ref(unit))?.remove(0);
-    // One that a package brought, which would bring it again.
+    // Mask a packaged unit, which an upgrade would reinstall.
     if !is_own(&path) && !matches!(fact.load_state.as_str(), "not-found" | "masked") {
         command::run("systemctl", &["mask", "--quiet", "--", unit])?;
     }
     Ok(())
 }
 
-/// Gives a file a name that no program reads.
-fn keep_beside(root: &Root, path: &str) -> Result<(), Failed> {
-    let place = root.wanted(path)?;
+/// Renames a file to `<path>.before`, which nothing reads.
+fn rename_aside(root: &Root, path: &str) -> Result<(), Failed> {
+    let place = root.checked_path(path)?;
     let failed = |error: &io::Error| Failed::io("moving", &place, error);
     match fs::symlink_metadata(&place) {
         Ok(found)
@@ -269,15 +284,15 @@ fn move_data(root: &Root, request: &TakeOverRequest, operator: &str) -> Result<(
     let _lock = lock::host(root, operator)?;
     let mut ledger = Ledger::load(root)?;
     ledger.owner_mut(owner, id)?;
-    match ledger.standing(to, owner) {
-        Standing::Other(other) => return Err(Failed::conflict(to, other)),
-        Standing::Shared => return Err(Failed::conflict(to, "several owners")),
-        Standing::Own | Standing::Unknown => {}
+    match ledger.ownership(to, owner) {
+        Ownership::Other(other) => return Err(Failed::conflict(to, other)),
+        Ownership::Shared => return Err(Failed::conflict(to, "several owners")),
+        Ownership::Own | Ownership::Unknown => {}
     }
-    ledger.enter(root, owner, to, ItemKind::Data, None);
+    ledger.track(root, owner, to, ItemKind::Data, None);
     let items = ledger.owner_mut(owner, id)?.items.get_mut(to);
     if let Some(item) = items {
-        // From now on it goes with its owner.
+        // From now on, it is removed with its owner.
         item.made = true;
     }
     ledger.save(root)?;
@@ -285,14 +300,14 @@ fn move_data(root: &Root, request: &TakeOverRequest, operator: &str) -> Result<(
         return Ok(());
     }
     let (parent, name) = to.rsplit_once('/').unwrap_or_default();
-    ensure::make_parents(&root.at(to))?;
+    ensure::create_parents(&root.at(to))?;
     let target = Tree::open(&root.at(parent))?.private(name)?;
     let Ok(data) = Tree::reach(root, from) else {
         return Ok(());
     };
     if data.has(MEMBER.as_ref()) {
         let name = MEMBER.as_ref();
-        let moved = data.hand(name, &target, name);
+        let moved = data.move_entry(name, &target, name);
         moved.map_err(|error| Failed::io("moving the data in", &root.at(from), &error))?;
         target.sync()?;
         data.sync()?;
@@ -327,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn data_moves_once_also_into_the_directory_that_it_was_in() {
+    fn moving_data_is_idempotent_and_works_into_a_subdirectory() {
         for from in [HOME, DATA, "/srv/etcd"] {
             let host = TestHost::new();
             host.write(&format!("{from}/member/wal/0.wal"), "log");
@@ -341,26 +356,30 @@ mod tests {
     }
 
     #[test]
-    fn no_member_is_stopped_for_data_that_cannot_move() {
+    fn rejects_data_that_cannot_be_moved() {
         let host = TestHost::new();
         let why = |host: &TestHost| {
             let failed = check_data(host.root(), &request("/srv/etcd"));
             failed.expect_err("it stays").0.message
         };
         host.write("/srv/etcd/other", "x");
-        assert!(why(&host).contains("holds no data"), "{}", why(&host));
+        assert!(
+            why(&host).contains("contains no member data"),
+            "{}",
+            why(&host)
+        );
         host.write("/srv/etcd/member/wal/0.wal", "log");
         host.write(&format!("{DATA}/member/wal/0.wal"), "another");
-        assert!(why(&host).contains("both hold data"), "{}", why(&host));
+        assert!(why(&host).contains("contain member data"), "{}", why(&host));
         let host = TestHost::new();
         host.write("/data/member/wal/0.wal", "log");
         fs::create_dir(host.root().at("/srv")).expect("made");
         symlink("/data", host.root().at("/srv/etcd")).expect("linked");
-        assert!(why(&host).contains("is a link"), "{}", why(&host));
+        assert!(why(&host).contains("is a symbolic link"), "{}", why(&host));
     }
 
     #[test]
-    fn a_key_is_copied_and_no_file_that_a_link_leads_to() {
+    fn copies_a_key_but_never_through_a_link() {
         let host = TestHost::new();
         host.write("/etc/pki/own.key", "key");
         host.write("/root/secret", "secret");
@@ -382,13 +401,13 @@ mod tests {
         assert_eq!(host.read("/etc/etcd/ssl/kept.key"), "key");
         for from in ["link.key", "directory/secret", "twice.key"] {
             let failed = copied(&format!("/etc/pki/{from}"));
-            let failed = failed.expect_err("a file of somebody else");
+            let failed = failed.expect_err("another user's file");
             assert_eq!(failed.0.kind(), Kind::Conflict, "{failed}");
         }
     }
 
     #[test]
-    fn nothing_but_certificates_becomes_readable() {
+    fn copies_only_the_certificates_from_a_file() {
         let block = "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----\n";
         assert_eq!(
             certificates("a", format!("key{block}key{block}key").as_bytes()).ok(),
@@ -398,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn the_data_of_another_cluster_is_not_taken() {
+    fn rejects_the_data_of_another_cluster() {
         let host = TestHost::new();
         host.write("/srv/etcd/member/wal/0.wal", "log");
         moved(&host, "/srv/etcd").expect("moved");

@@ -306,11 +306,11 @@ mod tests {
     #[test]
     fn a_backup_goes_somewhere_and_not_everybody_can_read_it() {
         assert_eq!(told(|_| {}), Vec::<String>::new());
-        assert_eq!(told(|config| config.s3 = None), [": Backups go nowhere"]);
+        assert_eq!(told(|config| config.s3 = None), [": No backup destination"]);
         let open = told(|config| config.keys = Keys::default());
         assert_eq!(open, ["recipients: Backups would not be encrypted"]);
         let both = told(|config| config.keys.kms_key_id = Some("alias/a".to_owned()));
-        assert_eq!(both, ["recipients: Two kinds of keys"]);
+        assert_eq!(both, ["recipients: Conflicting encryption settings"]);
         let reserved = told(|config| config.name = "final".to_owned());
         assert_eq!(reserved, ["name: This name is taken"]);
         let lost = told(|config| config.directory = Some("/tmp/backups".to_owned()));
@@ -327,7 +327,7 @@ mod tests {
             s3(|s3| s3.prefix = Some("a//b".to_owned())),
             ["s3.prefix: Invalid prefix"]
         );
-        assert_eq!(s3(|s3| s3.region = None), ["s3.region: No region"]);
+        assert_eq!(s3(|s3| s3.region = None), ["s3.region: Missing region"]);
         assert_eq!(
             s3(|s3| s3.endpoint = Some("minio:9000".to_owned())),
             ["s3.endpoint: Invalid URL"]

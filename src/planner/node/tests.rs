@@ -133,5 +133,5 @@ fn keys_have_no_hyphens() {
     let nodes = [("a-1".to_owned(), config("10.0.1.11"))].into();
     assert!(resolve(&nodes, &mut problems).is_empty());
     assert_eq!(problems.0[0].summary, "Invalid node key");
-    assert!(problems.0[0].detail.contains("1 to 16 lower-case letters"));
+    assert!(problems.0[0].detail.contains("1 to 16 lowercase letters"));
 }

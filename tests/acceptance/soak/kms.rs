@@ -66,7 +66,7 @@ resource "etcd_backup_schedule" "demo" {{
          --pending-window-in-days 7"
     ))?;
     let plan = site.plan()?;
-    plan.expect_says("the key will be deleted");
+    plan.expect_says("the key is pending deletion");
     plan.expect_says("alias/etcd-backup does not name this key");
     site.apply()?.expect_ok();
     site.run(&["state", "rm", "etcd_backup_key.main"])?

@@ -26,7 +26,7 @@ fn a_builder_that_fails_is_quoted_and_leaves_nothing() -> Outcome {
     assert_eq!(apply.code, 1, "{apply}");
     let line = format!("imager = \"{}\"", shop.imager);
     apply.expect_says_at("could not build the ISO for nocloud", &line);
-    apply.expect_says("failed with status 3");
+    apply.expect_says("exited with status 3");
     apply.expect_says("Error: extension frr needs Talos >= 9");
     assert_eq!(shop.changes()?, Vec::<String>::new());
 
@@ -38,7 +38,7 @@ fn a_builder_that_fails_is_quoted_and_leaves_nothing() -> Outcome {
     let lines = format!("  extension_images = [\"oci:/srv/nothing\"]\n{image}");
     shop.artifact(desk, &lines)?;
     let apply = desk.apply()?;
-    apply.expect_says("/srv/nothing is no directory in the OCI image layout");
+    apply.expect_says("/srv/nothing is not an OCI image layout");
     apply.expect_says("skopeo copy");
 
     let builder = |host: &lab::Host, imager: &str| {
@@ -67,7 +67,7 @@ fn a_builder_that_fails_is_quoted_and_leaves_nothing() -> Outcome {
     let apply = desk.apply()?;
     let line = format!("host = \"{}\"", shop.host().address());
     apply.expect_says_at("the build needs 2048 MiB", &line);
-    apply.expect_says("Make room on the build host");
+    apply.expect_says("Free up space on the build host");
     shop.host().free_disk()?;
 
     assert_eq!(shop.changes()?, Vec::<String>::new());

@@ -1,4 +1,4 @@
-//! HTTPS that trusts one root and nothing else.
+//! HTTPS clients that trust a single root.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -15,20 +15,20 @@ use rustls::{
 use super::configuration::Configuration;
 use crate::failure::{Failed, chain};
 
-/// For the TCP connection alone: hosts of one site answer in milliseconds or not at all.
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
-/// For a whole request that sets no limit of its own.
-const REQUEST_LIMIT: Duration = Duration::from_secs(20);
+/// Hosts on one site accept a connection within milliseconds, or not at all.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The default timeout of a whole request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Takes a server only if its certificate has a given name, whichever address was dialled. Members of clusters on
-/// the host of a CA have all names and addresses of that host in their certificates, and the same root.
+/// Verifies the server certificate against a fixed name instead of the dialed address. Members on a
+/// CA's host have the same root, and all of that host's names and addresses.
 #[derive(Debug)]
-struct Named {
+struct FixedName {
     name: ServerName<'static>,
     chain: Arc<WebPkiServerVerifier>,
 }
 
-impl ServerCertVerifier for Named {
+impl ServerCertVerifier for FixedName {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -66,7 +66,7 @@ impl ServerCertVerifier for Named {
     }
 }
 
-/// Takes any server. What it answers must be checked by a hash that is known.
+/// Accepts any server. The response must be verified against a known hash.
 #[derive(Debug)]
 struct AnyServer(Arc<CryptoProvider>);
 
@@ -107,11 +107,11 @@ impl ServerCertVerifier for AnyServer {
     }
 }
 
-/// A client that accepts any server unverified, for the root of a CA whose fingerprint is known.
+/// A client that does not verify the server. Only for fetching a root whose fingerprint is known.
 pub(super) fn unverified() -> Result<reqwest::Client, Failed> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let failed = |error: &dyn std::error::Error| {
-        Failed::internal("TLS", format!("TLS cannot be used: {}", chain(error)))
+        Failed::internal("TLS", format!("setting up TLS failed: {}", chain(error)))
     };
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
@@ -122,14 +122,14 @@ pub(super) fn unverified() -> Result<reqwest::Client, Failed> {
     dns::client_builder()
         .tls_backend_preconfigured(config)
         .no_proxy()
-        .connect_timeout(CONNECT_LIMIT)
-        .timeout(REQUEST_LIMIT)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .timeout(REQUEST_TIMEOUT)
         .build()
         .map_err(|error| failed(&error))
 }
 
-/// A client that trusts `root_pem`, with a certificate and key of its own if `identity` is given. The certificate
-/// of a server must have `name`; without one, what is dialled.
+/// A client that trusts only `root_pem`, with an optional client certificate and key. The server
+/// certificate is verified against `name`, or else the dialed host.
 pub(crate) fn client(
     root_pem: &str,
     identity: Option<(&str, &str)>,
@@ -159,7 +159,7 @@ pub(crate) fn client(
                 .map_err(|error| failed("the root certificate", &error))?;
             builder
                 .dangerous()
-                .with_custom_certificate_verifier(Arc::new(Named { name, chain }))
+                .with_custom_certificate_verifier(Arc::new(FixedName { name, chain }))
         }
     };
     let config = match identity {
@@ -167,55 +167,55 @@ pub(crate) fn client(
         Some((certificates, key)) => {
             let certificates: Vec<_> = CertificateDer::pem_slice_iter(certificates.as_bytes())
                 .collect::<Result<_, _>>()
-                .map_err(|error| failed("the present certificate", &error))?;
+                .map_err(|error| failed("the current certificate", &error))?;
             let key = PrivateKeyDer::from_pem_slice(key.as_bytes())
                 .map_err(|error| failed("the private key", &error))?;
             builder
                 .with_client_auth_cert(certificates, key)
-                .map_err(|error| failed("the present certificate", &error))?
+                .map_err(|error| failed("the current certificate", &error))?
         }
     };
     dns::client_builder()
         .tls_backend_preconfigured(config)
         .no_proxy()
-        .connect_timeout(CONNECT_LIMIT)
-        .timeout(REQUEST_LIMIT)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .timeout(REQUEST_TIMEOUT)
         .build()
         .map_err(|error| failed("the HTTP client", &error))
 }
 
-/// Longest answer that is read: certificates and errors have a few thousand bytes.
-pub(super) const LONGEST: usize = 64 << 10;
+/// Certificates and error responses have only a few kilobytes.
+pub(super) const MAX_RESPONSE_BYTES: usize = 64 << 10;
 
-/// The text of an answer; of one without end the beginning. It fills memory here, and logs if it is an error.
+/// Reads a response body up to the size limit, so that an endless one cannot fill memory or logs.
 pub(crate) async fn text(answer: reqwest::Response) -> reqwest::Result<String> {
-    text_up_to(answer, LONGEST).await
+    text_up_to(answer, MAX_RESPONSE_BYTES).await
 }
 
-/// The same with another limit.
+/// Like [`text`], with a custom limit.
 pub(super) async fn text_up_to(
     mut answer: reqwest::Response,
     limit_bytes: usize,
 ) -> reqwest::Result<String> {
     let mut bytes = Vec::new();
-    while let Some(piece) = answer.chunk().await? {
+    while let Some(chunk) = answer.chunk().await? {
         let room = limit_bytes - bytes.len();
-        bytes.extend_from_slice(&piece[..piece.len().min(room)]);
-        if piece.len() >= room {
+        bytes.extend_from_slice(&chunk[..chunk.len().min(room)]);
+        if chunk.len() >= room {
             break;
         }
     }
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// A client for the CA of this host and the URL to find it at.
+/// A client for the CA on this host, and its base URL.
 pub(crate) fn loopback(
     configuration: &Configuration,
     port: u32,
     root_pem: &str,
 ) -> Result<(reqwest::Client, String), Failed> {
     let port = u16::try_from(port)
-        .map_err(|_| Failed::invalid(port.to_string(), format!("{port} is not a port")))?;
+        .map_err(|_| Failed::invalid(port.to_string(), format!("{port} is not a valid port")))?;
     let client = client(root_pem, None, Some(configuration.own_name()?))?;
     let address = SocketAddr::new(configuration.own_address(), port);
     Ok((client, format!("https://{address}")))

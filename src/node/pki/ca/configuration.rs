@@ -1,4 +1,4 @@
-//! ca.json, as far as it matters here (`authority/config/config.go` of smallstep/certificates).
+//! Reads and renders ca.json (`authority/config/config.go` in smallstep/certificates).
 
 use std::{
     fs,
@@ -17,10 +17,10 @@ use crate::{
     proto::{InitialiseCaRequest, failure::Kind},
 };
 
-/// Name under which the CA's own helper finds it; in every ca.json of ours.
+/// Every managed ca.json has this name, so that the local helper can reach the CA.
 pub(super) const LOCALHOST: &str = "localhost";
 
-/// The parts that are read back.
+/// The parts of ca.json that the helper reads.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Configuration {
     #[serde(rename = "dnsNames")]
@@ -43,7 +43,7 @@ struct Provisioner {
 }
 
 impl Configuration {
-    /// Reads it below the directory of a CA.
+    /// Loads ca.json from a CA's directory.
     pub(crate) fn load(place: &Path) -> Result<Self, Failed> {
         let path = place.join(CONFIGURATION);
         let unavailable = |why: String| {
@@ -58,7 +58,6 @@ impl Configuration {
         serde_json::from_slice(&text).map_err(|error| unavailable(error.to_string()))
     }
 
-    /// Names of all provisioners.
     pub(crate) fn provisioners(&self) -> Vec<String> {
         self.authority
             .provisioners
@@ -77,12 +76,14 @@ impl Configuration {
             .map(|provisioner| provisioner.name.as_str())
     }
 
-    /// Whether the CA has a name that no cluster gets: that of an older build has none until its next apply.
-    pub(crate) fn is_named(&self) -> bool {
+    /// Whether the CA has a reserved name. A CA that an older version created gets one at its next
+    /// apply.
+    pub(crate) fn has_reserved_name(&self) -> bool {
         self.dns_names.iter().any(|name| is_name_of_ca(name))
     }
 
-    /// The name that the CA's certificate must have for its own helper: one that only the CA gets, if there is one.
+    /// The name that the local helper verifies in the CA's certificate: preferably the reserved
+    /// one.
     pub(super) fn own_name(&self) -> Result<&str, Failed> {
         self.dns_names
             .iter()
@@ -98,7 +99,7 @@ impl Configuration {
             .ok_or_else(|| Failed::new(Kind::CaUnavailable, "dnsNames", "ca.json has no dnsNames"))
     }
 
-    /// Where it listens, as seen from this host.
+    /// The address at which this host reaches the CA.
     pub(super) fn own_address(&self) -> IpAddr {
         self.address
             .parse::<SocketAddr>()
@@ -109,7 +110,7 @@ impl Configuration {
     }
 }
 
-/// The whole file as it should be.
+/// Renders the desired ca.json.
 pub(super) fn render(request: &InitialiseCaRequest, provisioner_key: &KeyPair) -> String {
     let directory = &request.directory;
     let claims = json!({
@@ -123,8 +124,8 @@ pub(super) fn render(request: &InitialiseCaRequest, provisioner_key: &KeyPair) -
             dns_names.push(own.to_owned());
         }
     }
-    // No "db": without ACME it would remember used tokens only, and a standby could not share it.
-    // No "encryptedKey" with the provisioner: step-ca would publish it to any client.
+    // There is no "db": without ACME it would store only used tokens, and a standby could not share
+    // it. The provisioner has no "encryptedKey", because step-ca would publish it to any client.
     let configuration = json!({
         "root": format!("{directory}/{}", super::ROOT),
         "crt": format!("{directory}/{}", super::INTERMEDIATE),
@@ -142,7 +143,8 @@ pub(super) fn render(request: &InitialiseCaRequest, provisioner_key: &KeyPair) -
             }],
         },
     });
-    let mut text = serde_json::to_string_pretty(&configuration).expect("texts are JSON");
+    let mut text =
+        serde_json::to_string_pretty(&configuration).expect("plain data serializes to JSON");
     text.push('\n');
     text
 }
@@ -165,13 +167,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back_and_publishes_no_private_key() {
+    fn round_trips_and_publishes_no_private_key() {
         let key = KeyPair::generate().expect("a key");
         let text = render(&request(), &key);
         assert!(
             !text.contains("encryptedKey") && !text.contains("\"d\":") && !text.contains("\"db\"")
         );
-        assert_eq!(text, render(&request(), &key), "the same bytes each time");
+        assert_eq!(text, render(&request(), &key), "rendering is deterministic");
         let configuration: Configuration = serde_json::from_str(&text).expect("readable");
         assert_eq!(configuration.provisioners(), ["etcd-provisioner"]);
         assert_eq!(configuration.provisioner(&key), Some("etcd-provisioner"));
@@ -180,12 +182,15 @@ mod tests {
             None
         );
         assert_eq!(configuration.own_name().expect("a name"), "localhost");
-        assert!(!configuration.is_named(), "as older builds wrote it");
+        assert!(
+            !configuration.has_reserved_name(),
+            "as older versions wrote it"
+        );
         assert_eq!(configuration.own_address(), IpAddr::V4(Ipv4Addr::LOCALHOST));
     }
 
     #[test]
-    fn a_ca_is_known_by_the_name_that_nobody_else_gets() {
+    fn prefers_the_reserved_name() {
         let key = KeyPair::generate().expect("a key");
         let mut request = request();
         request.dns_names.push("main.ca.etcd.internal".to_owned());
@@ -193,11 +198,11 @@ mod tests {
         let configuration: Configuration = serde_json::from_str(&text).expect("readable");
         let name = configuration.own_name().expect("a name");
         assert_eq!(name, "main.ca.etcd.internal");
-        assert!(configuration.is_named());
+        assert!(configuration.has_reserved_name());
     }
 
     #[test]
-    fn a_ca_that_listens_on_one_address_is_asked_there() {
+    fn uses_a_specific_listen_address() {
         let key = KeyPair::generate().expect("a key");
         for (listen, expected) in [
             ("10.0.1.10:9000", "10.0.1.10"),

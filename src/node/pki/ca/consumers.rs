@@ -1,4 +1,5 @@
-//! The consumers of a CA. Two clusters of one name under one CA would let each other in.
+//! The register of a CA's consumers. It prevents two clusters with the same name under one CA,
+//! which would accept each other's certificates.
 
 use std::{
     collections::BTreeMap,
@@ -16,24 +17,24 @@ use crate::{
     state::lock::{self, Lock},
 };
 
-/// Its file below the directory of a CA.
+/// The register's file name in the CA's directory.
 pub(super) const REGISTER: &str = "consumers.json";
 
 const FORMAT: u32 = 1;
 
-/// Longest wait for the register, which is held for moments only.
-const WAIT: Duration = Duration::from_secs(10);
+/// The lock is only ever held briefly.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Ids of consumers by name.
+/// The consumers' IDs, by name.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Register {
     format: u32,
     written_by: String,
     pub(crate) consumers: BTreeMap<String, String>,
-    /// What they were made from, by name: removing the CA finds what was left unfinished.
+    /// Each consumer's configuration, so that destroying the CA can find unfinished creations.
     #[serde(default)]
     records: BTreeMap<String, String>,
-    /// The names that let their clients in, by name.
+    /// The name that each consumer requires in client certificates.
     #[serde(default)]
     pub(super) client_names: BTreeMap<String, String>,
 }
@@ -43,7 +44,7 @@ impl Register {
         place.join(REGISTER)
     }
 
-    /// Reads it below the directory of a CA.
+    /// Loads the register from a CA's directory. A missing file is an empty register.
     pub(crate) fn load(place: &Path) -> Result<Self, Failed> {
         let empty = || Self {
             format: FORMAT,
@@ -55,7 +56,6 @@ impl Register {
         Ok(record::read(&Self::path(place), FORMAT)?.unwrap_or_else(empty))
     }
 
-    /// All consumers, as answers have them.
     pub(crate) fn all(self) -> Vec<Consumer> {
         let (mut records, mut client_names) = (self.records, self.client_names);
         let consumer = |(name, id): (String, String)| Consumer {
@@ -73,11 +73,16 @@ impl Register {
 }
 
 fn lock(root: &Root, directory: &str, holder: &str) -> Result<Lock, Failed> {
-    lock::take(root, &lock::name_of("register", directory), holder, WAIT)
+    lock::take(
+        root,
+        &lock::name_of("register", directory),
+        holder,
+        LOCK_TIMEOUT,
+    )
 }
 
-/// Enters a consumer; another one of the same name is a conflict.
-pub(super) fn enter(root: &Root, directory: &str, consumer: &Consumer) -> Result<Outcome, Failed> {
+/// Registers a consumer. Fails if the name is registered with a different ID.
+pub(super) fn add(root: &Root, directory: &str, consumer: &Consumer) -> Result<Outcome, Failed> {
     let Consumer {
         name,
         id,
@@ -87,27 +92,26 @@ pub(super) fn enter(root: &Root, directory: &str, consumer: &Consumer) -> Result
     if name.is_empty() || id.is_empty() {
         return Err(Failed::invalid(
             "consumer",
-            "a consumer comes without name or id",
+            "the consumer has no name or no ID",
         ));
     }
-    let place = root.wanted(directory)?;
+    let place = root.checked_path(directory)?;
     let _lock = lock(root, directory, name)?;
     let mut register = Register::load(&place)?;
     match register.consumers.get(name) {
         Some(known) if known != id => Err(Failed::new(
             Kind::Conflict,
             name,
-            format!(
-                "this CA already serves another consumer named {name}, made under the id {known}"
-            ),
+            format!("this CA already serves another consumer named {name}, with the ID {known}"),
         )
         .hint(
-            "Two of one name under one CA would let each other's clients in: choose another name \
-             or another CA.",
+            "Two clusters with the same name under one CA would accept each other's clients. \
+             Choose another name or another CA.",
         )),
         _ => {
             let mut outcome = Outcome::NotNeeded;
-            // An older build, or a client certificate of the cluster, has entered less.
+            // Fill in fields that an older version, or one of the cluster's client certificates,
+            // left empty.
             for (known, value) in [
                 (&mut register.consumers, id),
                 (&mut register.records, record),
@@ -126,21 +130,22 @@ pub(super) fn enter(root: &Root, directory: &str, consumer: &Consumer) -> Result
     }
 }
 
-/// Enters a consumer that has its certificates already: a backup of the CA may be older than they are.
-pub(crate) fn enter_again(root: &Root, request: &EnterConsumerRequest) -> Result<Outcome, Failed> {
+/// Registers a consumer that already has certificates. A CA that was restored from an older backup
+/// may not know it.
+pub(crate) fn reregister(root: &Root, request: &EnterConsumerRequest) -> Result<Outcome, Failed> {
     let directory = &request.ca_directory;
-    Configuration::load(&root.wanted(directory)?)?;
-    enter(
+    Configuration::load(&root.checked_path(directory)?)?;
+    add(
         root,
         directory,
         &request.consumer.clone().unwrap_or_default(),
     )
 }
 
-/// Takes a consumer out.
+/// Removes a consumer, if its ID matches.
 pub(crate) fn forget(root: &Root, request: &ForgetConsumerRequest) -> Result<Outcome, Failed> {
     let directory = &request.ca_directory;
-    let place = root.wanted(directory)?;
+    let place = root.checked_path(directory)?;
     let consumer = request.consumer.clone().unwrap_or_default();
     let _lock = lock(root, directory, &consumer.name)?;
     let mut register = Register::load(&place)?;
@@ -168,15 +173,15 @@ mod tests {
     }
 
     #[test]
-    fn a_name_belongs_to_the_first_until_it_is_forgotten() {
+    fn a_name_belongs_to_its_first_consumer_until_it_is_removed() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let ca = "/etc/step-ca";
-        enter(&root, ca, &consumer("k8s", "1")).expect("first");
-        enter(&root, ca, &consumer("k8s", "1")).expect("again");
+        add(&root, ca, &consumer("k8s", "1")).expect("first");
+        add(&root, ca, &consumer("k8s", "1")).expect("again");
         let known = Register::load(&root.at(ca)).expect("a register").all();
         assert_eq!(known, [consumer("k8s", "1")]);
-        let failed = enter(&root, ca, &consumer("k8s", "2")).expect_err("another");
+        let failed = add(&root, ca, &consumer("k8s", "2")).expect_err("another");
         assert_eq!(failed.0.kind(), Kind::Conflict);
         let forget = |id: &str| {
             let request = ForgetConsumerRequest {
@@ -187,17 +192,17 @@ mod tests {
         };
         assert_eq!(forget("2"), Outcome::NotNeeded);
         assert_eq!(forget("1"), Outcome::Updated);
-        enter(&root, ca, &consumer("k8s", "2")).expect("free now");
+        add(&root, ca, &consumer("k8s", "2")).expect("free now");
     }
 
     #[test]
-    fn a_register_that_cannot_be_read_is_not_replaced() {
+    fn an_unreadable_register_is_not_replaced() {
         let directory = tempfile::tempdir().expect("a directory");
         let root = Root::below(directory.path());
         let place = root.at("/etc/step-ca");
         std::fs::create_dir_all(&place).expect("a directory");
         std::fs::write(Register::path(&place), "{}").expect("a broken register");
-        assert!(enter(&root, "/etc/step-ca", &consumer("k8s", "1")).is_err());
+        assert!(add(&root, "/etc/step-ca", &consumer("k8s", "1")).is_err());
         assert_eq!(
             std::fs::read(Register::path(&place)).expect("still there"),
             b"{}"

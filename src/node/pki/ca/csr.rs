@@ -1,5 +1,5 @@
-//! The check of a request for a certificate: exactly the names that were announced, and none that
-//! belongs to another cluster.
+//! Validates a CSR: it must contain exactly the expected names, and none that belongs to another
+//! cluster.
 
 use formats::role::may_have;
 use x509_parser::{
@@ -13,32 +13,32 @@ use crate::{
     proto::{SignRequest, failure::Kind},
 };
 
-/// Refuses a request that is not for exactly the announced names. Answers it in DER.
+/// Validates the request's CSR, and returns it in DER.
 pub(super) fn check(request: &SignRequest) -> Result<Vec<u8>, Failed> {
     let block = Pem::iter_from_buffer(request.csr_pem.as_bytes()).next();
-    let (der, fault) = match block {
+    let (der, rejection) = match block {
         Some(Ok(block)) => {
-            let fault = fault(request, &block.contents);
-            (block.contents, fault)
+            let rejection = rejection(request, &block.contents);
+            (block.contents, rejection)
         }
         _ => (Vec::new(), Some("it is not PEM".to_owned())),
     };
-    match fault {
+    match rejection {
         None => Ok(der),
         Some(why) => Err(Failed::new(
             Kind::NamesRefused,
             &request.common_name,
-            format!("the request for {} is refused: {why}", request.common_name),
+            format!("the CSR for {} was rejected: {why}", request.common_name),
         )),
     }
 }
 
-fn fault(request: &SignRequest, der: &[u8]) -> Option<String> {
+fn rejection(request: &SignRequest, der: &[u8]) -> Option<String> {
     let Ok((rest, csr)) = X509CertificationRequest::from_der(der) else {
-        return Some("it cannot be read".to_owned());
+        return Some("it cannot be parsed".to_owned());
     };
     if !rest.is_empty() || csr.verify_signature().is_err() {
-        return Some("its signature is wrong".to_owned());
+        return Some("its signature is invalid".to_owned());
     }
     let subject = &csr.certification_request_info.subject;
     let common_names: Vec<&str> = subject
@@ -62,14 +62,14 @@ fn fault(request: &SignRequest, der: &[u8]) -> Option<String> {
     let (mut dns, mut addresses, has_others) = match <[_; 1]>::try_from(lists) {
         Ok([list]) => list,
         Err(lists) if lists.is_empty() => Default::default(),
-        Err(_) => return Some("it has several lists of names".to_owned()),
+        Err(_) => return Some("it has more than one subjectAltName extension".to_owned()),
     };
     dns.sort();
     addresses.sort();
     if has_others || dns != sorted(&request.dns_names) || addresses != sorted(&request.ip_addresses)
     {
         return Some(format!(
-            "it is for {}",
+            "it requests unexpected names: {}",
             [dns, addresses].concat().join(", ")
         ));
     }
@@ -78,7 +78,7 @@ fn fault(request: &SignRequest, der: &[u8]) -> Option<String> {
         .concat()
         .into_iter()
         .find(|name| !may_have(&consumer, name))
-        .map(|name| format!("{name} is not a name of {consumer}"))
+        .map(|name| format!("{name} is reserved and does not belong to {consumer}"))
 }
 
 fn sorted(list: &[String]) -> Vec<String> {
@@ -137,13 +137,13 @@ mod tests {
     }
 
     #[test]
-    fn signs_what_was_announced_in_any_order() {
+    fn accepts_the_expected_names_in_any_order() {
         let good = request(csr("k8s.peer.etcd.internal", good_names()));
         check(&good).expect("as announced");
     }
 
     #[test]
-    fn refuses_more_or_other_names_than_were_announced() {
+    fn rejects_extra_missing_or_different_names() {
         let with = |extra: SanType| [good_names(), vec![extra]].concat();
         for (common_name, sans) in [
             ("k8s.peer.etcd.internal", with(dns("b.peer.etcd.internal"))),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_request_is_refused_by_its_signature() {
+    fn rejects_a_tampered_csr() {
         let pem = csr("k8s.peer.etcd.internal", good_names());
         let mut block = Pem::iter_from_buffer(pem.as_bytes())
             .next()
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn no_cluster_gets_the_name_of_a_ca() {
-        // Also one that is named like it.
+        // Not even a cluster with the same name as the CA.
         for cluster in ["main", "ca", "k8s"] {
             for name in [
                 "main.ca.etcd.internal",
@@ -231,7 +231,7 @@ mod tests {
                 assert!(!may_have(cluster, name), "{cluster} {name}");
             }
         }
-        let announced = SignRequest {
+        let expected = SignRequest {
             common_name: "main.peer.etcd.internal".to_owned(),
             dns_names: vec!["Main.ca.etcd.internal".to_owned()],
             ip_addresses: Vec::new(),
@@ -245,7 +245,7 @@ mod tests {
                 vec![dns("Main.ca.etcd.internal")],
             ))
         };
-        let failed = check(&announced).expect_err("that of the CA");
+        let failed = check(&expected).expect_err("that of the CA");
         assert_eq!(failed.0.kind(), Kind::NamesRefused);
     }
 }

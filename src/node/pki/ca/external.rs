@@ -1,14 +1,14 @@
-//! A step-ca that others run: its root, and signatures by a provisioner whose password is known.
+//! An external step-ca: fetches its root, and signs with a password-protected provisioner.
 //!
-//! It is asked from the host that needs the certificate, which must reach it for renewals anyway. The password is in memory for
-//! as long as a request takes.
+//! Requests are sent from the host that needs the certificate, which must reach the CA for renewals
+//! anyway. The password is held in memory only during the request.
 
 use reqwest::{Client, Url};
 use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    client::{LONGEST, client, text_up_to, unverified},
+    client::{MAX_RESPONSE_BYTES, client, text_up_to, unverified},
     csr, jwe,
     response::{Signed, reason},
     token::{self, Grant, Signer},
@@ -20,14 +20,14 @@ use crate::{
     secret::Secret,
 };
 
-/// Provisioners on one page of the list: step-ca's default. Each comes with its certificate templates.
+/// step-ca's default page size. Each provisioner includes its certificate templates.
 const PAGE_LENGTH: &str = "20";
-/// Largest page that is read.
+/// The maximum size of one page.
 const PAGE_BYTES: usize = 4 << 20;
-/// Pages after which a list is taken to have no end.
+/// Guards against an endless list.
 const MAX_PAGES: usize = 500;
 
-/// The answer to /provisioners (`api/api.go` of smallstep/certificates).
+/// The response to /provisioners (`api/api.go` in smallstep/certificates).
 #[derive(Deserialize)]
 struct Provisioners {
     provisioners: Vec<Provisioner>,
@@ -44,41 +44,41 @@ struct Provisioner {
     encrypted_key: String,
 }
 
-/// The answer to /root/{sha256}.
+/// The response to /root/{sha256}.
 #[derive(Deserialize)]
 struct Root {
     ca: String,
 }
 
-/// The root with a fingerprint that is known, and the first URL that has it.
+/// Returns the first URL that serves the root with this fingerprint, and that root.
 async fn find(urls: &[String], fingerprint: &str) -> Result<(String, String), Failed> {
-    let (untrusted, mut whys) = (unverified()?, Vec::new());
+    let (untrusted, mut errors) = (unverified()?, Vec::new());
     for url in urls.iter().map(|url| url.trim_end_matches('/')) {
         let why = match get(&untrusted, &format!("{url}/root/{fingerprint}")).await {
             Ok(answer) => match serde_json::from_str::<Root>(&answer) {
                 Ok(root) if x509::fingerprint(&root.ca) == fingerprint => {
                     return Ok((url.to_owned(), root.ca));
                 }
-                _ => "it shows another root".to_owned(),
+                _ => "it has a different root".to_owned(),
             },
             Err(why) => why,
         };
-        whys.push(format!("{url}: {why}"));
+        errors.push(format!("{url}: {why}"));
     }
     let subject = urls.first().map_or("urls", String::as_str);
     let message = format!(
-        "no CA with the root {fingerprint} answers: {}",
-        whys.join("; ")
+        "no CA with the root {fingerprint} is reachable: {}",
+        errors.join("; ")
     );
     Err(Failed::new(Kind::CaUnavailable, subject, message))
 }
 
-/// The root of a CA that others run, by its fingerprint.
+/// Fetches an external CA's root by its fingerprint.
 pub(crate) async fn root(urls: &[String], fingerprint: &str) -> Result<String, Failed> {
     find(urls, fingerprint).await.map(|(_, root)| root)
 }
 
-/// Has a CA of others sign a request, after the same checks of its names.
+/// Validates a CSR and has the external CA sign it.
 pub(super) async fn sign(request: &SignRequest, ca: &ForeignCa) -> Result<SignResponse, Failed> {
     let der = csr::check(request)?;
     let (url, root_pem) = find(&ca.urls, &ca.root_fingerprint).await?;
@@ -86,7 +86,7 @@ pub(super) async fn sign(request: &SignRequest, ca: &ForeignCa) -> Result<SignRe
     let provisioner = signer(&client, &url, ca).await?;
     let sans = request.dns_names.iter().chain(&request.ip_addresses);
     let sans: Vec<String> = sans.cloned().collect();
-    // The CA takes a token for one of its names, whatever the port is.
+    // The CA accepts a token for any of its names, regardless of the port.
     let grant = Grant {
         provisioner: &ca.provisioner,
         audience: &format!("{url}/1.0/sign"),
@@ -103,10 +103,12 @@ pub(super) async fn sign(request: &SignRequest, ca: &ForeignCa) -> Result<SignRe
     let answer = client.post(format!("{url}/1.0/sign")).json(&body).send();
     let name = &request.common_name;
     let refused = |why: String| {
-        let message = format!("the CA at {url} does not sign for {name}: {why}");
+        let message = format!("the CA at {url} did not sign the certificate for {name}: {why}");
         Failed::new(Kind::CaRefused, name, message)
     };
-    let answer = read(answer.await, LONGEST).await.map_err(refused)?;
+    let answer = read(answer.await, MAX_RESPONSE_BYTES)
+        .await
+        .map_err(refused)?;
     let signed: Signed =
         serde_json::from_str(&answer).map_err(|error| refused(error.to_string()))?;
     Ok(SignResponse {
@@ -115,7 +117,7 @@ pub(super) async fn sign(request: &SignRequest, ca: &ForeignCa) -> Result<SignRe
     })
 }
 
-/// The key of the provisioner, which the CA gives to any client and the password opens.
+/// Downloads the provisioner's encrypted key, which is public, and decrypts it with the password.
 async fn signer(client: &Client, url: &str, ca: &ForeignCa) -> Result<Signer, Failed> {
     let name = &ca.provisioner;
     let refused = |why: String| {
@@ -124,20 +126,23 @@ async fn signer(client: &Client, url: &str, ca: &ForeignCa) -> Result<Signer, Fa
     };
     let own = find_provisioner(client, url, name).await.map_err(refused)?;
     let own = own.ok_or_else(|| {
-        refused("there is none of this name that has the type JWK and shows its key".to_owned())
+        refused(
+            "the CA has no JWK provisioner with this name that publishes its encrypted key"
+                .to_owned(),
+        )
     })?;
     let password = Secret::new(ca.password.clone());
-    // Half a million rounds of SHA-256.
+    // Key derivation takes about half a million rounds of SHA-256.
     let opened = tokio::task::spawn_blocking(move || {
         let key = jwe::open(&own.encrypted_key, password.expose())?;
-        Signer::read(&key).ok_or("its key is not on the curve P-256")
+        Signer::read(&key).ok_or("its key is not a P-256 key")
     });
     let opened = opened.await;
     let opened = opened.map_err(|error| Failed::internal("Sign", error))?;
     opened.map_err(|why| refused(why.to_owned()))
 }
 
-/// The provisioner of this name that has an encrypted key, on whichever page of the list.
+/// Searches all pages for the named provisioner with an encrypted key.
 async fn find_provisioner(
     client: &Client,
     url: &str,
@@ -164,21 +169,21 @@ async fn find_provisioner(
 }
 
 async fn get(client: &Client, url: &str) -> Result<String, String> {
-    read(client.get(url).send().await, LONGEST).await
+    read(client.get(url).send().await, MAX_RESPONSE_BYTES).await
 }
 
-/// The text of a good answer, or why there is none.
+/// Returns the body of a successful response, or the error.
 async fn read(
     answer: reqwest::Result<reqwest::Response>,
     limit_bytes: usize,
 ) -> Result<String, String> {
     let answer = answer.map_err(|error| chain(&error.without_url()))?;
     let status = answer.status();
-    // The text of an error goes into messages and logs.
+    // An error body ends up in messages and logs, so keep it short.
     let limit_bytes = if status.is_success() {
         limit_bytes
     } else {
-        LONGEST
+        MAX_RESPONSE_BYTES
     };
     let text = text_up_to(answer, limit_bytes).await;
     let text = text.map_err(|error| chain(&error.without_url()))?;
@@ -198,8 +203,9 @@ mod tests {
 
     use super::*;
 
-    /// Looks for a provisioner on a CA that has `count` of them, each with a template of 4 KiB. The list is paged as by
-    /// `Collection.Find` in authority/provisioner/collection.go of smallstep/certificates.
+    /// Looks up a provisioner on a CA that has `count` of them, each with a 4 KiB template.
+    /// Pagination follows `Collection.Find` in authority/provisioner/collection.go of
+    /// smallstep/certificates.
     async fn look_up(name: &str, count: usize) -> String {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
@@ -237,10 +243,13 @@ mod tests {
 
     #[tokio::test]
     async fn finds_a_provisioner_on_a_later_page() {
-        // Its key is found, and is no JWE.
+        // The provisioner is found, but its key is not a valid JWE.
         let found = look_up("p129", 130).await;
-        assert!(found.contains("it is torn"), "{found}");
+        assert!(found.contains("its encrypted key is malformed"), "{found}");
         let absent = look_up("p130", 130).await;
-        assert!(absent.contains("none of this name"), "{absent}");
+        assert!(
+            absent.contains("no JWK provisioner with this name"),
+            "{absent}"
+        );
     }
 }

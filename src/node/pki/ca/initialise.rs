@@ -1,5 +1,5 @@
-//! Makes a CA with the real step CLI. Every piece is made where it is absent, so a run that was cut
-//! off is continued by the next.
+//! Creates a CA with the step CLI. Only missing parts are created, so the next run completes an
+//! interrupted one.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -19,23 +19,23 @@ use crate::{
     proto::{InitialiseCaRequest, InitialiseCaResponse, Outcome, User, failure::Kind},
     secret::Secret,
     state::{
-        ledger::{ItemKind, Ledger, Standing},
+        ledger::{ItemKind, Ledger, Ownership},
         lock::{self, Lock},
     },
     system::account,
 };
 
-/// Another run that makes the same CA just now is done in seconds.
-const WAIT: Duration = Duration::from_mins(1);
+/// A concurrent run that creates the same CA finishes within seconds.
+const LOCK_TIMEOUT: Duration = Duration::from_mins(1);
 
 pub(crate) fn initialise(
     root: &Root,
     request: &InitialiseCaRequest,
     operator: &str,
 ) -> Result<InitialiseCaResponse, Failed> {
-    let place = root.wanted(&request.directory)?;
-    let step = root.wanted(&request.step_path)?.display().to_string();
-    // Two at once would make two roots.
+    let place = root.checked_path(&request.directory)?;
+    let step = root.checked_path(&request.step_path)?.display().to_string();
+    // Concurrent runs would create two roots.
     let _lock = lock(root, &request.directory, operator)?;
     let InitialiseCaRequest {
         owner,
@@ -46,50 +46,50 @@ pub(crate) fn initialise(
     let is_known = !request.root_fingerprint.is_empty()
         && fs::read_to_string(place.join(ROOT))
             .is_ok_and(|pem| x509::fingerprint(&pem) == request.root_fingerprint);
-    let is_put_back = is_known && !ensure::is_own(root, owner, directory)?;
-    enter(root, &place, [owner, id, directory], is_known, operator)?;
+    let is_restored = is_known && !ensure::is_own(root, owner, directory)?;
+    track(root, &place, [owner, id, directory], is_known, operator)?;
     let configuration = place.join(CONFIGURATION);
-    if is_put_back && configuration.exists() {
-        // It came with the keys, and is written anew.
+    if is_restored && configuration.exists() {
+        // ca.json was restored with the keys, and is rewritten below.
         fs::remove_file(&configuration)
             .map_err(|error| Failed::io("removing", &configuration, &error))?;
     }
     let service = permissions::group(root, &request.directory);
     let was_protected = permissions::exposed(root, &request.directory).is_empty()
-        && permissions::closed(root, &request.directory).is_empty();
-    permissions::make_directories(&place, service)?;
+        && permissions::unreadable(root, &request.directory).is_empty();
+    permissions::create_directories(&place, service)?;
     permissions::protect(&place, service)?;
     if request.is_copy && !place.join(ROOT).exists() {
         let shown = place.display().to_string();
-        let why = format!("there are no keys in {shown} yet");
+        let why = format!("the CA's keys have not been copied to {shown} yet");
         return Err(Failed::new(Kind::NotFound, &shown, why).hint("The next apply copies them."));
     }
-    let new_root = key_pair::make(
+    let new_root = key_pair::create(
         &place,
         &step,
         &Stage {
             name: "root",
             subject: format!("{} Root CA", request.name),
             lifetime_hours: request.root_lifetime_hours,
-            above: None,
-            signed: Some("intermediate"),
+            issuer: None,
+            issues: Some("intermediate"),
             is_renewed: false,
         },
     )?;
-    let new_intermediate = key_pair::make(
+    let new_intermediate = key_pair::create(
         &place,
         &step,
         &Stage {
             name: "intermediate",
             subject: format!("{} Intermediate CA", request.name),
             lifetime_hours: intermediate_hours(&place, request),
-            above: Some("root"),
-            signed: None,
+            issuer: Some("root"),
+            issues: None,
             is_renewed: request.renews_intermediate,
         },
     )?;
-    make_provisioner_key(&place)?;
-    // Those that were just made are root's alone.
+    create_provisioner_key(&place)?;
+    // New files are accessible only to root so far.
     permissions::protect(&place, service)?;
     let text = configuration::render(request, &sign::provisioner_key(&place)?);
     let path = format!("{}/{CONFIGURATION}", request.directory);
@@ -99,7 +99,7 @@ pub(crate) fn initialise(
         group: &account::group_name(root, service.unwrap_or_default()),
         mode: permissions::CONFIGURATION_MODE,
         content: text.as_bytes(),
-        tenure: ensure::Tenure::Own(ItemKind::File),
+        sharing: ensure::Sharing::Own(ItemKind::File),
         is_hashed: true,
     };
     let written = ensure::one_file(root, &request.owner, &request.id, &desired, operator)?;
@@ -119,30 +119,31 @@ pub(crate) fn initialise(
     })
 }
 
-/// How long an intermediate may live. A successor ends before the root does, which is as old as the first one.
+/// The lifetime of a new intermediate. A replacement must not outlive the root, which is as old as
+/// the first intermediate.
 fn intermediate_hours(place: &Path, request: &InitialiseCaRequest) -> u32 {
-    let wanted = request.intermediate_lifetime_hours;
+    let desired = request.intermediate_lifetime_hours;
     if !request.renews_intermediate {
-        return wanted;
+        return desired;
     }
     let root = fs::read_to_string(place.join(ROOT)).unwrap_or_default();
     let left_ms = x509::summary(&root).1 - clock::now_ms();
-    u32::try_from(left_ms / 3_600_000).map_or(wanted, |left| left.min(wanted))
+    u32::try_from(left_ms / 3_600_000).map_or(desired, |left| left.min(desired))
 }
 
-/// Keeps others from making or replacing keys in a directory.
+/// Locks a CA's directory against concurrent creation or replacement of keys.
 pub(super) fn lock(root: &Root, directory: &str, operator: &str) -> Result<Lock, Failed> {
     lock::take(
         root,
         &lock::name_of("initialise", directory),
         operator,
-        WAIT,
+        LOCK_TIMEOUT,
     )
 }
 
-/// The whole directory is the CA's. One that has other files is refused, unless it `is_known` to be this very CA. step-ca
-/// gets a user of its own.
-pub(super) fn enter(
+/// Records the directory as the CA's data, and creates step-ca's user. A non-empty unmanaged
+/// directory is rejected unless it `is_known` to contain this CA.
+pub(super) fn track(
     root: &Root,
     place: &Path,
     [owner, id, directory]: [&String; 3],
@@ -153,29 +154,30 @@ pub(super) fn enter(
     let mut ledger = Ledger::load(root)?;
     let before = ledger.clone();
     ledger.owner_mut(owner, id)?;
-    match ledger.standing(directory, owner) {
-        Standing::Other(other) => return Err(Failed::conflict(directory, other)),
-        Standing::Shared => return Err(Failed::conflict(directory, "several owners")),
-        Standing::Unknown if !is_known && ensure::is_populated(place) => {
-            return Err(Failed::foreign(directory)
-                .hint("Give this CA an instance name of its own, or move the directory away."));
+    match ledger.ownership(directory, owner) {
+        Ownership::Other(other) => return Err(Failed::conflict(directory, other)),
+        Ownership::Shared => return Err(Failed::conflict(directory, "several owners")),
+        Ownership::Unknown if !is_known && ensure::is_populated(place) => {
+            return Err(Failed::unmanaged(directory).hint(
+                "Give this CA its own `instance` name, or move the directory out of the way.",
+            ));
         }
-        Standing::Own | Standing::Unknown => {}
+        Ownership::Own | Ownership::Unknown => {}
     }
-    ledger.enter(root, owner, directory, ItemKind::Data, None);
+    ledger.track(root, owner, directory, ItemKind::Data, None);
     let user = User {
         name: user(directory),
         home: directory.clone(),
         group: String::new(),
     };
-    account::enter(root, &mut ledger, owner, &user)?;
+    account::track(root, &mut ledger, owner, &user)?;
     if ledger != before {
         ledger.save(root)?;
     }
     account::create(root, &user).map(|_| ())
 }
 
-fn make_provisioner_key(place: &Path) -> Result<(), Failed> {
+fn create_provisioner_key(place: &Path) -> Result<(), Failed> {
     let path = place.join(PROVISIONER_KEY);
     if path.exists() {
         return Ok(());
@@ -183,7 +185,7 @@ fn make_provisioner_key(place: &Path) -> Result<(), Failed> {
     let key = KeyPair::generate().map_err(|error| {
         Failed::internal(
             "provisioner_key",
-            format!("making the provisioner's key failed: {error}"),
+            format!("generating the provisioner key failed: {error}"),
         )
     })?;
     atomic::write(

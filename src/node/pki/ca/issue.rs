@@ -1,7 +1,8 @@
-//! `etcd-node issue`: a short-lived client certificate for a user whom sudo lets run this one command.
+//! `etcd-node issue`: issues a short-lived client certificate to a user who may run only this
+//! command through sudo.
 //!
-//! That user is not trusted. The sudo rule fixes the arguments, the register gives the names, and no file of the user's is
-//! read or written.
+//! That user is not trusted. The sudo rule fixes the arguments, the names come from the register,
+//! and none of the user's files is read or written.
 
 use std::io::{self, Read};
 
@@ -11,7 +12,7 @@ use formats::{
     role::{Role, common_name},
 };
 
-use super::{consumers::Register, short_lived, sign::refuse_standby};
+use super::{consumers::Register, short_lived, sign::check_active};
 use crate::{
     failure::Failed,
     files::root::Root,
@@ -21,21 +22,19 @@ use crate::{
 };
 
 const LIFETIME_S: u32 = 3600;
-/// A request for the largest RSA key has 3 KiB.
-const LONGEST_BYTES: u64 = 16 * 1024;
+/// A CSR for the largest RSA key has 3 KiB.
+const MAX_CSR_BYTES: u64 = 16 * 1024;
 
-/// Signs the key of the request on standard input. Gives certificate, intermediate and root in PEM.
-///
-/// # Errors
-/// What failed and what to do, for a person.
+/// Signs the public key of the CSR on standard input. Returns the certificate, intermediate and
+/// root in PEM.
 pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
     let name = |text| Name::parse(text).map_err(|error| error.to_string());
     let (cluster, ca) = (name(cluster)?, name(ca)?);
     let mut csr_pem = String::new();
     io::stdin()
-        .take(LONGEST_BYTES)
+        .take(MAX_CSR_BYTES)
         .read_to_string(&mut csr_pem)
-        .map_err(|error| format!("reading the request from standard input failed: {error}"))?;
+        .map_err(|error| format!("reading the CSR from standard input failed: {error}"))?;
     let root = Root::host();
     let chain = issue(&root, &cluster, &ca, csr_pem)
         .map_err(|failed| format!("{failed}. {}", failed.0.hint).trim().to_owned())?;
@@ -48,7 +47,7 @@ pub fn run(cluster: &str, ca: &str) -> Result<String, String> {
     };
     audit_log::try_add(&root, &line).map_err(|error| {
         format!(
-            "no certificate is given out, because the log of this host cannot be written: {error}"
+            "no certificate was issued, because this host's audit log cannot be written: {error}"
         )
     })?;
     Ok(chain)
@@ -60,23 +59,23 @@ fn issue(root: &Root, cluster: &Name, ca: &Name, csr_pem: String) -> Result<Stri
     let manifest = owner
         .and_then(|owner| Manifest::parse(&owner.manifest))
         .ok_or_else(|| {
-            Failed::invalid(ca.as_str(), format!("there is no CA {ca} on this host"))
-                .hint("Run this on its active node.")
+            Failed::invalid(ca.as_str(), format!("CA {ca} does not exist on this host"))
+                .hint("Run this command on the CA's active node.")
         })?;
     let instance = manifest.instance.as_deref().map(Name::parse).transpose();
     let instance = instance.map_err(|error| Failed::invalid(ca.as_str(), error.to_string()))?;
     let directory = ca::directory(instance.as_ref());
-    refuse_standby(root, &directory)?;
-    let place = root.wanted(&directory)?;
+    check_active(root, &directory)?;
+    let place = root.checked_path(&directory)?;
     let client_name = Register::load(&place)?
         .client_names
         .remove(cluster.as_str());
     let client_name = client_name.ok_or_else(|| {
         Failed::invalid(
             cluster.as_str(),
-            format!("the CA {ca} does not know the clients of a cluster {cluster}"),
+            format!("CA {ca} has no client name registered for cluster {cluster}"),
         )
-        .hint("If that cluster has this issuer, change its renew_trigger and apply.")
+        .hint("If that cluster uses this CA, change its `renew_trigger` and apply.")
     })?;
     let request = SignRequest {
         ca_directory: directory,

@@ -1,7 +1,7 @@
-//! Keys of provisioners as step-ca publishes them: encrypted by a password.
+//! Decrypts the password-protected provisioner keys that step-ca publishes.
 //!
-//! They are in the compact form of JWE (RFC 7516): a password makes the key (PBES2, RFC 7518, 4.8) that wraps the one of the
-//! content.
+//! They are in JWE compact serialization (RFC 7516). PBES2 (RFC 7518, 4.8) derives a key from the
+//! password, which wraps the content encryption key.
 
 use std::num::NonZeroU32;
 
@@ -15,11 +15,11 @@ use serde::Deserialize;
 
 use crate::secret::Secret;
 
-/// What the step CLI writes.
+/// The algorithms that the step CLI uses.
 const ALGORITHMS: (&str, &str) = ("PBES2-HS256+A128KW", "A256GCM");
 
-/// Ten times what the step CLI takes: more would only hold this host up.
-const MOST_ROUNDS: u32 = 6_000_000;
+/// Ten times the step CLI's default. More would only tie up this host.
+const MAX_ROUNDS: u32 = 6_000_000;
 
 #[derive(Deserialize)]
 struct Header {
@@ -31,38 +31,35 @@ struct Header {
     salt: String,
 }
 
-/// Opens a text with its password.
-///
-/// # Errors
-/// Why it stays closed.
+/// Decrypts a JWE with its password.
 pub(super) fn open(text: &str, password: &[u8]) -> Result<Secret, &'static str> {
-    const TORN: &str = "it is torn";
+    const MALFORMED: &str = "its encrypted key is malformed";
     let parts: Vec<&str> = text.trim().split('.').collect();
     let &[protected, wrapped, nonce, content, tag] = parts.as_slice() else {
-        return Err(TORN);
+        return Err(MALFORMED);
     };
-    let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| TORN);
-    let header: Header = serde_json::from_slice(&decode(protected)?).map_err(|_| TORN)?;
+    let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).map_err(|_| MALFORMED);
+    let header: Header = serde_json::from_slice(&decode(protected)?).map_err(|_| MALFORMED)?;
     if (header.alg.as_str(), header.enc.as_str()) != ALGORITHMS {
-        return Err("it is not encrypted the way the step CLI does it");
+        return Err("its key is encrypted with an unsupported algorithm");
     }
-    let rounds = NonZeroU32::new(header.rounds).filter(|rounds| rounds.get() <= MOST_ROUNDS);
+    let rounds = NonZeroU32::new(header.rounds).filter(|rounds| rounds.get() <= MAX_ROUNDS);
     let salt = [header.alg.as_bytes(), &[0], &decode(&header.salt)?].concat();
     let mut outer = [0; 16];
     pbkdf2::derive(
         PBKDF2_HMAC_SHA256,
-        rounds.ok_or(TORN)?,
+        rounds.ok_or(MALFORMED)?,
         &salt,
         password,
         &mut outer,
     );
     let outer = Secret::new(outer);
-    let wrong = |_| "the password does not open it";
+    let wrong = |_| "the password does not decrypt its key";
     let kek = AesKek::new(&AES_128, outer.expose()).map_err(wrong)?;
     let mut inner = [0; 32];
     let inner = Secret::new(&*kek.unwrap(&decode(wrapped)?, &mut inner).map_err(wrong)?);
     let key = UnboundKey::new(&AES_256_GCM, inner.expose()).map_err(wrong)?;
-    let nonce = Nonce::try_assume_unique_for_key(&decode(nonce)?).map_err(|_| TORN)?;
+    let nonce = Nonce::try_assume_unique_for_key(&decode(nonce)?).map_err(|_| MALFORMED)?;
     let mut sealed = [decode(content)?, decode(tag)?].concat();
     let length = LessSafeKey::new(key)
         .open_in_place(nonce, Aad::from(protected.as_bytes()), &mut sealed)
@@ -76,12 +73,12 @@ pub(super) fn open(text: &str, password: &[u8]) -> Result<Secret, &'static str> 
 mod tests {
     use super::*;
 
-    /// The example of RFC 7517, appendix C, is encrypted by other algorithms; this one by those of the step CLI, with few
-    /// rounds.
+    /// Encrypted with the step CLI's algorithms and few rounds. The example in RFC 7517, appendix
+    /// C, uses other algorithms.
     const SAMPLE: &str = include_str!("sample/provisioner_key.jwe");
 
     #[test]
-    fn only_the_password_opens_it() {
+    fn decrypts_only_with_the_right_password() {
         let opened = open(SAMPLE, b"s3cret").expect("a key");
         assert_eq!(opened.expose(), br#"{"kty":"EC"}"#);
         assert!(open(SAMPLE, b"other").is_err());

@@ -1,9 +1,10 @@
-//! A CA certificate and its key, made by the step CLI and put in place together.
+//! Creates a CA certificate and its key with the step CLI, and installs them together.
 //!
-//! The pair is made in a directory of its own, which gets another name when it is complete; from then
-//! on a run that was cut off only moves files. A key that is in place is not made again: without that of the root
-//! everything that the CA ever signed is lost. The intermediate can have a successor, because members trust the root alone
-//! and certificates carry the one that signed them.
+//! The pair is created in a temporary directory, which is renamed when it is complete. From then
+//! on, an interrupted run only has to finish moving the files. An existing key is never
+//! regenerated, because a new root would invalidate everything that the CA has signed. The
+//! intermediate can be replaced on request: members trust only the root, and each certificate
+//! carries its own intermediate.
 
 use std::{
     fs::{self, Permissions},
@@ -22,19 +23,19 @@ use crate::{
 };
 
 /// step needs well under a second for a P-256 key.
-const LIMIT: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// One level of the CA.
+/// One level of the CA hierarchy.
 pub(super) struct Stage<'a> {
     /// `root` or `intermediate`.
     pub(super) name: &'a str,
     pub(super) subject: String,
     pub(super) lifetime_hours: u32,
-    /// The level above, which signs.
-    pub(super) above: Option<&'a str>,
-    /// The level below, which it signs and which then does without its key.
-    pub(super) signed: Option<&'a str>,
-    /// It gets a successor if it is there.
+    /// The level that signs this one.
+    pub(super) issuer: Option<&'a str>,
+    /// The level that this one signs. Once that exists, this level's key is optional.
+    pub(super) issues: Option<&'a str>,
+    /// Whether to replace an existing pair.
     pub(super) is_renewed: bool,
 }
 
@@ -42,9 +43,9 @@ struct Paths {
     certificate: PathBuf,
     key: PathBuf,
     password: PathBuf,
-    /// While step works.
+    /// The directory that step writes to.
     unfinished: PathBuf,
-    /// While a complete pair is moved.
+    /// Its name while the complete pair is being moved into place.
     complete: PathBuf,
 }
 
@@ -58,9 +59,9 @@ fn paths(place: &Path, stage: &str) -> Paths {
     }
 }
 
-/// Files of the intermediate that are not there: without them the CA cannot sign, and they cannot be
-/// made again. Paths are those of the host.
-pub(crate) fn lost(root: &Root, directory: &str) -> Vec<String> {
+/// The host paths of the intermediate's missing files. The CA cannot sign without them, and they
+/// cannot be regenerated.
+pub(crate) fn missing_files(root: &Root, directory: &str) -> Vec<String> {
     let paths = paths(Path::new(directory), "intermediate");
     [paths.certificate, paths.key, paths.password]
         .iter()
@@ -69,23 +70,23 @@ pub(crate) fn lost(root: &Root, directory: &str) -> Vec<String> {
         .collect()
 }
 
-/// Makes the pair where there is none, or its successor. Answers whether it did.
-pub(super) fn make(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool, Failed> {
+/// Creates the pair if it is missing or is to be renewed. Returns whether it did.
+pub(super) fn create(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool, Failed> {
     let paths = paths(place, stage.name);
     if paths.complete.exists() {
         move_into_place(&paths)?;
         return Ok(true);
     }
     match (paths.certificate.exists(), paths.key.exists()) {
-        (true, true) if stage.is_renewed => has_password(&paths)?,
-        (true, true) => return has_password(&paths).map(|()| false),
+        (true, true) if stage.is_renewed => check_password_exists(&paths)?,
+        (true, true) => return check_password_exists(&paths).map(|()| false),
         (false, false) => {}
-        // The key of the root may be kept elsewhere, once what it signed is in place.
-        (true, false) if stage.signed.is_some_and(|below| is_whole(place, below)) => {
+        // The root key may be kept offline once the intermediate exists.
+        (true, false) if stage.issues.is_some_and(|below| is_complete(place, below)) => {
             return Ok(false);
         }
-        (true, false) => return Err(torn(&paths.key, &paths.certificate)),
-        (false, true) => return Err(torn(&paths.certificate, &paths.key)),
+        (true, false) => return Err(incomplete_pair(&paths.key, &paths.certificate)),
+        (false, true) => return Err(incomplete_pair(&paths.certificate, &paths.key)),
     }
     if !paths.password.exists() {
         atomic::write(
@@ -95,7 +96,7 @@ pub(super) fn make(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool, 
             0o400,
         )?;
     }
-    let failed = |path: &Path, error: &io::Error| Failed::io("making", path, error);
+    let failed = |path: &Path, error: &io::Error| Failed::io("creating", path, error);
     match fs::remove_dir_all(&paths.unfinished) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
             return Err(failed(&paths.unfinished, &error));
@@ -110,7 +111,7 @@ pub(super) fn make(place: &Path, step: &str, stage: &Stage<'_>) -> Result<bool, 
     Ok(true)
 }
 
-fn is_whole(place: &Path, stage: &str) -> bool {
+fn is_complete(place: &Path, stage: &str) -> bool {
     let paths = paths(place, stage);
     paths.certificate.exists() && paths.key.exists()
 }
@@ -133,15 +134,15 @@ fn run_step(place: &Path, step: &str, stage: &Stage<'_>, new: &Paths) -> Result<
         "--password-file",
         &password,
     ]);
-    let above = stage.above.map(|above| {
-        let above = paths(place, above);
+    let issuer = stage.issuer.map(|issuer| {
+        let issuer = paths(place, issuer);
         [
-            text(&above.certificate),
-            text(&above.key),
-            text(&above.password),
+            text(&issuer.certificate),
+            text(&issuer.key),
+            text(&issuer.password),
         ]
     });
-    if let Some([certificate, key, password]) = &above {
+    if let Some([certificate, key, password]) = &issuer {
         arguments.extend([
             "--ca",
             certificate,
@@ -151,18 +152,18 @@ fn run_step(place: &Path, step: &str, stage: &Stage<'_>, new: &Paths) -> Result<
             password,
         ]);
     }
-    // step looks for a configuration of its user; there is none to find here.
+    // Keep step from reading the user's own configuration.
     let home = text(&new.unfinished);
     command::run_with(
         step,
         &arguments,
         &[("STEPPATH", &home), ("HOME", &home)],
-        LIMIT,
+        TIMEOUT,
     )
     .map(|_| ())
 }
 
-/// Moves a complete pair into place, the key first; what was moved already is not there any more.
+/// Moves a complete pair into place, key first. Files that were already moved are skipped.
 fn move_into_place(paths: &Paths) -> Result<(), Failed> {
     for (name, to, mode) in [
         ("key", &paths.key, 0o400),
@@ -181,21 +182,24 @@ fn move_into_place(paths: &Paths) -> Result<(), Failed> {
         .map_err(|error| Failed::io("removing", &paths.complete, &error))
 }
 
-fn torn(missing: &Path, there: &Path) -> Failed {
-    let (missing, there) = (missing.display(), there.display());
+fn incomplete_pair(missing: &Path, existing: &Path) -> Failed {
+    let (missing, existing) = (missing.display(), existing.display());
     Failed::new(
         Kind::NotFound,
         missing.to_string(),
-        format!("{missing} is missing although {there} is there"),
+        format!("{missing} is missing, although {existing} exists"),
     )
-    .hint("Restore it from a standby or a backup; a new one would break every certificate of this CA.")
+    .hint(
+        "Restore it from a standby or a backup. Generating a new one would invalidate every \
+     certificate of this CA.",
+    )
 }
 
-fn has_password(paths: &Paths) -> Result<(), Failed> {
+fn check_password_exists(paths: &Paths) -> Result<(), Failed> {
     if paths.password.exists() {
         Ok(())
     } else {
-        Err(torn(&paths.password, &paths.key))
+        Err(incomplete_pair(&paths.password, &paths.key))
     }
 }
 
@@ -203,7 +207,7 @@ fn has_password(paths: &Paths) -> Result<(), Failed> {
 mod tests {
     use super::*;
 
-    /// A directory with what `stage` has when everything is in place.
+    /// An empty CA directory, and the paths of `stage` in it.
     fn place(stage: &str) -> (tempfile::TempDir, Paths) {
         let directory = tempfile::tempdir().expect("a directory");
         for sub in ["certs", "secrets"] {
@@ -218,51 +222,51 @@ mod tests {
             name: "root",
             subject: "Root".to_owned(),
             lifetime_hours: 1,
-            above: None,
-            signed: Some("intermediate"),
+            issuer: None,
+            issues: Some("intermediate"),
             is_renewed: false,
         }
     }
 
     #[test]
-    fn a_key_without_its_certificate_is_never_made_again() {
+    fn never_regenerates_half_of_a_pair() {
         let (directory, paths) = place("root");
         fs::write(&paths.key, "key").expect("a file");
-        let failed = make(directory.path(), "/bin/false", &stage()).expect_err("torn");
+        let failed = create(directory.path(), "/bin/false", &stage()).expect_err("incomplete");
         assert_eq!(failed.0.kind(), Kind::NotFound);
         assert_eq!(fs::read(&paths.key).expect("untouched"), b"key");
         fs::write(&paths.certificate, "certificate").expect("a file");
         assert!(
-            make(directory.path(), "/bin/false", &stage()).is_err(),
+            create(directory.path(), "/bin/false", &stage()).is_err(),
             "no password"
         );
         fs::write(&paths.password, "password").expect("a file");
-        assert!(!make(directory.path(), "/bin/false", &stage()).expect("whole"));
+        assert!(!create(directory.path(), "/bin/false", &stage()).expect("whole"));
     }
 
     #[test]
-    fn the_key_of_the_root_may_be_kept_elsewhere() {
+    fn the_root_key_may_be_kept_offline() {
         let (directory, root) = place("root");
         let below = paths(directory.path(), "intermediate");
         fs::write(&root.certificate, "certificate").expect("a file");
-        let make = || make(directory.path(), "/bin/false", &stage());
-        let failed = make().expect_err("nothing was signed yet");
+        let create = || create(directory.path(), "/bin/false", &stage());
+        let failed = create().expect_err("nothing was signed yet");
         assert_eq!(failed.0.kind(), Kind::NotFound);
         fs::write(&below.certificate, "certificate").expect("a file");
         fs::write(&below.key, "key").expect("a file");
-        assert!(!make().expect("whole"));
+        assert!(!create().expect("whole"));
         assert!(!root.key.exists());
     }
 
     #[test]
-    fn a_run_that_was_killed_while_it_moved_the_pair_is_continued() {
+    fn resumes_an_interrupted_move() {
         let (directory, paths) = place("root");
-        // The key is in place already, the certificate is not.
+        // The key has already been moved, but the certificate has not.
         fs::create_dir(&paths.complete).expect("a directory");
         fs::write(&paths.key, "key").expect("a file");
         fs::write(&paths.password, "password").expect("a file");
         fs::write(paths.complete.join("certificate"), "certificate").expect("a file");
-        assert!(make(directory.path(), "/bin/false", &stage()).expect("continued"));
+        assert!(create(directory.path(), "/bin/false", &stage()).expect("continued"));
         assert_eq!(fs::read(&paths.certificate).expect("moved"), b"certificate");
         assert!(!paths.complete.exists());
     }

@@ -1,4 +1,4 @@
-//! The CA on this host: made once, asked to sign, with a register of its consumers.
+//! The step-ca on this host: creation, signing, key transfer and the register of consumers.
 
 mod client;
 mod configuration;
@@ -19,22 +19,22 @@ mod transfer;
 
 pub(crate) use client::{client, loopback, text};
 pub(crate) use configuration::Configuration;
-pub(crate) use consumers::{Register, enter_again, forget};
-pub(crate) use external::root as foreign_root;
+pub(crate) use consumers::{Register, forget, reregister};
+pub(crate) use external::root as external_root;
 pub(crate) use initialise::initialise;
 pub use issue::run as issue;
-pub(crate) use key_pair::lost;
-pub(crate) use permissions::{closed, exposed};
+pub(crate) use key_pair::missing_files;
+pub(crate) use permissions::{exposed, unreadable};
 pub(crate) use response::Signed;
-pub(crate) use sign::{sign, stands_by};
-pub(crate) use signing_key::trial;
-pub(crate) use transfer::{offer, pack, parts, place, seal, try_packed};
+pub(crate) use sign::{is_standby, sign};
+pub(crate) use signing_key::test_signing;
+pub(crate) use transfer::{offer, pack, parts, place, seal, test_archive};
 
-/// The root certificate below the directory of a CA.
+/// The root certificate. Like the paths below, it is relative to the CA's directory.
 pub(crate) const ROOT: &str = "certs/root_ca.crt";
 /// The intermediate certificate, which signs.
 pub(crate) const INTERMEDIATE: &str = "certs/intermediate_ca.crt";
-/// What step-ca reads.
+/// step-ca's configuration.
 pub(crate) const CONFIGURATION: &str = "config/ca.json";
 /// The provisioner's private key; step-ca itself never needs it.
 pub(crate) const PROVISIONER_KEY: &str = "secrets/provisioner_key";

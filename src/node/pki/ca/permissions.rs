@@ -1,7 +1,7 @@
-//! Owners and modes of the files of a CA.
+//! The ownership and modes of a CA's files.
 //!
-//! All are root's: step-ca can replace none. It runs as a user of its own, and what it signs with is open to the group
-//! of that user. The keys of the root and of the provisioner are not.
+//! Root owns all of them, so step-ca cannot replace any. step-ca runs as a dedicated user, whose
+//! group can read the intermediate key but not the root key or the provisioner key.
 
 use std::{
     fs::{self, Metadata},
@@ -18,7 +18,7 @@ use crate::{
     system::account,
 };
 
-/// Directories below that of the CA, itself included, with their modes.
+/// The CA's directory and its subdirectories, with their modes.
 const DIRECTORIES: [(&str, u32); 4] = [
     ("", 0o755),
     ("certs", 0o755),
@@ -38,20 +38,19 @@ pub(super) const FILES: [(&str, u32); 8] = [
     ("secrets/intermediate_password", 0o440),
 ];
 
-/// Mode of ca.json.
 pub(super) const CONFIGURATION_MODE: u32 = 0o440;
 
-/// Group of the user that runs step-ca; `None` where there is no such user yet.
+/// The group of step-ca's user; `None` if the user does not exist yet.
 pub(super) fn group(root: &Root, directory: &str) -> Option<u32> {
     account::user(root, &user(directory)).map(|user| user.gid)
 }
 
-/// Whether a mode opens a path to the service and to no other user.
+/// Whether a mode grants access to the service's group but not to others.
 fn is_for_service(mode: u32) -> bool {
     mode & 0o070 != 0 && mode.trailing_zeros() >= 3
 }
 
-/// Owner and group that a path with this mode should have.
+/// The desired user and group of a path with this mode.
 pub(super) fn ids(mode: u32, service: Option<u32>) -> Ids {
     let own = record::root_ids();
     match service {
@@ -60,22 +59,23 @@ pub(super) fn ids(mode: u32, service: Option<u32>) -> Ids {
     }
 }
 
-/// Makes the directories that are missing.
-pub(super) fn make_directories(place: &Path, service: Option<u32>) -> Result<(), Failed> {
+/// Creates missing directories, and sets their ownership and modes.
+pub(super) fn create_directories(place: &Path, service: Option<u32>) -> Result<(), Failed> {
     for (sub, mode) in DIRECTORIES {
         let path = place.join(sub);
-        fs::create_dir_all(&path).map_err(|error| Failed::io("making", &path, &error))?;
+        fs::create_dir_all(&path).map_err(|error| Failed::io("creating", &path, &error))?;
         atomic::protect_directory(&path, ids(mode, service), mode)?;
     }
     Ok(())
 }
 
-/// Gives the files that are there back to root, and opens to the service what it reads.
+/// Repairs the ownership and modes of the existing files.
 pub(super) fn protect(place: &Path, service: Option<u32>) -> Result<(), Failed> {
     for (name, mode) in FILES {
         let path = place.join(name);
-        let is_wrong =
-            |found: Metadata| is_exposed(&found, mode, service) || is_closed(&found, mode, service);
+        let is_wrong = |found: Metadata| {
+            is_exposed(&found, mode, service) || is_unreadable(&found, mode, service)
+        };
         if fs::symlink_metadata(&path).is_ok_and(is_wrong) {
             atomic::protect_file(&path, ids(mode, service), mode)?;
         }
@@ -83,15 +83,15 @@ pub(super) fn protect(place: &Path, service: Option<u32>) -> Result<(), Failed> 
     Ok(())
 }
 
-/// What is there of the CA in `directory` and is not root's, is closed to root, or is more open to
-/// others than it should be. Paths are those of the host.
+/// The host paths in the CA that root does not own or cannot read, or whose permissions are too
+/// open.
 pub(crate) fn exposed(root: &Root, directory: &str) -> Vec<String> {
     found(root, directory, is_exposed)
 }
 
-/// What is there and step-ca cannot read.
-pub(crate) fn closed(root: &Root, directory: &str) -> Vec<String> {
-    found(root, directory, is_closed)
+/// The host paths in the CA that step-ca cannot read.
+pub(crate) fn unreadable(root: &Root, directory: &str) -> Vec<String> {
+    found(root, directory, is_unreadable)
 }
 
 fn found(
@@ -122,7 +122,7 @@ fn is_exposed(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
         || (is_open_to_group && !is_known_group)
 }
 
-fn is_closed(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
+fn is_unreadable(found: &Metadata, mode: u32, service: Option<u32>) -> bool {
     let is_in_group = Some(found.gid()) == service;
     let granted = if is_in_group {
         found.mode() >> 3
@@ -141,7 +141,7 @@ mod tests {
 
     const PLACE: &str = "/etc/step-ca";
 
-    /// A host with a whole CA and the user of its service.
+    /// A host with a complete CA and its service user.
     fn host() -> TestHost {
         let host = TestHost::new();
         let own = record::root_ids();
@@ -149,7 +149,7 @@ mod tests {
         let row = format!("step-ca:x:1:{}::/:/bin/false\n", own.gid);
         host.write("/etc/passwd", &format!("{table}{row}"));
         let place = host.root().at(PLACE);
-        make_directories(&place, Some(own.gid)).expect("made");
+        create_directories(&place, Some(own.gid)).expect("made");
         for (name, mode) in FILES {
             fs::write(place.join(name), "x").expect("written");
             set(&host, name, mode);
@@ -162,12 +162,12 @@ mod tests {
         fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("set");
     }
 
-    fn mend(host: &TestHost) {
+    fn repair(host: &TestHost) {
         let (place, service) = (host.root().at(PLACE), group(host.root(), PLACE));
-        make_directories(&place, service).expect("mended");
-        protect(&place, service).expect("mended");
+        create_directories(&place, service).expect("repaired");
+        protect(&place, service).expect("repaired");
         assert_eq!(exposed(host.root(), PLACE), Vec::<String>::new());
-        assert_eq!(closed(host.root(), PLACE), Vec::<String>::new());
+        assert_eq!(unreadable(host.root(), PLACE), Vec::<String>::new());
     }
 
     fn below(names: &[&str]) -> Vec<String> {
@@ -176,11 +176,11 @@ mod tests {
     }
 
     #[test]
-    fn what_others_may_read_is_found_and_closed() {
+    fn detects_and_repairs_exposed_files() {
         let host = host();
         let found = || exposed(host.root(), PLACE);
         assert_eq!(found(), Vec::<String>::new());
-        // What only root may do besides does no harm.
+        // Extra permissions for root are harmless.
         set(&host, CONFIGURATION, 0o640);
         assert_eq!(found(), Vec::<String>::new());
         set(&host, "secrets/root_ca_key", 0o440);
@@ -188,33 +188,33 @@ mod tests {
         set(&host, "secrets", 0o711);
         let open = ["secrets", ROOT, "secrets/root_ca_key"];
         assert_eq!(found(), below(&open));
-        mend(&host);
+        repair(&host);
     }
 
     #[test]
-    fn what_was_roots_alone_is_opened_to_the_service_where_it_reads() {
+    fn grants_the_service_access_to_root_only_files() {
         let host = host();
-        let found = || closed(host.root(), PLACE);
+        let found = || unreadable(host.root(), PLACE);
         assert_eq!(found(), Vec::<String>::new());
-        // As older builds left it.
+        // The modes that older versions set.
         set(&host, "secrets", 0o700);
         set(&host, CONFIGURATION, 0o400);
         set(&host, "secrets/intermediate_ca_key", 0o400);
         let names = ["secrets", CONFIGURATION, "secrets/intermediate_ca_key"];
         assert_eq!(found(), below(&names));
         assert_eq!(exposed(host.root(), PLACE), Vec::<String>::new());
-        mend(&host);
-        // A user that is gone reads nothing.
+        repair(&host);
+        // Without the service user, nothing is readable for it.
         host.write("/etc/passwd", "");
         assert_eq!(found().len(), 4);
     }
 
     #[test]
-    fn public_files_that_were_closed_are_opened_again() {
+    fn repairs_unreadable_public_files() {
         let host = host();
         set(&host, "certs", 0o700);
         set(&host, ROOT, 0o400);
-        assert_eq!(closed(host.root(), PLACE), below(&["certs", ROOT]));
-        mend(&host);
+        assert_eq!(unreadable(host.root(), PLACE), below(&["certs", ROOT]));
+        repair(&host);
     }
 }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value as Json;
 
-/// The answer to /1.0/sign and /1.0/renew (`api/api.go`).
+/// The response to /1.0/sign and /1.0/renew (`api/api.go`).
 #[derive(Deserialize)]
 pub(crate) struct Signed {
     crt: String,
@@ -13,7 +13,7 @@ pub(crate) struct Signed {
 }
 
 impl Signed {
-    /// Leaf and intermediates, as a server or client shows them.
+    /// The leaf followed by the intermediates, in TLS order.
     pub(crate) fn chain_pem(&self) -> String {
         let parts = if self.chain.is_empty() {
             vec![&self.crt, &self.ca]
@@ -27,11 +27,11 @@ impl Signed {
     }
 }
 
-/// What step-ca's answer to a refused request says in words (`errs/error.go`).
+/// The message in step-ca's error response (`errs/error.go`).
 pub(super) fn reason(text: &str) -> Option<String> {
     let answer: Json = serde_json::from_str(text).ok()?;
-    let words = answer["message"].as_str()?.trim_end_matches('.');
-    (!words.is_empty()).then(|| words.to_owned())
+    let message = answer["message"].as_str()?.trim_end_matches('.');
+    (!message.is_empty()).then(|| message.to_owned())
 }
 
 #[cfg(test)]
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_told_in_the_words_of_the_ca() {
+    fn extracts_the_message_of_an_error_response() {
         let text = r#"{"status":403,"message":"The request was forbidden."}"#;
         assert_eq!(reason(text).as_deref(), Some("The request was forbidden"));
         for other in ["", "Bad Gateway", "{}", r#"{"message":""}"#] {
@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn puts_the_whole_chain_into_the_file() {
+    fn joins_the_whole_chain() {
         let signed = Signed {
             crt: "leaf\n".into(),
             ca: "ca".into(),

@@ -1,7 +1,7 @@
-//! Client certificates that end for good (ADR 18).
+//! Non-renewable client certificates (ADR 18).
 //!
-//! step-ca renews every certificate of its provisioner for any holder of the key. So the helper signs these itself, in the
-//! name of a provisioner that step-ca does not have.
+//! step-ca renews any certificate of its provisioners for whoever holds the key. The helper
+//! therefore signs these certificates itself, naming a provisioner that step-ca does not have.
 
 use std::{error::Error, fs, path::Path};
 
@@ -18,19 +18,20 @@ use crate::{
     proto::{SignRequest, SignResponse, failure::Kind},
 };
 
-/// The extension by which step-ca finds the provisioner of a certificate (`StepOIDProvisioner`). It renews one that has none.
+/// The extension that identifies a certificate's provisioner (`StepOIDProvisioner`). step-ca renews
+/// certificates that lack it.
 const PROVISIONER: [u64; 10] = [1, 3, 6, 1, 4, 1, 37476, 9000, 64, 1];
-/// Its value in DER: the type JWK, an empty name, which no provisioner can have, and an empty key id.
+/// Its value in DER: type JWK, an empty name that no provisioner can have, and an empty key ID.
 const NO_PROVISIONER: [u8; 9] = [0x30, 7, 2, 1, 1, 4, 0, 4, 0];
-/// For clocks that are behind, as step-ca does it.
+/// Allows for clock skew, as step-ca does.
 const BACKDATE: Duration = Duration::minutes(1);
 
-/// Signs for the names that the caller has chosen. Nothing but the public key is taken from the signing request.
+/// Signs a certificate for the caller's names. Only the public key is taken from the CSR.
 pub(super) fn sign(place: &Path, request: &SignRequest) -> Result<SignResponse, Failed> {
     let key = public_key(&request.csr_pem).ok_or_else(|| {
         Failed::invalid(
             &request.common_name,
-            "the input is no certificate signing request in PEM with a valid signature",
+            "the input is not a PEM certificate signing request with a valid signature",
         )
     })?;
     certify(place, request, &key).map_err(|why| {
@@ -40,7 +41,7 @@ pub(super) fn sign(place: &Path, request: &SignRequest) -> Result<SignResponse, 
             directory,
             format!("the CA in {directory} cannot sign: {why}"),
         )
-        .hint("A plan of the CA says what it lacks.")
+        .hint("Run a plan of the CA resource to see what is missing.")
     })
 }
 

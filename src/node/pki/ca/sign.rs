@@ -1,4 +1,4 @@
-//! Has the local step-ca sign a request after checking every name in it.
+//! Validates a CSR and has the local step-ca sign it.
 
 use std::{
     fs,
@@ -29,9 +29,9 @@ use crate::{
     state::ledger::Ledger,
 };
 
-/// step-ca that was just started is not listening yet.
-const STARTING: Duration = Duration::from_secs(5);
-const PAUSE: Duration = Duration::from_millis(100);
+/// How long to retry while step-ca is starting.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The provisioner's private key; it never leaves this host.
 pub(super) fn provisioner_key(place: &Path) -> Result<KeyPair, Failed> {
@@ -56,17 +56,20 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
     }
     if request.is_short_lived {
         csr::check(&request)?;
-        refuse_standby(root, &request.ca_directory)?;
-        return short_lived::sign(&root.wanted(&request.ca_directory)?, &request);
+        check_active(root, &request.ca_directory)?;
+        return short_lived::sign(&root.checked_path(&request.ca_directory)?, &request);
     }
-    // Checking and entering wait for locks and disks.
+    // Validation and registration block on locks and the disk.
     let prepared = tokio::task::spawn_blocking({
         let (root, request) = (root.clone(), request.clone());
         move || prepare(&root, &request)
     });
-    let prepared = prepared
-        .await
-        .map_err(|error| Failed::internal("Sign", format!("preparing ended early: {error}")))??;
+    let prepared = prepared.await.map_err(|error| {
+        Failed::internal(
+            "Sign",
+            format!("preparing the signing request was aborted: {error}"),
+        )
+    })??;
     let (client, url) = loopback(&prepared.configuration, request.ca_port, &prepared.root_pem)?;
     let signed = post(&client, &url, &request, &prepared).await?;
     Ok(SignResponse {
@@ -75,19 +78,19 @@ pub(crate) async fn sign(root: &Root, request: SignRequest) -> Result<SignRespon
     })
 }
 
-/// Whether another node signs, by what the last apply wrote down.
-pub(crate) fn stands_by(ledger: &Ledger, directory: &str) -> bool {
+/// Whether the last apply recorded this CA node as a standby.
+pub(crate) fn is_standby(ledger: &Ledger, directory: &str) -> bool {
     let mut owners = ledger.owners.values();
     let owner = owners.find(|owner| owner.items.contains_key(directory));
     let manifest = owner.and_then(|owner| Manifest::parse(&owner.manifest));
     manifest.is_some_and(|manifest| !manifest.signs)
 }
 
-/// Only the active node signs.
-pub(super) fn refuse_standby(root: &Root, directory: &str) -> Result<(), Failed> {
-    if stands_by(&Ledger::load(root)?, directory) {
-        let message = format!("the CA in {directory} stands by");
-        let hint = "If the active node is lost, name this one in active_node and apply.";
+/// Fails on a standby, because only the active node signs.
+pub(super) fn check_active(root: &Root, directory: &str) -> Result<(), Failed> {
+    if is_standby(&Ledger::load(root)?, directory) {
+        let message = format!("the CA in {directory} is a standby and does not sign");
+        let hint = "If the active node is lost, set `active_node` to this node and apply.";
         return Err(Failed::new(Kind::Standby, directory, message).hint(hint));
     }
     Ok(())
@@ -96,17 +99,17 @@ pub(super) fn refuse_standby(root: &Root, directory: &str) -> Result<(), Failed>
 struct Prepared {
     configuration: Configuration,
     root_pem: String,
-    /// The request in DER.
+    /// The CSR in DER.
     der: Vec<u8>,
     key: KeyPair,
 }
 
 fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
-    let place = root.wanted(&request.ca_directory)?;
+    let place = root.checked_path(&request.ca_directory)?;
     if request.lifetime_seconds == 0 {
         return Err(Failed::invalid(
             &request.common_name,
-            "a certificate needs a lifetime",
+            "the request has no certificate lifetime",
         ));
     }
     let der = csr::check(request)?;
@@ -122,9 +125,9 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
         )
     })?;
     let consumer = request.consumer.clone().unwrap_or_default();
-    consumers::enter(root, &request.ca_directory, &consumer)?;
-    // It knows the consumer from now on, should it have to take over.
-    refuse_standby(root, &request.ca_directory)?;
+    consumers::add(root, &request.ca_directory, &consumer)?;
+    // Check this after registering, so that a standby knows the consumer if it has to take over.
+    check_active(root, &request.ca_directory)?;
     Ok(Prepared {
         configuration,
         root_pem,
@@ -133,7 +136,8 @@ fn prepare(root: &Root, request: &SignRequest) -> Result<Prepared, Failed> {
     })
 }
 
-/// What step-ca is asked, with a token of its own for each try: it refuses those from before its start.
+/// The request body. Each attempt needs a new token, because step-ca rejects tokens that predate
+/// its start.
 fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
     let Prepared {
         configuration,
@@ -145,7 +149,7 @@ fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
         Failed::new(
             Kind::CaUnavailable,
             &request.ca_directory,
-            "ca.json has no provisioner with the key of this host",
+            "ca.json has no provisioner that matches this host's provisioner key",
         )
     })?;
     let sans: Vec<String> = request
@@ -172,7 +176,7 @@ fn body(request: &SignRequest, prepared: &Prepared) -> Result<Json, Failed> {
     }))
 }
 
-/// What step-ca takes a token for, by one of its names (`config.GetAudiences`).
+/// The token audience for one of step-ca's names (`config.GetAudiences`).
 fn audience(name: &str) -> String {
     if name.parse::<std::net::Ipv6Addr>().is_ok() {
         format!("https://[{name}]/1.0/sign")
@@ -187,7 +191,7 @@ async fn post(
     request: &SignRequest,
     prepared: &Prepared,
 ) -> Result<Signed, Failed> {
-    let deadline = Instant::now() + STARTING;
+    let deadline = Instant::now() + STARTUP_TIMEOUT;
     let response = loop {
         match client
             .post(format!("{url}/1.0/sign"))
@@ -195,24 +199,27 @@ async fn post(
             .send()
             .await
         {
-            // The clock of the host was set back a little since step-ca started.
+            // The host's clock may have been set back slightly since step-ca started.
             Ok(response)
                 if response.status() == StatusCode::UNAUTHORIZED && Instant::now() < deadline =>
             {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
             Ok(response) => break response,
             Err(error) if error.is_connect() && Instant::now() < deadline => {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
             Err(error) => {
                 let why = chain(&error);
                 return Err(Failed::new(
                     Kind::CaUnavailable,
                     &request.ca_directory,
-                    format!("step-ca does not answer on port {}: {why}", request.ca_port),
+                    format!(
+                        "step-ca is not responding on port {}: {why}",
+                        request.ca_port
+                    ),
                 )
-                .hint("Look with `journalctl -u step-ca` on the CA host."));
+                .hint("Check `journalctl -u step-ca` on the CA host."));
             }
         }
     };
@@ -238,5 +245,5 @@ async fn post(
         });
     }
     serde_json::from_str(&text)
-        .map_err(|error| refused(format!("its answer cannot be read: {error}")))
+        .map_err(|error| refused(format!("its response cannot be parsed: {error}")))
 }

@@ -1,7 +1,7 @@
-//! The key of the intermediate, tried without step-ca: a node that stands by must be able to take over.
+//! Tests the intermediate key without step-ca, to verify that a standby could take over.
 //!
-//! step encrypts keys as OpenSSL once did (RFC 1423, `pemutil` of go.step.sm/crypto): AES in CBC, with a key that MD5
-//! makes of the password and the first bytes of the initialisation vector.
+//! step uses OpenSSL's legacy PEM encryption (RFC 1423, `pemutil` in go.step.sm/crypto): AES-CBC,
+//! with a key derived by MD5 from the password and the first bytes of the initialization vector.
 
 use std::path::Path;
 
@@ -20,36 +20,33 @@ use x509_parser::{certificate::X509Certificate, prelude::FromDer as _};
 use super::{INTERMEDIATE, ROOT};
 use crate::{files::bounded, pki::x509, secret::Secret};
 
-/// A certificate of the CA itself with its key and what opens that: files below its directory.
+/// The relative paths of a CA certificate, its key and the key's password.
 pub(super) struct Pair {
     pub(super) certificate: &'static str,
     pub(super) key: &'static str,
     pub(super) password: &'static str,
 }
 
-/// What signs for clusters and clients.
+/// Signs member and client certificates.
 pub(super) const INTERMEDIATE_PAIR: Pair = Pair {
     certificate: INTERMEDIATE,
     key: "secrets/intermediate_ca_key",
     password: "secrets/intermediate_password",
 };
 
-/// What signs the intermediate. Its key may be kept elsewhere.
+/// Signs the intermediate. Its key may be kept offline.
 pub(super) const ROOT_PAIR: Pair = Pair {
     certificate: ROOT,
     key: "secrets/root_ca_key",
     password: "secrets/root_password",
 };
 
-/// An uncompressed point of P-256, as certificates of step have it.
-const POINT: usize = 65;
+/// The length of an uncompressed P-256 point, as in step's certificates.
+const POINT_BYTES: usize = 65;
 
-/// Signs something with the key of the intermediate, and checks it with its certificate. Keys of other kinds, which
-/// the user supplied, are not tried.
-///
-/// # Errors
-/// Why the CA could not sign.
-pub(crate) fn trial(place: &Path) -> Result<(), String> {
+/// Signs test data with the intermediate key and verifies it with the certificate. User-supplied
+/// keys of other types are not tested.
+pub(crate) fn test_signing(place: &Path) -> Result<(), String> {
     let read = |name| read(place, name);
     let pair = INTERMEDIATE_PAIR;
     let certificate = read(pair.certificate)?;
@@ -58,7 +55,7 @@ pub(crate) fn trial(place: &Path) -> Result<(), String> {
     signs(&pair, certificate, key.expose(), password.expose())
 }
 
-/// The same with the content of the files of a pair.
+/// Like [`test_signing`], for the contents of a pair's files.
 pub(super) fn signs(
     pair: &Pair,
     certificate: &str,
@@ -75,12 +72,12 @@ pub(super) fn signs(
     let (_, certificate) = X509Certificate::from_der(&der).map_err(|_| unusable())?;
     let public = &certificate.public_key().subject_public_key.data;
     let text = std::str::from_utf8(key).unwrap_or_default().trim();
-    // A power cut leaves empty files, and ends others in the middle.
+    // A power loss can leave files empty or truncated.
     if !text.starts_with("-----BEGIN ") || !text.ends_with("PRIVATE KEY-----") {
-        return Err(format!("{key_file} is missing or torn"));
+        return Err(format!("{key_file} is missing or truncated"));
     }
     let key = Encrypted::parse(text);
-    let Some(key) = key.filter(|_| public.len() == POINT) else {
+    let Some(key) = key.filter(|_| public.len() == POINT_BYTES) else {
         return Ok(());
     };
     let pair = key
@@ -89,15 +86,15 @@ pub(super) fn signs(
             let algorithm = &ECDSA_P256_SHA256_ASN1_SIGNING;
             EcdsaKeyPair::from_private_key_der(algorithm, der.expose()).ok()
         })
-        .ok_or_else(|| format!("{password_file} does not open {key_file}"))?;
+        .ok_or_else(|| format!("{password_file} does not decrypt {key_file}"))?;
     let mut text = [0; 32];
-    rand::fill(&mut text).map_err(|_| "there are no random numbers")?;
+    rand::fill(&mut text).map_err(|_| "the random number generator failed")?;
     let signature = pair
         .sign(&SystemRandom::new(), &text)
-        .map_err(|_| format!("{key_file} does not sign"))?;
+        .map_err(|_| format!("{key_file} cannot sign"))?;
     UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, public)
         .verify(&text, signature.as_ref())
-        .map_err(|_| format!("{key_file} does not belong to {certificate_file}"))
+        .map_err(|_| format!("{key_file} does not match {certificate_file}"))
 }
 
 fn read(place: &Path, name: &str) -> Result<Secret, String> {
@@ -106,9 +103,9 @@ fn read(place: &Path, name: &str) -> Result<Secret, String> {
         .map_err(|error| format!("reading {name} failed: {error}"))
 }
 
-/// The key of the intermediate, ready to sign.
+/// Decrypts the intermediate key for signing.
 pub(super) fn open(place: &Path) -> Result<rcgen::KeyPair, String> {
-    trial(place)?;
+    test_signing(place)?;
     let pair = INTERMEDIATE_PAIR;
     let (key, password) = (read(place, pair.key)?, read(place, pair.password)?);
     std::str::from_utf8(key.expose())
@@ -116,7 +113,7 @@ pub(super) fn open(place: &Path) -> Result<rcgen::KeyPair, String> {
         .and_then(Encrypted::parse)
         .and_then(|key| key.open(password.expose().trim_ascii_end()))
         .and_then(|der| rcgen::KeyPair::try_from(der.expose()).ok())
-        .ok_or_else(|| format!("{} is not encrypted as step does it", pair.key))
+        .ok_or_else(|| format!("{} is not in step's encrypted key format", pair.key))
 }
 
 struct Encrypted {
@@ -125,7 +122,7 @@ struct Encrypted {
 }
 
 impl Encrypted {
-    /// Reads PEM; `None` if it is encrypted otherwise, or not at all.
+    /// Parses PEM. Returns `None` if the key is unencrypted or uses another cipher.
     fn parse(pem: &str) -> Option<Self> {
         let (_, rest) = pem.split_once("DEK-Info: AES-256-CBC,")?;
         let (vector, rest) = rest.split_once('\n')?;
@@ -137,7 +134,8 @@ impl Encrypted {
         })
     }
 
-    /// The key in DER; `None` with a wrong password, but for one in some hundred, which gives nonsense.
+    /// Decrypts the key to DER. A wrong password returns `None`, except about once in 256 attempts,
+    /// when the padding happens to be valid and the result is garbage.
     fn open(self, password: &[u8]) -> Option<Secret> {
         let hash = |before: &[u8]| -> [u8; 16] {
             let mut hash = Md5::new();
@@ -168,7 +166,7 @@ pub(super) mod tests {
     const KEY: &str = INTERMEDIATE_PAIR.key;
     const PASSWORD: &str = INTERMEDIATE_PAIR.password;
 
-    /// A CA that is whole, made by `step certificate create` with the password `s3cret`.
+    /// A complete CA, created by `step certificate create` with the password `s3cret`.
     pub(in crate::pki::ca) fn files() -> [(&'static str, &'static str); 4] {
         [
             (ROOT, OTHER),
@@ -193,24 +191,25 @@ pub(super) mod tests {
     fn a_key_signs_only_with_its_password_and_for_its_certificate() {
         let directory = place();
         let path = directory.path();
-        assert_eq!(trial(path), Ok(()));
+        assert_eq!(test_signing(path), Ok(()));
         fs::write(path.join(PASSWORD), "another").expect("a file");
-        let closed = "secrets/intermediate_password does not open secrets/intermediate_ca_key";
-        assert_eq!(trial(path), Err(closed.to_owned()));
+        let wrong_password =
+            "secrets/intermediate_password does not decrypt secrets/intermediate_ca_key";
+        assert_eq!(test_signing(path), Err(wrong_password.to_owned()));
         fs::write(path.join(PASSWORD), "s3cret").expect("a file");
         fs::write(path.join(INTERMEDIATE), OTHER).expect("a file");
-        let foreign = "secrets/intermediate_ca_key does not belong to certs/intermediate_ca.crt";
-        assert_eq!(trial(path), Err(foreign.to_owned()));
-        // Half written before a power cut.
+        let mismatch = "secrets/intermediate_ca_key does not match certs/intermediate_ca.crt";
+        assert_eq!(test_signing(path), Err(mismatch.to_owned()));
+        // Truncated by a power loss.
         fs::write(path.join(INTERMEDIATE), &OTHER[..100]).expect("a file");
-        assert!(trial(path).is_err());
+        assert!(test_signing(path).is_err());
     }
 
     #[test]
-    fn keys_of_other_kinds_are_left_to_step_ca() {
+    fn other_key_types_are_not_tested() {
         let directory = place();
         let key = rcgen::KeyPair::generate().expect("a key").serialize_pem();
         fs::write(directory.path().join(KEY), key).expect("a file");
-        assert_eq!(trial(directory.path()), Ok(()));
+        assert_eq!(test_signing(directory.path()), Ok(()));
     }
 }

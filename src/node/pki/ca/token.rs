@@ -12,21 +12,22 @@ use serde_json::{Value as Json, json};
 
 use crate::{clock, failure::Failed, files::digest, secret::Secret};
 
-/// The helper that makes a token also uses it, at once and on the same host. step-ca grants a minute more.
-const LIFE_S: i64 = 10;
+/// The helper uses a token immediately, on the host that minted it. step-ca allows another minute
+/// of clock skew.
+const LIFETIME_S: i64 = 10;
 
-/// What a token lets be signed, and its signer.
+/// What a token authorizes, and who issues it.
 pub(super) struct Grant<'a> {
     pub(super) provisioner: &'a str,
     pub(super) audience: &'a str,
     pub(super) root_fingerprint: &'a str,
     pub(super) subject: &'a str,
     pub(super) sans: &'a [String],
-    /// The only request that it is good for, in DER.
+    /// The only CSR that the token is valid for, in DER.
     pub(super) request: &'a [u8],
 }
 
-/// The public half of the provisioner's key as ca.json has it.
+/// The provisioner's public key as a JWK, for ca.json.
 pub(super) fn jwk(key: &KeyPair) -> Json {
     // An uncompressed point: 4, then x and y of 32 bytes each (SEC 1, 2.3.3).
     let point = key.public_key_raw();
@@ -38,19 +39,19 @@ fn encode(bytes: impl AsRef<[u8]>) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// Name of the key in ca.json and in tokens.
+/// The key ID in ca.json and in tokens.
 pub(super) fn kid(key: &KeyPair) -> String {
     digest::bytes(key.public_key_raw())[..32].to_owned()
 }
 
-/// The private key of a provisioner, and its name in ca.json.
+/// A provisioner's private key and its key ID.
 pub(super) struct Signer {
     kid: String,
     pair: EcdsaKeyPair,
 }
 
 impl Signer {
-    /// A key that this project has made.
+    /// From a key that the helper generated.
     pub(super) fn of(key: &KeyPair) -> Option<Self> {
         let pkcs8 = Secret::new(key.serialize_der());
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8.expose());
@@ -60,7 +61,7 @@ impl Signer {
         })
     }
 
-    /// A key in JWK (RFC 7518, 6.2). Provisioners have one on P-256 unless the user chose otherwise.
+    /// From a JWK (RFC 7518, 6.2). Only P-256, step's default, is supported.
     pub(super) fn read(jwk: &Secret) -> Option<Self> {
         #[derive(Deserialize)]
         struct Key {
@@ -85,10 +86,10 @@ impl Signer {
     }
 }
 
-/// A token that lets one request for exactly these names be signed, within seconds.
+/// Mints a token that authorizes one CSR with exactly these names, for a few seconds.
 ///
-/// step-ca remembers used tokens until it is restarted, and then refuses all that were made before. A leaked
-/// token could get no other key signed with it either.
+/// step-ca remembers used tokens until it restarts, and then rejects all older ones. Even a leaked
+/// token cannot be used for another key.
 pub(super) fn mint(signer: Option<&Signer>, grant: &Grant<'_>) -> Result<String, Failed> {
     let failed = || Failed::internal(grant.provisioner, "the provisioner's key cannot sign");
     let signer = signer.ok_or_else(failed)?;
@@ -102,7 +103,7 @@ pub(super) fn mint(signer: Option<&Signer>, grant: &Grant<'_>) -> Result<String,
         "sha": grant.root_fingerprint,
         "iat": now,
         "nbf": now,
-        "exp": now + LIFE_S,
+        "exp": now + LIFETIME_S,
         "cnf": { "x5rt#S256": encode(digest(&SHA256, grant.request)) },
         "jti": String::from_utf8_lossy(Secret::random(32).expose()),
     });
@@ -164,15 +165,15 @@ mod tests {
         assert_ne!(
             token,
             mint(signer.as_ref(), &grant).expect("another"),
-            "each is used once"
+            "each token is unique"
         );
     }
 
     #[test]
-    fn a_key_of_others_signs_under_the_name_that_they_gave_it() {
+    fn an_external_key_keeps_its_key_id() {
         let key = KeyPair::generate().expect("a key");
         let mut jwk = jwk(&key);
-        // The private number stands in the form of SEC 1 within PKCS 8.
+        // Extract the private scalar from the SEC 1 structure inside PKCS #8.
         let der = key.serialize_der();
         let start = der.windows(3).position(|part| part == [1, 4, 32]);
         let start = start.expect("a private key") + 3;

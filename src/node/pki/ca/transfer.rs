@@ -1,7 +1,7 @@
-//! All that makes a CA, on its way to another host.
+//! Copies a CA's files to another host.
 //!
-//! The helper there offers a key of its memory, the one here seals for it, and the provider carries what it cannot read
-//! (`docs/adr/0015-keys-between-hosts.md`).
+//! The target helper offers an in-memory key, the source helper encrypts the CA to it, and the
+//! provider relays the ciphertext (`docs/adr/0015-keys-between-hosts.md`).
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -19,7 +19,7 @@ use super::{
     consumers::REGISTER,
     initialise,
     permissions::{self, FILES},
-    signing_key::{INTERMEDIATE_PAIR, Pair, ROOT_PAIR, signs, trial},
+    signing_key::{INTERMEDIATE_PAIR, Pair, ROOT_PAIR, signs, test_signing},
 };
 use crate::{
     clock,
@@ -32,7 +32,8 @@ use crate::{
     secret::Secret,
 };
 
-/// Parts of the keys as sentences call them. Passwords are hashed with what they open: alone they could be guessed.
+/// The parts of a CA's key material, by display name. A password is hashed together with its key,
+/// because its hash alone could be brute-forced.
 const PARTS: [(&str, &[&str]); 4] = [
     ("root", &[ROOT]),
     (
@@ -50,26 +51,26 @@ const PARTS: [(&str, &[&str]); 4] = [
     ("provisioner key", &[PROVISIONER_KEY]),
 ];
 
-/// More than all files of a CA have together, so that no copy is left behind in memory by one that grows.
-const ROOM: usize = 1 << 20;
+/// Larger than all of a CA's files together, so that no reallocation leaves a copy in memory.
+const BUFFER_BYTES: usize = 1 << 20;
 
-/// Ends with this process, which serves one run of one provider.
+/// Lives only as long as this process, which serves one provider run.
 static OFFERED: LazyLock<Transient> = LazyLock::new(Transient::generate);
 
-/// The recipient for sealing keys that come here.
+/// The recipient that another host encrypts a CA to.
 pub(crate) fn offer() -> String {
     OFFERED.recipient()
 }
 
-/// SHA-256 of each part that is there, hex.
+/// SHA-256 (hex) of each part that exists.
 pub(crate) fn parts(place: &Path) -> HashMap<String, String> {
     let hash = |files: &[&str]| {
-        let mut running = digest::Running::new();
+        let mut hasher = digest::Hasher::new();
         for file in files {
             let content = bounded::read(&place.join(file)).ok()?;
-            running.update(Secret::new(content.bytes).expose());
+            hasher.update(Secret::new(content.bytes).expose());
         }
-        Some(running.finish())
+        Some(hasher.finish())
     };
     let parts = PARTS.iter();
     parts
@@ -77,14 +78,14 @@ pub(crate) fn parts(place: &Path) -> HashMap<String, String> {
         .collect()
 }
 
-/// All files that make a CA, below its directory, with their modes.
+/// The relative paths and modes of all files of a CA.
 fn all() -> impl Iterator<Item = (&'static str, u32)> {
     FILES.iter().copied().chain([(REGISTER, 0o600)])
 }
 
-/// A tar archive of all that makes the CA in a directory. The key of the root may be kept elsewhere.
+/// Packs the CA into a tar archive. Missing files, such as an offline root key, are skipped.
 pub(crate) fn pack(place: &Path) -> Result<Secret, Failed> {
-    let mut archive = tar::Builder::new(Vec::with_capacity(ROOM));
+    let mut archive = tar::Builder::new(Vec::with_capacity(BUFFER_BYTES));
     for (name, mode) in all() {
         let path = place.join(name);
         let content = match bounded::read(&path) {
@@ -105,10 +106,10 @@ pub(crate) fn pack(place: &Path) -> Result<Secret, Failed> {
         .map_err(|error| Failed::io("packing", place, &error))
 }
 
-/// Seals the CA of a directory for a helper that offered its key.
+/// Encrypts a CA to the recipient that another helper offered.
 pub(crate) fn seal(root: &Root, request: &SealCaRequest) -> Result<SealCaResponse, Failed> {
-    let place = root.wanted(&request.ca_directory)?;
-    trial(&place).map_err(|why| {
+    let place = root.checked_path(&request.ca_directory)?;
+    test_signing(&place).map_err(|why| {
         let message = format!("the CA in {} cannot sign: {why}", request.ca_directory);
         Failed::new(Kind::CaUnavailable, &request.ca_directory, message)
     })?;
@@ -120,7 +121,8 @@ pub(crate) fn seal(root: &Root, request: &SealCaRequest) -> Result<SealCaRespons
     })
 }
 
-/// Puts a CA in place that was sealed for this helper. Nothing is replaced by what could not sign, or by another CA.
+/// Installs a CA that was encrypted to this helper. It is rejected if it cannot sign, or if it
+/// would replace a different CA.
 pub(crate) fn place(
     root: &Root,
     request: &PlaceCaRequest,
@@ -128,25 +130,25 @@ pub(crate) fn place(
 ) -> Result<PlaceCaResponse, Failed> {
     let directory = &request.ca_directory;
     let opened = OFFERED.open(&request.sealed).map_err(|error| {
-        // The connection was cut since, and this is another helper.
+        // The key was offered by an earlier helper process, whose connection has dropped.
         Failed::new(
             Kind::NotYet,
             directory,
-            format!("the keys cannot be read: {error}"),
+            format!("the CA's keys cannot be decrypted: {error}"),
         )
     })?;
     let files = unpack(directory, &Secret::new(opened))?;
     check(directory, &files, &request.root_fingerprint)?;
-    let place = root.wanted(directory)?;
+    let place = root.checked_path(directory)?;
     let _lock = initialise::lock(root, directory, operator)?;
-    refuse_another(&place, directory, &files)?;
+    check_same_ca(&place, directory, &files)?;
     let owner = [&request.owner, &request.id, directory];
-    initialise::enter(root, &place, owner, false, operator)?;
+    initialise::track(root, &place, owner, false, operator)?;
     let service = permissions::group(root, directory);
-    permissions::make_directories(&place, service)?;
+    permissions::create_directories(&place, service)?;
     let kept = kept(root, directory);
     let mut outcome = Outcome::NotNeeded;
-    // ca.json is written anew here, and the ledger has its hash.
+    // ca.json is rendered on this host, and the ledger has its hash.
     for (name, mode) in all().filter(|(name, _)| *name != super::CONFIGURATION) {
         let (path, Some(content)) = (place.join(name), files.get(name)) else {
             continue;
@@ -156,9 +158,9 @@ pub(crate) fn place(
             if present.expose() == content.expose() {
                 continue;
             }
-            // The register changes with each cluster, and nothing is lost with it.
+            // The register changes with every cluster, and its old version is not worth keeping.
             if name != REGISTER {
-                keep(&path, &kept.join(name))?;
+                preserve(&path, &kept.join(name))?;
             }
         }
         atomic::write(
@@ -174,16 +176,16 @@ pub(crate) fn place(
     })
 }
 
-/// Where files of a CA go that a copy replaces: beside the directories of CAs that were removed.
+/// The directory for replaced files, beside those of deleted CAs.
 fn kept(root: &Root, directory: &str) -> PathBuf {
     let (parent, name) = directory.rsplit_once('/').unwrap_or_default();
     let time = clock::stamp(clock::now_ms());
     root.at(&format!("{parent}/deleted/{name}-{time}"))
 }
 
-/// Gives a file a second name for root alone, before another one takes the first: what a copy replaces may be the last of
-/// its kind.
-fn keep(path: &Path, kept: &Path) -> Result<(), Failed> {
+/// Hard-links a file into a root-only directory before it is replaced, because it may be the last
+/// copy.
+fn preserve(path: &Path, kept: &Path) -> Result<(), Failed> {
     let directory = kept.parent().unwrap_or(kept);
     let made = DirBuilder::new()
         .recursive(true)
@@ -195,10 +197,10 @@ fn keep(path: &Path, kept: &Path) -> Result<(), Failed> {
 
 type Files = BTreeMap<&'static str, Secret>;
 
-/// Files of an archive by name. Any other name in it is refused: a path out of an archive could lead anywhere.
+/// Unpacks an archive into memory. Unexpected paths are rejected, to prevent path traversal.
 fn unpack(directory: &str, packed: &Secret) -> Result<Files, Failed> {
     let broken = |why: String| {
-        let message = format!("the archive for {directory} cannot be used: {why}");
+        let message = format!("the archive for {directory} is invalid: {why}");
         Failed::new(Kind::ChecksumMismatch, directory, message)
     };
     let mut files = Files::new();
@@ -210,9 +212,17 @@ fn unpack(directory: &str, packed: &Secret) -> Result<Files, Failed> {
         let mut entry = entry.map_err(|error| broken(error.to_string()))?;
         let path = entry.path().map_err(|error| broken(error.to_string()))?;
         let known = all().find(|(name, _)| Path::new(name) == path);
-        let (name, _) = known.ok_or_else(|| broken(format!("it holds {}", path.display())))?;
-        let mut content =
-            Vec::with_capacity(usize::try_from(entry.size()).unwrap_or(ROOM).min(ROOM));
+        let (name, _) = known.ok_or_else(|| {
+            broken(format!(
+                "it contains the unexpected file {}",
+                path.display()
+            ))
+        })?;
+        let mut content = Vec::with_capacity(
+            usize::try_from(entry.size())
+                .unwrap_or(BUFFER_BYTES)
+                .min(BUFFER_BYTES),
+        );
         entry
             .read_to_end(&mut content)
             .map_err(|error| broken(error.to_string()))?;
@@ -221,44 +231,44 @@ fn unpack(directory: &str, packed: &Secret) -> Result<Files, Failed> {
     Ok(files)
 }
 
-/// Signs with the keys of an archive, and leaves nothing of them.
-pub(crate) fn try_packed(packed: &Secret) -> Result<(), Failed> {
+/// Tests that the keys in an archive can sign, without writing them to disk.
+pub(crate) fn test_archive(packed: &Secret) -> Result<(), Failed> {
     check("a backup", &unpack("a backup", packed)?, "")
 }
 
-/// Tries the keys before anything is replaced.
+/// Verifies the root, the chain and the keys before anything is replaced.
 fn check(directory: &str, files: &Files, fingerprint: &str) -> Result<(), Failed> {
     let refused = |why: String| {
-        let message = format!("the keys for {directory} are refused: {why}");
+        let message = format!("the keys for {directory} were rejected: {why}");
         Failed::new(Kind::ChecksumMismatch, directory, message)
     };
     let text = |name: &str| {
         let content = files.get(name).map(Secret::expose).unwrap_or_default();
         std::str::from_utf8(content).unwrap_or_default()
     };
-    let root =
-        x509::first_in_pem(text(ROOT)).ok_or_else(|| refused("there is no root".to_owned()))?;
+    let root = x509::first_in_pem(text(ROOT))
+        .ok_or_else(|| refused("the root certificate is missing".to_owned()))?;
     let found = digest::bytes(&root);
     if !fingerprint.is_empty() && found != fingerprint {
         let why = format!("their root is {found}, but the trusted root is {fingerprint}");
         return Err(refused(why));
     }
-    x509::leads_to(text(INTERMEDIATE).as_bytes(), &root).map_err(refused)?;
+    x509::verify_chain(text(INTERMEDIATE).as_bytes(), &root).map_err(refused)?;
     let parts = |name: &str| files.get(name).map(Secret::expose).unwrap_or_default();
-    let tried = |pair: &Pair| {
+    let test_pair = |pair: &Pair| {
         let certificate = text(pair.certificate);
         signs(pair, certificate, parts(pair.key), parts(pair.password))
     };
-    tried(&INTERMEDIATE_PAIR).map_err(refused)?;
-    // A root key kept elsewhere is tried there.
+    test_pair(&INTERMEDIATE_PAIR).map_err(refused)?;
+    // An offline root key is not in the archive.
     if files.contains_key(ROOT_PAIR.key) {
-        tried(&ROOT_PAIR).map_err(refused)?;
+        test_pair(&ROOT_PAIR).map_err(refused)?;
     }
     Ok(())
 }
 
-/// Refuses to replace the keys of another CA: they may be the only ones.
-fn refuse_another(place: &Path, directory: &str, files: &Files) -> Result<(), Failed> {
+/// Fails rather than replace another CA's keys, which may be the only copy.
+fn check_same_ca(place: &Path, directory: &str, files: &Files) -> Result<(), Failed> {
     let present = bounded::read(&place.join(ROOT)).ok();
     let is_other = present.is_some_and(|present| {
         files
@@ -268,10 +278,11 @@ fn refuse_another(place: &Path, directory: &str, files: &Files) -> Result<(), Fa
     if !is_other {
         return Ok(());
     }
-    let message = format!("{directory} holds the keys of another CA");
+    let message = format!("{directory} contains the keys of a different CA");
     Err(
         Failed::new(Kind::Conflict, directory, message).hint(format!(
-            "If you no longer need them, move {directory} away on this host, and apply again."
+            "If you no longer need them, move {directory} out of the way on this host, and apply \
+             again."
         )),
     )
 }
@@ -300,7 +311,7 @@ mod tests {
         host
     }
 
-    /// The same with a CA.
+    /// A host with the user and a CA.
     fn active() -> TestHost {
         let host = bare();
         for (name, content) in sample() {
@@ -312,18 +323,18 @@ mod tests {
         host
     }
 
-    fn carry(from: &TestHost, to: &TestHost, root_fingerprint: &str) -> Result<Outcome, Failed> {
+    fn copy_ca(from: &TestHost, to: &TestHost, root_fingerprint: &str) -> Result<Outcome, Failed> {
         let request = SealCaRequest {
             ca_directory: PLACE.to_owned(),
             recipient: offer(),
         };
         let sealed = seal(from.root(), &request)?.sealed;
         let key = from.read(&format!("{PLACE}/secrets/intermediate_ca_key"));
-        let substance = key.lines().nth(4).expect("a line").as_bytes();
+        let key_material = key.lines().nth(4).expect("a line").as_bytes();
         assert!(
             !sealed
-                .windows(substance.len())
-                .any(|part| part == substance)
+                .windows(key_material.len())
+                .any(|part| part == key_material)
         );
         let request = PlaceCaRequest {
             owner: "etcd_step_ca/main".to_owned(),
@@ -337,31 +348,31 @@ mod tests {
     }
 
     #[test]
-    fn another_host_has_the_same_keys_and_they_can_sign() {
+    fn copies_working_keys_to_another_host() {
         let (from, to) = (active(), bare());
         let of = |host: &TestHost| parts(&host.root().at(PLACE));
         assert!(of(&to).is_empty());
-        assert_eq!(carry(&from, &to, "").expect("carried"), Outcome::Updated);
+        assert_eq!(copy_ca(&from, &to, "").expect("carried"), Outcome::Updated);
         assert_eq!(of(&from), of(&to));
-        assert_eq!(of(&to).len(), 3, "the key of the root is kept elsewhere");
-        assert_eq!(trial(&to.root().at(PLACE)), Ok(()));
+        assert_eq!(of(&to).len(), 3, "the root key is offline");
+        assert_eq!(test_signing(&to.root().at(PLACE)), Ok(()));
         assert_eq!(permissions::exposed(to.root(), PLACE), Vec::<String>::new());
         assert!(
             !to.exists(&format!("{PLACE}/config/ca.json")),
-            "it is written there"
+            "ca.json is rendered on the target host"
         );
-        assert_eq!(carry(&from, &to, "").expect("again"), Outcome::NotNeeded);
+        assert_eq!(copy_ca(&from, &to, "").expect("again"), Outcome::NotNeeded);
         assert!(!to.exists("/etc/deleted"));
     }
 
     #[test]
-    fn what_a_copy_replaces_is_kept_for_root() {
+    fn preserves_replaced_files_for_root() {
         let (from, to) = (active(), bare());
-        carry(&from, &to, "").expect("the first copy");
+        copy_ca(&from, &to, "").expect("the first copy");
         let key = format!("{PLACE}/{PROVISIONER_KEY}");
         to.write(&key, "another key");
         to.write(&format!("{PLACE}/{REGISTER}"), "{ }");
-        assert_eq!(carry(&from, &to, "").expect("carried"), Outcome::Updated);
+        assert_eq!(copy_ca(&from, &to, "").expect("carried"), Outcome::Updated);
         assert_eq!(to.read(&key), "key");
         let kept = to.root().at("/etc/deleted");
         let mut all = fs::read_dir(kept).expect("a directory");
@@ -373,37 +384,37 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_whose_root_could_not_sign_is_refused() {
+    fn rejects_a_copy_whose_root_cannot_sign() {
         let (from, [_, _, key, password]) = (active(), sample());
-        // The intermediate stands for a root of its own.
+        // Use the intermediate as its own root.
         let intermediate = from.read(&format!("{PLACE}/{INTERMEDIATE}"));
         from.write(&format!("{PLACE}/{ROOT}"), &intermediate);
         from.write(&format!("{PLACE}/{}", ROOT_PAIR.key), key.1);
         let root_password = format!("{PLACE}/{}", ROOT_PAIR.password);
         from.write(&root_password, password.1);
-        carry(&from, &bare(), "").expect("a whole CA");
+        copy_ca(&from, &bare(), "").expect("a whole CA");
         from.write(&root_password, "wrong");
-        let refused = carry(&from, &bare(), "").expect_err("its root cannot sign");
+        let refused = copy_ca(&from, &bare(), "").expect_err("its root cannot sign");
         assert!(
             refused
                 .to_string()
-                .contains("secrets/root_password does not open"),
+                .contains("secrets/root_password does not decrypt"),
             "{refused}"
         );
     }
 
     #[test]
-    fn nothing_is_replaced_by_what_nobody_trusts_or_what_cannot_sign() {
+    fn rejects_untrusted_or_non_signing_ca_copy() {
         let (from, to) = (active(), active());
-        assert!(carry(&from, &to, "f00d").is_err(), "another root");
+        assert!(copy_ca(&from, &to, "f00d").is_err(), "another root");
         let root = format!("{PLACE}/{ROOT}");
         to.write(&root, "the keys of another CA");
-        let refused = carry(&from, &to, "").expect_err("another CA");
+        let refused = copy_ca(&from, &to, "").expect_err("another CA");
         assert_eq!(refused.0.kind(), Kind::Conflict);
         assert_eq!(to.read(&root), "the keys of another CA");
         let password = from.root().at(PLACE).join("secrets/intermediate_password");
         fs::write(password, "wrong").expect("a file");
-        let torn = carry(&from, &bare(), "").expect_err("it cannot sign");
-        assert_eq!(torn.0.kind(), Kind::CaUnavailable);
+        let refused = copy_ca(&from, &bare(), "").expect_err("it cannot sign");
+        assert_eq!(refused.0.kind(), Kind::CaUnavailable);
     }
 }

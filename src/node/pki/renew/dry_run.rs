@@ -1,13 +1,13 @@
-//! Trials of renewals that are not due: the CA signs a successor, which is thrown away.
+//! Dry runs of renewals that are not due yet: the CA signs a new certificate, which is discarded.
 //!
-//! It proves all that the day itself will need: a way to the CA, a chain that both trust, names that may be renewed, and
-//! clocks that agree. How the last one went is kept on the host.
+//! A dry run verifies everything that the real renewal needs: connectivity, mutual trust, renewable
+//! names and synchronized clocks. The last result is stored on the host.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FORMAT, Prepared, ask_all, on_a_thread, path_of, prepare};
+use super::{FORMAT, Prepared, on_a_thread, path_of, prepare, request_renewal};
 use crate::{
     clock,
     files::{record, root::Root},
@@ -15,23 +15,24 @@ use crate::{
     proto::{CertificateFact, RenewCertificateRequest},
 };
 
-/// Longest time between two trials; certificates that live for days are tried ten times in their lives.
-const LONGEST_MS: i64 = 24 * 3_600_000;
+/// The maximum interval between dry runs. Short-lived certificates are tested ten times per
+/// lifetime.
+const MAX_INTERVAL_MS: i64 = 24 * 3_600_000;
 
-/// How the last trial went.
+/// The result of the last dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Proof {
+struct DryRun {
     format: u32,
     written_by: String,
     key: String,
     issuer: String,
     tried_ms: i64,
-    /// Empty if it went well.
+    /// Empty on success.
     error: String,
     fails_since_ms: i64,
 }
 
-impl Proof {
+impl DryRun {
     fn path(root: &Root, certificate: &str) -> PathBuf {
         path_of(root, certificate, "proof.json")
     }
@@ -40,14 +41,14 @@ impl Proof {
         record::read(&Self::path(root, certificate), FORMAT).ok()?
     }
 
-    /// Whether another trial is due. One that failed is repeated each time, to see when it is mended.
-    fn is_old(&self, present: &CertificateFact, now_ms: i64) -> bool {
-        let life_ms = x509::ends_ms(present) - present.not_before_ms;
+    /// Whether another dry run is due. A failed one is repeated on every run, to detect recovery.
+    fn is_due(&self, current: &CertificateFact, now_ms: i64) -> bool {
+        let lifetime_ms = x509::expires_ms(current) - current.not_before_ms;
         let age_ms = now_ms - self.tried_ms;
-        !self.error.is_empty() || !(0..LONGEST_MS.min(life_ms / 10)).contains(&age_ms)
+        !self.error.is_empty() || !(0..MAX_INTERVAL_MS.min(lifetime_ms / 10)).contains(&age_ms)
     }
 
-    /// What is kept after another trial.
+    /// The record after another dry run.
     fn after(&self, result: Result<(), String>, now_ms: i64) -> Self {
         let error = result.err().unwrap_or_default();
         let fails_since_ms = match (error.as_str(), self.error.as_str()) {
@@ -64,7 +65,7 @@ impl Proof {
     }
 }
 
-/// Has the CA sign a successor, and throws it away.
+/// Renews the certificate and discards the result.
 async fn attempt(root: &Root, request: &RenewCertificateRequest) -> Result<(), String> {
     let request = RenewCertificateRequest {
         force: true,
@@ -73,63 +74,60 @@ async fn attempt(root: &Root, request: &RenewCertificateRequest) -> Result<(), S
     let root = root.clone();
     let prepared = on_a_thread(move || prepare(&root, &request, "trial"));
     match prepared.await.map_err(|failed| failed.to_string())? {
-        Prepared::Due(due) => ask_all(&due).await.map(|_| ()),
+        Prepared::Due(due) => request_renewal(&due).await.map(|_| ()),
         Prepared::NotDue(_) => Ok(()),
     }
 }
 
-/// The trial that a timer makes when its certificate is not due yet.
-///
-/// # Errors
-/// One sentence for the journal.
+/// Runs a dry run if one is due. The timer calls this when the certificate itself is not due.
 pub(super) async fn by_timer(
     root: &Root,
     request: &RenewCertificateRequest,
-    present: &CertificateFact,
+    current: &CertificateFact,
 ) -> Result<String, String> {
-    let known = Proof::load(root, &request.path).unwrap_or_default();
-    if !known.is_old(present, clock::now_ms()) {
+    let known = DryRun::load(root, &request.path).unwrap_or_default();
+    if !known.is_due(current, clock::now_ms()) {
         return Ok(String::new());
     }
     let result = attempt(root, request).await;
-    let proof = Proof {
+    let last_run = DryRun {
         format: FORMAT,
         written_by: record::VERSION.to_owned(),
         key: request.key_path.clone(),
         issuer: request.issuer_path.clone(),
         ..known.after(result, clock::now_ms())
     };
-    let path = Proof::path(root, &request.path);
-    record::write(&path, &proof).map_err(|failed| failed.to_string())?;
-    if proof.error.is_empty() {
+    let path = DryRun::path(root, &request.path);
+    record::write(&path, &last_run).map_err(|failed| failed.to_string())?;
+    if last_run.error.is_empty() {
         return Ok(String::new());
     }
     Err(format!(
-        "{} is not due, and could not be renewed: {}",
-        request.path, proof.error
+        "{} is not due yet, but a renewal dry run failed: {}",
+        request.path, last_run.error
     ))
 }
 
-/// Adds to a certificate how its last trial went.
+/// Adds the result of the last dry run to a certificate's facts.
 pub(crate) fn recall(root: &Root, fact: &mut CertificateFact) {
-    if let Some(proof) = Proof::load(root, &fact.path).filter(|proof| {
-        // It was about the previous certificate.
-        fact.key_present && proof.tried_ms >= fact.not_before_ms
+    if let Some(last_run) = DryRun::load(root, &fact.path).filter(|last_run| {
+        // Ignore a result that predates the current certificate.
+        fact.key_present && last_run.tried_ms >= fact.not_before_ms
     }) {
-        fact.renewal_error = proof.error;
-        fact.renewal_fails_since_ms = proof.fails_since_ms;
+        fact.renewal_error = last_run.error;
+        fact.renewal_fails_since_ms = last_run.fails_since_ms;
     }
 }
 
-/// Tries again what went wrong, and says that it is mended if it is.
+/// Repeats a failed dry run, and clears the error in `fact` if it now succeeds.
 pub(crate) async fn confirm(root: &Root, fact: &mut CertificateFact) {
-    let Some(proof) = Proof::load(root, &fact.path) else {
+    let Some(last_run) = DryRun::load(root, &fact.path) else {
         return;
     };
     let request = RenewCertificateRequest {
         path: fact.path.clone(),
-        key_path: proof.key,
-        issuer_path: proof.issuer,
+        key_path: last_run.key,
+        issuer_path: last_run.issuer,
         force: true,
     };
     if attempt(root, &request).await.is_ok() {
@@ -143,31 +141,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_trial_is_repeated_each_day_and_while_it_fails() {
+    fn a_dry_run_repeats_daily_and_while_it_fails() {
         const HOUR_MS: i64 = 3_600_000;
-        let present = CertificateFact {
+        let current = CertificateFact {
             not_after_ms: 17_520 * HOUR_MS,
             ..CertificateFact::default()
         };
-        let good = Proof::default().after(Ok(()), HOUR_MS);
+        let good = DryRun::default().after(Ok(()), HOUR_MS);
         assert!(
-            Proof::default().is_old(&present, 30 * HOUR_MS),
+            DryRun::default().is_due(&current, 30 * HOUR_MS),
             "never tried"
         );
-        assert!(!good.is_old(&present, 24 * HOUR_MS));
-        assert!(good.is_old(&present, 25 * HOUR_MS));
+        assert!(!good.is_due(&current, 24 * HOUR_MS));
+        assert!(good.is_due(&current, 25 * HOUR_MS));
         // The clock was set back.
-        assert!(good.is_old(&present, 0));
+        assert!(good.is_due(&current, 0));
         let short = CertificateFact {
             not_after_ms: 10 * HOUR_MS,
-            ..present.clone()
+            ..current.clone()
         };
-        assert!(good.is_old(&short, 2 * HOUR_MS));
+        assert!(good.is_due(&short, 2 * HOUR_MS));
         let closed = || Err("connection refused".to_owned());
         let failed = good.after(closed(), 2 * HOUR_MS);
-        assert!(failed.is_old(&present, 2 * HOUR_MS));
+        assert!(failed.is_due(&current, 2 * HOUR_MS));
         let again = failed.after(closed(), 9 * HOUR_MS);
-        assert_eq!(again.fails_since_ms, 2 * HOUR_MS, "the day it closed");
+        assert_eq!(
+            again.fails_since_ms,
+            2 * HOUR_MS,
+            "the time of the first failure"
+        );
         assert_eq!(again.after(Ok(()), 10 * HOUR_MS).fails_since_ms, 0);
     }
 }

@@ -1,12 +1,15 @@
-//! Renewal of a certificate, as timers run it every quarter of an hour.
+//! Certificate renewal, which a timer runs every 15 minutes.
 //!
-//! Cheap and local until two thirds of the life are over. Then the present certificate vouches for
-//! its successor at each URL of the issuer file, the last good one first; the key stays.
+//! Until two thirds of the lifetime have passed, the check is cheap and local. Then the current
+//! certificate authenticates a renewal at each URL of the issuer file, starting with the last one
+//! that worked. The key is reused.
 //!
-//! That a renewal would succeed is tried long before ([`proof`]): a newly closed port must not wait for that day.
+//! Renewal is tested long before it is due ([`dry_run`]), so that a newly blocked port is noticed
+//! early.
 //!
-//! The certificate of a CA has a name that no cluster gets. One that an older build made has it only after its next
-//! apply, so each run looks for it until it is there, and from then on no server passes for the CA without it.
+//! A CA's certificate has a reserved name that no cluster can get. A CA that an older version
+//! created gets it only at its next apply, so each run checks for the name. Once it has been seen,
+//! it is required.
 
 use std::{
     collections::BTreeSet,
@@ -41,24 +44,24 @@ use crate::{
 
 const FORMAT: u32 = 1;
 
-/// Which URL of a CA answered last.
+/// The CA URL that last worked.
 #[derive(Serialize, Deserialize)]
-struct Memory {
+struct LastUrl {
     format: u32,
     written_by: String,
     url: String,
 }
 
-/// That a CA was seen with its own name.
+/// Records that a CA has presented its reserved name.
 #[derive(Serialize, Deserialize)]
-struct Named {
+struct NameSeen {
     format: u32,
     written_by: String,
-    /// Fingerprint of its root.
+    /// The fingerprint of its root.
     root: String,
 }
 
-/// Renews if it is time, or if the request says so all the same.
+/// Renews the certificate if it is due or the request forces it.
 pub(crate) async fn renew(
     root: &Root,
     request: RenewCertificateRequest,
@@ -79,11 +82,11 @@ pub(crate) async fn renew(
         }
         Prepared::Due(due) => due,
     };
-    let asked = ask_all(&due).await;
-    let (text, url) = asked.map_err(|why| unrenewed(&request.path, &due, &why))?;
+    let renewed = request_renewal(&due).await;
+    let (text, url) = renewed.map_err(|why| renewal_failed(&request.path, &due, &why))?;
     let root = root.clone();
     let installed = on_a_thread(move || {
-        put(&request.path, &due, &text)?;
+        replace_certificate(&request.path, &due, &text)?;
         remember(&root, &due.issuer.name, &url);
         Ok(RenewCertificateResponse {
             outcome: Outcome::Updated.into(),
@@ -93,18 +96,16 @@ pub(crate) async fn renew(
     installed.await
 }
 
-/// Runs what waits for files and programs in a thread for blocking work.
+/// Runs blocking work on a blocking thread.
 async fn on_a_thread<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Failed> + Send + 'static,
 ) -> Result<T, Failed> {
     let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| Failed::internal("renew", format!("the renewal ended early: {error}")))?
+    done.map_err(|error| Failed::internal("renew", format!("the renewal was aborted: {error}")))?
 }
 
-/// The same for a timer: what was done goes to the log of the host.
-///
-/// # Errors
-/// One sentence for the journal, if it is time and no URL of the CA renewed the certificate.
+/// The timer's entry point: runs [`renew`] and writes the result to the audit log. If no renewal is
+/// due, runs a dry run instead.
 pub async fn run(
     certificate: &str,
     key: &str,
@@ -128,7 +129,7 @@ pub async fn run(
             let until = clock::text(response.certificate.map_or(0, |fact| fact.not_after_ms));
             (
                 "updated".to_owned(),
-                Ok(format!("renewed {certificate}, good until {until}\n")),
+                Ok(format!("renewed {certificate}, valid until {until}\n")),
             )
         }
         Err(failed) => {
@@ -153,7 +154,7 @@ enum Prepared {
 }
 
 struct Due {
-    /// Keeps a timer and an apply apart.
+    /// Serializes the timer and an apply.
     _lock: Lock,
     place: PathBuf,
     key_place: PathBuf,
@@ -174,7 +175,7 @@ fn prepare(
         issuer_path,
         force,
     } = request;
-    let (place, key_place) = (root.wanted(path)?, root.wanted(key_path)?);
+    let (place, key_place) = (root.checked_path(path)?, root.checked_path(key_path)?);
     let lock = lock::take(
         root,
         &certificate::lock_name(path),
@@ -184,13 +185,13 @@ fn prepare(
     let present = x509::fact(root, path, key_path);
     if !present.present || !present.error.is_empty() || !present.key_matches {
         let why = match present.error.as_str() {
-            "" => "they do not belong together or one is missing",
+            "" => "one is missing, or they do not match",
             why => why,
         };
         return Err(Failed::new(
             Kind::NotFound,
             path,
-            format!("{path} and {key_path} are not a usable pair: {why}"),
+            format!("{path} and {key_path} are not a usable key pair: {why}"),
         )
         .hint("The next apply issues a new certificate."));
     }
@@ -201,7 +202,7 @@ fn prepare(
         Failed::new(
             Kind::NotFound,
             issuer_path,
-            format!("there is no issuer file {issuer_path}"),
+            format!("the issuer file {issuer_path} does not exist"),
         )
     })?;
     let read = |place: &Path| {
@@ -209,7 +210,7 @@ fn prepare(
         Ok(Secret::new(read.bytes))
     };
     let (chain, key) = (read(&place)?, read(&key_place)?);
-    // Both were read as PEM above.
+    // Both were parsed as PEM above.
     let text = |secret: &'_ Secret| {
         std::str::from_utf8(secret.expose())
             .unwrap_or_default()
@@ -231,40 +232,38 @@ fn prepare(
     })))
 }
 
-/// The issuer file, if there is one and its root is the one that it names.
+/// Loads the issuer file, if it exists, and verifies its root against its fingerprint.
 fn issuer(root: &Root, path: &str) -> Result<Option<IssuerFile>, Failed> {
-    let issuer: Option<IssuerFile> = record::read(&root.wanted(path)?, FORMAT)?;
-    let is_torn = |issuer: &IssuerFile| x509::fingerprint(&issuer.root_pem) != issuer.fingerprint;
-    if issuer.as_ref().is_some_and(is_torn) {
+    let issuer: Option<IssuerFile> = record::read(&root.checked_path(path)?, FORMAT)?;
+    let is_corrupt =
+        |issuer: &IssuerFile| x509::fingerprint(&issuer.root_pem) != issuer.fingerprint;
+    if issuer.as_ref().is_some_and(is_corrupt) {
         return Err(Failed::new(
             Kind::ChecksumMismatch,
             path,
-            format!("the root in {path} does not have the fingerprint that is written there"),
+            format!("the root certificate in {path} does not match the fingerprint in that file"),
         )
-        .hint("The next apply writes the file anew."));
+        .hint("The next apply rewrites the file."));
     }
     Ok(issuer)
 }
 
-/// The URLs of a CA, the last good one first.
+/// A CA's URLs, starting with the last one that worked.
 fn urls(root: &Root, issuer: &IssuerFile) -> Vec<String> {
-    let last_good = record::read::<Memory>(&memory_path(root, &issuer.name), FORMAT)
+    let last_good = record::read::<LastUrl>(&last_url_path(root, &issuer.name), FORMAT)
         .ok()
         .flatten()
-        .map(|memory| memory.url);
+        .map(|last_url| last_url.url);
     let mut urls = issuer.urls.clone();
     urls.sort_by_key(|url| last_good.as_ref() != Some(url));
     urls
 }
 
-/// How long the CA may take to answer a trial: a lost packet is sent again after one second, then after two.
-const TRIAL: Duration = Duration::from_secs(4);
+/// Allows for two lost packets, which are retransmitted after one and two more seconds.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Tries whether a renewal would reach the CA of an issuer file. One that is absent or torn is a fault of its
-/// own, told elsewhere.
-///
-/// # Errors
-/// Why no URL answers as this CA.
+/// Checks that a renewal could reach the CA of an issuer file. A missing or corrupt file is
+/// reported elsewhere, and is not an error here.
 pub(crate) async fn reach(root: &Root, path: &str) -> Result<(), String> {
     let Ok(Some(issuer)) = issuer(root, path) else {
         return Ok(());
@@ -272,44 +271,45 @@ pub(crate) async fn reach(root: &Root, path: &str) -> Result<(), String> {
     if issuer.urls.is_empty() {
         return Ok(());
     }
-    answers(root, &issuer, known_name(root, &issuer).as_deref()).await
+    probe(root, &issuer, known_name(root, &issuer).as_deref()).await
 }
 
-/// Whether a URL of a CA answers, with `name` in its certificate if one is given.
-async fn answers(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result<(), String> {
+/// Checks that at least one URL of a CA is healthy, and presents `name` if one is given.
+async fn probe(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result<(), String> {
     let client = ca::client(&issuer.root_pem, None, name).map_err(|failed| failed.to_string())?;
-    let mut trials: FuturesUnordered<_> = urls(root, issuer)
+    let mut probes: FuturesUnordered<_> = urls(root, issuer)
         .into_iter()
         .map(|url| {
             let health = client.get(format!("{}/health", url.trim_end_matches('/')));
             async move {
-                let answer = health.timeout(TRIAL).send().await;
+                let answer = health.timeout(PROBE_TIMEOUT).send().await;
                 let answer = answer.and_then(reqwest::Response::error_for_status);
                 match answer {
                     Ok(_) => Ok(()),
-                    Err(error) if error.is_timeout() => {
-                        Err(format!("{url} did not answer within {} s", TRIAL.as_secs()))
-                    }
+                    Err(error) if error.is_timeout() => Err(format!(
+                        "{url} did not respond within {} s",
+                        PROBE_TIMEOUT.as_secs()
+                    )),
                     Err(error) => Err(format!("{url}: {}", chain(&error.without_url()))),
                 }
             }
         })
         .collect();
-    let mut whys = Vec::new();
-    while let Some(answer) = trials.next().await {
+    let mut errors = Vec::new();
+    while let Some(answer) = probes.next().await {
         match answer {
             Ok(()) => return Ok(()),
-            Err(why) => whys.push(why),
+            Err(why) => errors.push(why),
         }
     }
-    // The same every time.
-    whys.sort();
-    Err(whys.join("; "))
+    // Keep the message deterministic.
+    errors.sort();
+    Err(errors.join("; "))
 }
 
-/// The name that the certificate of a CA must have, if it was ever seen with it.
+/// The CA's reserved name, if it has ever presented it.
 fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
-    let named: Option<Named> = record::read(&named_path(root, &issuer.name), FORMAT)
+    let named: Option<NameSeen> = record::read(&named_path(root, &issuer.name), FORMAT)
         .ok()
         .flatten();
     named
@@ -317,18 +317,18 @@ fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
         .map(|_| name_of_ca(&issuer.name))
 }
 
-/// Looks whether the CA of an issuer file has its own name by now, and remembers it. That it cannot be reached is
-/// told when a renewal is due.
+/// Checks whether the CA now presents its reserved name, and records that. An unreachable CA is
+/// reported when a renewal is due.
 async fn learn_name(root: &Root, path: &str) {
     let Ok(Some(issuer)) = issuer(root, path) else {
         return;
     };
     let is_known = known_name(root, &issuer).is_some() || !root.at(ledger::HOME).is_dir();
     let name = name_of_ca(&issuer.name);
-    if is_known || answers(root, &issuer, Some(&name)).await.is_err() {
+    if is_known || probe(root, &issuer, Some(&name)).await.is_err() {
         return;
     }
-    let named = Named {
+    let named = NameSeen {
         format: FORMAT,
         written_by: record::VERSION.to_owned(),
         root: issuer.fingerprint,
@@ -336,32 +336,32 @@ async fn learn_name(root: &Root, path: &str) {
     let _ = record::write(&named_path(root, &issuer.name), &named);
 }
 
-/// Whether two thirds of the life are over.
+/// Whether two thirds of the lifetime have passed.
 fn is_due(present: &CertificateFact, now_ms: i64) -> bool {
-    let life_ms = x509::ends_ms(present) - present.not_before_ms;
-    now_ms >= present.not_before_ms + life_ms / 3 * 2
+    let lifetime_ms = x509::expires_ms(present) - present.not_before_ms;
+    now_ms >= present.not_before_ms + lifetime_ms / 3 * 2
 }
 
-/// A successor and the URL that gave it, or why none did.
-async fn ask_all(due: &Due) -> Result<(String, String), String> {
-    let mut troubles = Vec::new();
+/// Tries each URL. Returns the new chain and the URL that issued it, or all errors.
+async fn request_renewal(due: &Due) -> Result<(String, String), String> {
+    let mut errors = Vec::new();
     for url in &due.urls {
-        match ask(due, url).await {
+        match renew_at(due, url).await {
             Ok(text) => return Ok((text, url.clone())),
-            Err(why) => troubles.push(format!("{url}: {why}")),
+            Err(why) => errors.push(format!("{url}: {why}")),
         }
     }
-    if troubles.is_empty() {
-        return Err("the issuer file names no URL".to_owned());
+    if errors.is_empty() {
+        return Err("the issuer file lists no URLs".to_owned());
     }
-    Err(troubles.join("; "))
+    Err(errors.join("; "))
 }
 
-fn unrenewed(path: &str, due: &Due, why: &str) -> Failed {
-    let left_ms = x509::ends_ms(&due.before) - clock::now_ms();
+fn renewal_failed(path: &str, due: &Due, why: &str) -> Failed {
+    let left_ms = x509::expires_ms(&due.before) - clock::now_ms();
     let hint = if left_ms > 0 {
         format!(
-            "The certificate is good for {} more hours; look at step-ca on its hosts.",
+            "The certificate is valid for {} more hours. Check step-ca on the CA hosts.",
             left_ms / 3_600_000
         )
     } else {
@@ -371,14 +371,14 @@ fn unrenewed(path: &str, due: &Due, why: &str) -> Failed {
         Kind::CaUnavailable,
         path,
         format!(
-            "{path} is due for renewal and no URL of CA {} renewed it: {why}",
+            "{path} is due for renewal, but renewing it failed at every URL of CA {}: {why}",
             due.issuer.name
         ),
     )
     .hint(hint)
 }
 
-async fn ask(due: &Due, url: &str) -> Result<String, String> {
+async fn renew_at(due: &Due, url: &str) -> Result<String, String> {
     let response = due
         .client
         .post(format!("{}/1.0/renew", url.trim_end_matches('/')))
@@ -391,11 +391,11 @@ async fn ask(due: &Due, url: &str) -> Result<String, String> {
         return Err(format!("{status} {}", text.trim()));
     }
     let signed: ca::Signed = serde_json::from_str(&text)
-        .map_err(|error| format!("its answer cannot be read: {error}"))?;
+        .map_err(|error| format!("its response cannot be parsed: {error}"))?;
     let chain_pem = signed.chain_pem();
-    // What does not fit its key is worse than what is old.
+    // An old certificate is better than one that does not match its key.
     certificate::check_chain(&chain_pem, &due.key_place)?;
-    check_successor(
+    check_renewed(
         &due.before,
         &due.issuer.root_pem,
         &chain_pem,
@@ -404,16 +404,17 @@ async fn ask(due: &Due, url: &str) -> Result<String, String> {
     Ok(chain_pem)
 }
 
-/// An impostor of the CA could answer with a certificate of its own: a successor has the same root and
-/// the same names. It is also good now: with clocks that differ, the present one is better.
-fn check_successor(
+/// Checks that the new certificate has the same root and names, because a server that impersonates
+/// the CA could return any certificate. It must also be valid now: under clock skew, the current
+/// one is safer.
+fn check_renewed(
     before: &CertificateFact,
     root_pem: &str,
     chain_pem: &str,
     now_ms: i64,
 ) -> Result<(), String> {
-    let root = x509::first_in_pem(root_pem).ok_or("the root of the CA cannot be read")?;
-    x509::leads_to(chain_pem.as_bytes(), &root)?;
+    let root = x509::first_in_pem(root_pem).ok_or("the CA's root certificate cannot be parsed")?;
+    x509::verify_chain(chain_pem.as_bytes(), &root)?;
     let mut after = CertificateFact::default();
     x509::describe(&mut after, chain_pem.as_bytes(), None);
     certificate::check_period(&after, now_ms)?;
@@ -429,17 +430,17 @@ fn check_successor(
     }
     let after: Vec<String> = after.into_iter().collect();
     Err(format!(
-        "it answered with a certificate for other names: {}",
+        "it returned a certificate for different names: {}",
         after.join(", ")
     ))
 }
 
-/// The successor has owner and mode of what it replaces.
-fn put(path: &str, due: &Due, text: &str) -> Result<(), Failed> {
+/// Replaces the certificate, keeping its ownership and mode.
+fn replace_certificate(path: &str, due: &Due, text: &str) -> Result<(), Failed> {
     let found = fs::symlink_metadata(&due.place)
         .map_err(|error| Failed::io("reading", &due.place, &error))?;
     if !found.is_file() {
-        return Err(Failed::foreign(path));
+        return Err(Failed::unmanaged(path));
     }
     atomic::write(
         &due.place,
@@ -449,7 +450,7 @@ fn put(path: &str, due: &Due, text: &str) -> Result<(), Failed> {
     )
 }
 
-fn memory_path(root: &Root, ca: &str) -> PathBuf {
+fn last_url_path(root: &Root, ca: &str) -> PathBuf {
     path_of(root, ca, "json")
 }
 
@@ -471,15 +472,15 @@ fn path_of(root: &Root, ca: &str, kind: &str) -> PathBuf {
         .join(format!("{name}.{kind}"))
 }
 
-/// What is remembered saves a moment next time; a failure to write it is harmless.
+/// Records the URL that worked. This only saves time, so errors are ignored.
 fn remember(root: &Root, ca: &str, url: &str) {
     if root.at(ledger::HOME).is_dir() {
-        let memory = Memory {
+        let last_url = LastUrl {
             format: FORMAT,
             written_by: record::VERSION.to_owned(),
             url: url.to_owned(),
         };
-        let _ = record::write(&memory_path(root, ca), &memory);
+        let _ = record::write(&last_url_path(root, ca), &last_url);
     }
 }
 
@@ -489,7 +490,7 @@ mod tests {
 
     use super::*;
 
-    /// The root of a CA, and a certificate of it for `name`.
+    /// A root, and a certificate for `name` that it signed.
     fn issued(name: &str) -> (String, String) {
         let key = || KeyPair::generate().expect("a key");
         let mut params = CertificateParams::default();
@@ -502,29 +503,29 @@ mod tests {
     }
 
     #[test]
-    fn a_successor_has_the_same_root_and_names() {
+    fn a_renewed_certificate_must_have_the_same_root_and_names() {
         let (root, chain) = issued("k8s.peer.etcd.internal");
         let (other_root, other) = issued("k8s.peer.etcd.internal");
         let mut before = CertificateFact::default();
         x509::describe(&mut before, chain.as_bytes(), None);
         let now_ms = clock::now_ms();
-        let check = |root: &str, chain: &str| check_successor(&before, root, chain, now_ms);
+        let check = |root: &str, chain: &str| check_renewed(&before, root, chain, now_ms);
         assert_eq!(check(&root, &chain), Ok(()));
-        let foreign = check(&root, &other).expect_err("another CA's");
-        assert!(foreign.contains("is not signed by"), "{foreign}");
+        let other_ca = check(&root, &other).expect_err("another CA's");
+        assert!(other_ca.contains("is not signed by"), "{other_ca}");
         assert_eq!(check(&other_root, &other), Ok(()), "the names are the same");
         let (root, chain) = issued("k8s.client.etcd.internal");
         let names = check(&root, &chain).expect_err("another role's");
         assert!(names.contains("k8s.client.etcd.internal"), "{names}");
-        // A clock that is behind that of the CA, or far ahead.
+        // A clock that is behind the CA's, or far ahead of it.
         for now_ms in [0, i64::MAX / 2] {
-            let clock = check_successor(&before, &root, &chain, now_ms).expect_err("a wrong clock");
+            let clock = check_renewed(&before, &root, &chain, now_ms).expect_err("a wrong clock");
             assert!(clock.contains("one of the clocks is wrong"), "{clock}");
         }
     }
 
     #[test]
-    fn is_due_after_two_thirds_of_the_life() {
+    fn is_due_after_two_thirds_of_the_lifetime() {
         let present = CertificateFact {
             not_before_ms: 1_000,
             not_after_ms: 4_000,
@@ -533,7 +534,7 @@ mod tests {
         assert!(!is_due(&present, 2_999));
         assert!(is_due(&present, 3_000));
         assert!(is_due(&present, 9_000));
-        // The intermediate that signed it ends before.
+        // The intermediate expires first.
         let signed_late = CertificateFact {
             chain_not_after_ms: 2_500,
             ..present

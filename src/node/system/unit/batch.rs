@@ -1,7 +1,7 @@
-//! One call of systemd for all resources that wait for it.
+//! Coalesces concurrent systemctl calls into one.
 //!
-//! Core works on ten resources at once, and they share this helper. A run always begins after its callers have asked, so
-//! none of them gets an answer that is older than its question.
+//! Terraform works on ten resources at once, and they share this helper. A batch always starts
+//! after its callers have joined, so no caller gets a result that is older than its request.
 
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -9,10 +9,10 @@ use crate::{failure::Failed, proto::failure::Kind};
 
 type Answer<T> = Arc<OnceLock<Result<T, Failed>>>;
 
-/// Callers that come while one run is under way share the next.
+/// Callers that arrive during one run share the next.
 pub(super) struct Batch<T> {
     running: Mutex<()>,
-    /// The units of the next run, and the place for its answer.
+    /// The units of the next run, and the slot for its result.
     next: Mutex<Option<(Vec<String>, Answer<T>)>>,
 }
 
@@ -28,7 +28,8 @@ impl<T: Clone> Batch<T> {
         }
     }
 
-    /// Gives the answer of `work` for these units and perhaps others. All callers must bring the same `work`.
+    /// Returns the result of `work` for these units and possibly others. All callers must pass the
+    /// same `work`.
     pub(super) fn run(
         &self,
         units: &[String],
@@ -56,7 +57,7 @@ impl<T: Clone> Batch<T> {
             work(&all)
         });
         match shared {
-            // The unit that systemd refuses may be another resource's.
+            // The unit that systemd rejected may belong to another caller, so retry alone.
             Err(failed) if failed.0.kind() != Kind::Deadline => work(units),
             other => other.clone(),
         }
@@ -81,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn callers_that_come_during_a_run_share_the_next() {
+    fn callers_that_arrive_during_a_run_share_the_next() {
         let (batch, late) = (Batch::new(), OnceLock::new());
         let first = batch.run(&unit("a"), |units| {
             late.get_or_init(|| ["b", "c"].map(|name| (batch.join(&unit(name)), unit(name))));

@@ -1,4 +1,4 @@
-//! What systemd says of units.
+//! Reads the state of units from `systemctl show`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,12 +17,12 @@ use crate::{
     system::{account, command},
 };
 
-/// All of them are known to systemd 239. Times come as text: the words for raw numbers came later.
+/// All of these exist in systemd 239, which can print timestamps only as text.
 const PROPERTIES: &str = "--property=Id,LoadState,ActiveState,SubState,UnitFileState,Result,MainPID,\
 ActiveEnterTimestamp,NeedDaemonReload,FragmentPath,DropInPaths,NRestarts,\
 NextElapseUSecRealtime,NextElapseUSecMonotonic,ExecStart,User,Job";
 
-/// Facts of units, in the order asked for.
+/// The facts of each unit, in the requested order.
 pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
     static SHOW: Batch<Arc<BTreeMap<String, String>>> = Batch::new();
     if names.is_empty() {
@@ -43,7 +43,7 @@ pub(crate) fn facts(names: &[String]) -> Result<Vec<UnitFact>, Failed> {
     Ok(names.iter().map(fact).collect())
 }
 
-/// The lines `Name=value` of some properties of one unit, for questions that are too rare for [`facts`].
+/// The `Name=value` lines of one unit, for properties that are too rarely needed for [`facts`].
 pub(crate) fn properties(unit: &str, names: &str) -> Result<String, Failed> {
     check_name(unit)?;
     let names = format!("--property={names}");
@@ -61,7 +61,7 @@ fn show(names: &[String]) -> Result<BTreeMap<String, String>, Failed> {
         return Err(Failed::internal(
             "systemctl",
             format!(
-                "systemctl show answered for {} of {} units",
+                "systemctl show returned {} of {} units",
                 blocks.len(),
                 names.len()
             ),
@@ -73,7 +73,7 @@ fn show(names: &[String]) -> Result<BTreeMap<String, String>, Failed> {
         .collect())
 }
 
-/// One block of `systemctl show`.
+/// Parses one block of `systemctl show`.
 fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
     let values: BTreeMap<&str, &str> = block
         .lines()
@@ -85,7 +85,7 @@ fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
     let next_real_ms = clock::from_systemd(get("NextElapseUSecRealtime"));
     let next_elapse_ms = match clock::span_us(get("NextElapseUSecMonotonic")) {
         _ if next_real_ms != 0 => next_real_ms,
-        // In whole seconds: two reads of the same timer must say the same.
+        // Round to seconds, so that two reads of the same timer agree.
         Some(next_us) if is_active => {
             (now_ms + (next_us - monotonic_us) / 1000 + 500) / 1000 * 1000
         }
@@ -95,7 +95,7 @@ fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
         name: name.to_owned(),
         load_state: text("LoadState"),
         active_state: match (get("ActiveState"), get("Job")) {
-            // Nothing but a start can wait for a unit that is down: it is on its way.
+            // A pending job of a stopped unit can only be a start.
             ("inactive" | "failed", job) if !matches!(job, "" | "0") => "activating".to_owned(),
             (state, _) => state.to_owned(),
         },
@@ -126,21 +126,22 @@ fn parse(name: &str, block: &str, now_ms: i64, monotonic_us: i64) -> UnitFact {
     }
 }
 
-/// The user of a process; empty if it is gone.
+/// The user of a process; empty if it has exited.
 fn runs_as(pid: u32) -> String {
     fs::metadata(format!("/proc/{pid}"))
         .map(|process| account::user_name(&Root::host(), process.uid()))
         .unwrap_or_default()
 }
 
-/// The words of one command: `ExecStart={ path=/bin/a ; argv[]=/bin/a -b ; ignore_errors=no ; … }`.
+/// Extracts the command line from `ExecStart={ path=/bin/a ; argv[]=/bin/a -b ; ignore_errors=no ;
+/// … }`.
 fn command(line: &str) -> Option<String> {
     let (_, rest) = line.strip_prefix("ExecStart=")?.split_once("argv[]=")?;
     let (words, _) = rest.split_once(" ; ")?;
     Some(words.to_owned())
 }
 
-/// Path and hash of what a process runs; empty if it is gone.
+/// The path and hash of a process's binary; empty if it has exited.
 fn executable(pid: u32) -> (String, String) {
     if pid == 0 {
         return Default::default();
@@ -152,20 +153,23 @@ fn executable(pid: u32) -> (String, String) {
     if is_manager(&path) {
         return Default::default();
     }
-    // Read through /proc: the file behind the path may be another one by now.
-    (path, hash_of_roots(Path::new(&link)).unwrap_or_default())
+    // Read through /proc, because the file at the path may have been replaced.
+    (
+        path,
+        hash_if_root_owned(Path::new(&link)).unwrap_or_default(),
+    )
 }
 
-/// Hash of a program that is root's. A service that was broken into can run one that takes days to hash.
-fn hash_of_roots(path: &Path) -> Option<String> {
+/// Hashes a binary only if root owns it. A compromised service could run one that takes days to
+/// hash.
+fn hash_if_root_owned(path: &Path) -> Option<String> {
     let program = File::open(path).ok()?;
-    let is_roots = program.metadata().ok()?.uid() == record::root_ids().uid;
+    let is_root_owned = program.metadata().ok()?.uid() == record::root_ids().uid;
     let held = format!("/proc/self/fd/{}", program.as_raw_fd());
-    is_roots.then(|| digest::program(Path::new(&held)).ok())?
+    is_root_owned.then(|| digest::binary(Path::new(&held)).ok())?
 }
 
-/// Whether a process that was just begun is still systemd's own: it becomes the service's program a
-/// moment later.
+/// Whether a newly forked process is still systemd, and has not yet executed the service's binary.
 fn is_manager(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
     let name = name.strip_suffix(" (deleted)").unwrap_or(name);
@@ -179,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_a_service_as_systemd_247_prints_it() {
+    fn parses_a_service_as_systemd_247_prints_it() {
         let block = "Id=etcd-k8s-1.service\nLoadState=loaded\nActiveState=active\nSubState=running\n\
             UnitFileState=enabled\nResult=success\nMainPID=4711\nNRestarts=2\n\
             ActiveEnterTimestamp=Sat 2026-11-21 03:59:59 UTC\nNeedDaemonReload=yes\n\
@@ -195,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_is_about_to_become_a_program_is_no_program_yet() {
+    fn recognizes_a_process_that_has_not_executed_its_binary_yet() {
         for path in [
             "/usr/lib/systemd/systemd",
             "/lib/systemd/systemd (deleted)",
@@ -214,18 +218,18 @@ mod tests {
     }
 
     #[test]
-    fn only_programs_of_root_are_hashed() {
+    fn only_root_owned_binaries_are_hashed() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("program");
         fs::write(&path, "program").expect("written");
-        assert_eq!(hash_of_roots(&path), Some(digest::bytes(b"program")));
-        // Only root may give files away: the test has what systemd and its lab need.
+        assert_eq!(hash_if_root_owned(&path), Some(digest::bytes(b"program")));
+        // Only root can chown, and the lab runs this test as root.
         chown(&path, Some(12345), None).expect("given");
-        assert_eq!(hash_of_roots(&path), None);
+        assert_eq!(hash_if_root_owned(&path), None);
     }
 
     #[test]
-    fn a_start_that_is_queued_is_under_way() {
+    fn a_queued_start_counts_as_activating() {
         let state = |block| parse("a.service", block, 0, 0).active_state;
         assert_eq!(state("ActiveState=inactive\nJob=1207"), "activating");
         assert_eq!(state("ActiveState=failed\nJob=1207"), "activating");
@@ -235,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn tells_every_command_with_its_words_and_the_user() {
+    fn reports_each_command_line_and_the_user() {
         let block = "User=etcd\n\
             ExecStart={ path=/opt/bin/etcd ; argv[]=/opt/bin/etcd --config-file=/etc/etcd/a.yaml ; \
             ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; pid=0 ; code=(null) ; status=0/0 }\n\
@@ -254,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn says_when_a_timer_is_next() {
+    fn reports_the_next_run_of_a_timer() {
         let calendar = "ActiveState=active\nNextElapseUSecRealtime=Sat 2026-11-21 03:59:59 UTC\n\
             NextElapseUSecMonotonic=infinity";
         assert_eq!(
@@ -263,7 +267,7 @@ mod tests {
         );
         let monotonic =
             "ActiveState=active\nNextElapseUSecRealtime=\nNextElapseUSecMonotonic=1min 40s";
-        // 60 s of 100 s since boot are over.
+        // 60 of the 100 seconds since boot have passed.
         let fact = parse("a.timer", monotonic, 1_000_000_123, 60_000_000);
         assert_eq!(fact.next_elapse_ms, 1_000_040_000);
         let off = "ActiveState=inactive\nNextElapseUSecRealtime=\nNextElapseUSecMonotonic=infinity";

@@ -1,22 +1,27 @@
-//! The lines of a log that say why a service ended, or does not come up.
+//! Extracts the journal lines that explain why a service exited or failed to start.
 
 use serde_json::Value;
 
-/// Of a log without levels the last lines are shown.
-const LAST: usize = 15;
+/// The number of lines shown from an unstructured log.
+const MAX_LINES: usize = 15;
 
-/// Of one with levels the last errors.
-const LAST_ERRORS: usize = 4;
+/// The number of errors shown from a structured log.
+const MAX_ERRORS: usize = 4;
 
-/// What a person needs of a log: of etcd's own, which is JSON and tells much while it starts, the errors
-/// with their causes, or warnings that have one; of others the end. Each is told once, however often the
-/// service was started.
-pub(super) fn telling(log: &str) -> String {
+/// The relevant lines of a log, without duplicates from repeated starts. For etcd's verbose JSON
+/// log, these are the errors, or else the warnings that have a cause. For other logs, they are the
+/// last lines.
+pub(super) fn relevant_lines(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
-    // Of the last start that says anything: systemd announces each.
+    // Use the latest start that logged a reason. systemd logs "Starting" for each.
     for start in lines.rsplit(|line| line.starts_with("Starting ")) {
-        let of = |levels: &[&str]| start.iter().filter_map(|line| said(line, levels)).collect();
-        // bbolt panics past the logger, and the stack after it says nothing.
+        let of = |levels: &[&str]| {
+            start
+                .iter()
+                .filter_map(|line| message(line, levels))
+                .collect()
+        };
+        // bbolt panics bypass the logger. The stack trace is not useful.
         let is_crash =
             |line: &&&str| line.starts_with("panic: ") || line.starts_with("fatal error: ");
         let crashes = start
@@ -24,20 +29,20 @@ pub(super) fn telling(log: &str) -> String {
             .filter(is_crash)
             .map(|line| (*line).to_owned())
             .collect();
-        for said in [
+        for found in [
             of(&["error", "dpanic", "panic", "fatal"]),
             crashes,
             of(&["warn"]),
         ] {
-            let said = distinct(said, LAST_ERRORS);
-            if !said.is_empty() {
-                return said;
+            let found = distinct(found, MAX_ERRORS);
+            if !found.is_empty() {
+                return found;
             }
         }
     }
     let is_plain = |line: &&str| !line.starts_with("Starting ") && !line.starts_with('{');
     let plain = lines.into_iter().filter(is_plain);
-    distinct(plain.map(str::to_owned).collect(), LAST)
+    distinct(plain.map(str::to_owned).collect(), MAX_LINES)
 }
 
 /// What systemd logged when it could not set up a process: the failed operation, then the step.
@@ -50,11 +55,11 @@ pub(super) fn setup_failure(log: &str) -> String {
         .unwrap_or_default()
 }
 
-/// The last lines that differ, at most so many.
-fn distinct(lines: Vec<String>, most: usize) -> String {
+/// The last distinct lines, at most `limit`.
+fn distinct(lines: Vec<String>, limit: usize) -> String {
     let mut last: Vec<String> = Vec::new();
     for line in lines.into_iter().rev() {
-        if last.len() < most && !last.contains(&line) {
+        if last.len() < limit && !last.contains(&line) {
             last.push(line);
         }
     }
@@ -62,13 +67,13 @@ fn distinct(lines: Vec<String>, most: usize) -> String {
     last.join("\n")
 }
 
-/// Message and cause of a line of one of these levels (zap's). etcd warns of much that is no reason for
-/// anything: a warning counts if it has a cause.
-fn said(line: &str, levels: &[&str]) -> Option<String> {
+/// The message and cause of a zap log line with one of these levels. etcd logs many harmless
+/// warnings, so a warning counts only if it has an `error` field.
+fn message(line: &str, levels: &[&str]) -> Option<String> {
     let line: Value = serde_json::from_str(line).ok()?;
     let text = |name: &str| line[name].as_str().unwrap_or_default().trim();
-    let is_wanted = levels.contains(&text("level"));
-    if !is_wanted || (text("level") == "warn" && text("error").is_empty()) {
+    let has_level = levels.contains(&text("level"));
+    if !has_level || (text("level") == "warn" && text("error").is_empty()) {
         return None;
     }
     let parts = [text("msg"), text("error")];
@@ -90,13 +95,16 @@ etcd-k8s-3.service: Main process exited, code=exited, status=2/INVALIDARGUMENT
 "#;
 
     #[test]
-    fn of_a_log_with_levels_the_errors_are_shown() {
-        assert_eq!(telling(PANIC), "failed to read WAL: walpb: crc mismatch");
-        assert_eq!(telling(&PANIC.repeat(3)).lines().count(), 1);
+    fn shows_the_errors_of_a_structured_log() {
+        assert_eq!(
+            relevant_lines(PANIC),
+            "failed to read WAL: walpb: crc mismatch"
+        );
+        assert_eq!(relevant_lines(&PANIC.repeat(3)).lines().count(), 1);
     }
 
     #[test]
-    fn the_last_start_that_says_why_counts() {
+    fn uses_the_latest_start_that_logged_a_reason() {
         let flags = r#"Starting etcd member etcd-k8s-3...
 {"level":"warn","msg":"memory-mlock is deprecated"}
 {"level":"warn","msg":"failed to verify flags","error":"expected IP in URL for binding"}
@@ -107,26 +115,26 @@ etcd-k8s-3.service: Main process exited, code=exited, status=1/FAILURE
             flags.repeat(9)
         );
         let why = "failed to verify flags: expected IP in URL for binding";
-        assert_eq!(telling(&log), why);
+        assert_eq!(relevant_lines(&log), why);
     }
 
     #[test]
-    fn of_another_one_the_end_is_shown_and_no_line_twice() {
+    fn shows_the_distinct_last_lines_of_an_unstructured_log() {
         let log: Vec<String> = (0..20).map(|line| format!("line {line}")).collect();
-        let shown = telling(&log.join("\n"));
+        let shown = relevant_lines(&log.join("\n"));
         assert_eq!(shown.lines().next(), Some("line 5"));
-        assert_eq!(shown.lines().count(), LAST);
-        assert_eq!(telling("a\nb\na\nb\n"), "a\nb");
-        // One that has just begun has no reason yet.
+        assert_eq!(shown.lines().count(), MAX_LINES);
+        assert_eq!(relevant_lines("a\nb\na\nb\n"), "a\nb");
+        // A service that has just started has no reason yet.
         assert_eq!(
-            telling("Starting etcd...\n{\"level\":\"info\",\"msg\":\"on its way\"}"),
+            relevant_lines("Starting etcd...\n{\"level\":\"info\",\"msg\":\"on its way\"}"),
             ""
         );
     }
 
     #[test]
-    fn a_panic_past_the_logger_is_shown_without_its_stack() {
+    fn shows_a_raw_panic_without_its_stack() {
         let log = PANIC.replace(r#""level":"panic""#, r#""level":"info""#);
-        assert_eq!(telling(&log), "panic: failed to read WAL");
+        assert_eq!(relevant_lines(&log), "panic: failed to read WAL");
     }
 }

@@ -1,6 +1,6 @@
-//! systemd, through systemctl: `show` is made for machines, verbs are fixed words.
+//! Controls systemd through systemctl, whose `show` output is machine-readable.
 //!
-//! D-Bus would need a client larger than this helper's own code, for the same answers.
+//! D-Bus would give the same results, but needs a client larger than the helper's own code.
 
 mod batch;
 mod dependents;
@@ -26,10 +26,10 @@ use batch::Batch;
 pub(crate) use dependents::dependents;
 pub(crate) use facts::{facts, properties};
 
-/// Limit for a job that comes without one. Members have 90 s to stop.
-const USUAL: Duration = Duration::from_mins(2);
+/// The default timeout of a job. Members have 90 s to stop.
+const DEFAULT_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Does what was asked of a unit that belongs to the owner.
+/// Applies a verb to one of the owner's units.
 pub(crate) fn control(
     root: &Root,
     request: &ControlUnitRequest,
@@ -37,16 +37,16 @@ pub(crate) fn control(
     check_name(&request.unit)?;
     check_owner(&Ledger::load(root)?, &request.owner, &request.unit)?;
     let limit = match request.timeout_ms {
-        0 => USUAL,
+        0 => DEFAULT_TIMEOUT,
         milliseconds => Duration::from_millis(milliseconds.into()),
     };
-    let outcome = order(&request.unit, request.verb(), request.no_block, limit)?;
+    let outcome = apply_verb(&request.unit, request.verb(), request.no_block, limit)?;
     Ok(ControlUnitResponse {
         outcome: outcome.into(),
     })
 }
 
-/// A unit of another or an unknown owner is left alone.
+/// Fails unless `owner` owns the unit.
 pub(crate) fn check_owner(ledger: &Ledger, owner: &str, unit: &str) -> Result<(), Failed> {
     if ledger.units(owner).any(|own| own == unit) {
         return Ok(());
@@ -66,32 +66,32 @@ pub(crate) fn check_owner(ledger: &Ledger, owner: &str, unit: &str) -> Result<()
             .iter()
             .any(|(path, shared)| shared.kind == SharedKind::Unit && names(path)) =>
         {
-            Err(Failed::conflict(unit, "several others"))
+            Err(Failed::conflict(unit, "several other owners"))
         }
         None => Err(Failed::new(
             Kind::Foreign,
             unit,
-            format!("{unit} is not a unit that was made for {owner}"),
+            format!("{unit} is not a managed unit of {owner}"),
         )),
     }
 }
 
-/// Names that systemctl takes for one unit and nothing else.
+/// Accepts only names that systemctl interprets as exactly one unit.
 fn check_name(unit: &str) -> Result<(), Failed> {
     let plain =
         |character: char| character.is_ascii_alphanumeric() || ":-_.\\@".contains(character);
     let suffixes = [
         ".service", ".timer", ".socket", ".path", ".target", ".mount", ".slice",
     ];
-    let whole = suffixes
+    let has_suffix = suffixes
         .iter()
         .any(|suffix| unit.len() > suffix.len() && unit.ends_with(suffix));
-    if whole && !unit.starts_with('-') && unit.len() < 256 && unit.chars().all(plain) {
+    if has_suffix && !unit.starts_with('-') && unit.len() < 256 && unit.chars().all(plain) {
         Ok(())
     } else {
         Err(Failed::invalid(
             unit,
-            format!("{unit:?} is not the name of a unit"),
+            format!("{unit:?} is not a valid unit name"),
         ))
     }
 }
@@ -99,10 +99,10 @@ fn check_name(unit: &str) -> Result<(), Failed> {
 fn one(unit: &str) -> Result<UnitFact, Failed> {
     facts(&[unit.to_owned()])?
         .pop()
-        .ok_or_else(|| Failed::internal(unit, "systemctl show answered nothing"))
+        .ok_or_else(|| Failed::internal(unit, "systemctl show returned nothing"))
 }
 
-/// Whether a unit runs, begins or ends to.
+/// Whether a unit is running, starting or stopping.
 pub(crate) fn is_up(fact: &UnitFact) -> bool {
     matches!(
         fact.active_state.as_str(),
@@ -124,7 +124,7 @@ fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
         before.active_state.as_str(),
         "active" | "activating" | "reloading"
     );
-    // Other words, such as "static", are of units that cannot be enabled.
+    // Other states, such as "static", belong to units that cannot be enabled.
     let is_enabled = before.unit_file_state == "enabled";
     match verb {
         Verb::Start if is_broken_timer(before) => true,
@@ -136,14 +136,14 @@ fn is_needed(verb: Verb, no_block: bool, before: &UnitFact) -> bool {
     }
 }
 
-/// Whether earlier starts must not count. Only a unit that systemd has in memory has any.
-fn forgets_failures(verb: Verb, before: &UnitFact) -> bool {
+/// Whether to reset the unit's start counter first. Only a unit that systemd has in memory has one.
+fn needs_reset_failed(verb: Verb, before: &UnitFact) -> bool {
     let starts = matches!(verb, Verb::Start | Verb::Restart);
     starts && (before.active_state != "inactive" || before.restarts > 0)
 }
 
-/// Does one verb; `no_block` returns when the job is queued.
-pub(crate) fn order(
+/// Applies a verb, if it is needed. With `no_block`, returns as soon as the job is queued.
+pub(crate) fn apply_verb(
     unit: &str,
     verb: Verb,
     no_block: bool,
@@ -159,9 +159,9 @@ pub(crate) fn order(
     if starts && (before.needs_reload || before.load_state != "loaded") {
         reload()?;
     }
-    if forgets_failures(verb, &before) {
-        // A unit that was started too often is not started again before this. Between two of its crashes
-        // it is "activating", and nothing says how near it is to its limit.
+    if needs_reset_failed(verb, &before) {
+        // A unit that has hit its start limit does not start until it is reset. Between crashes it
+        // is "activating", and systemd does not report how close it is to the limit.
         command::run("systemctl", &["reset-failed", "--", unit])?;
     }
     let words: &[&str] = match verb {
@@ -181,10 +181,12 @@ pub(crate) fn order(
     arguments.extend(["--", unit]);
     command::run_with("systemctl", &arguments, &[], limit).map_err(|failed| {
         if let Some(message) = starts.then(|| start_failure::setup_error(unit)).flatten() {
-            return Failed::new(Kind::UnitSetupFailed, unit, message).output(&log_excerpt::setup_failure(&journal(unit))).hint(format!(
-                "Correct the setting that `systemctl cat {unit}` shows on the host, and apply again. The program \
-                 never ran, so its data is not the cause."
-            ));
+            return Failed::new(Kind::UnitSetupFailed, unit, message)
+                .output(&log_excerpt::setup_failure(&journal(unit)))
+                .hint(format!(
+                    "Correct the setting that `systemctl cat {unit}` shows on the host, and apply \
+                 again. The service's binary never ran, so its data is not the cause."
+                ));
         }
         let kind = match failed.0.kind() {
             Kind::Deadline => Kind::Deadline,
@@ -194,12 +196,12 @@ pub(crate) fn order(
             Kind::Deadline => format!("{unit} did not {} within {} s", words[0], limit.as_secs()),
             _ => format!("systemctl {} {unit} failed", words[0]),
         };
-        // What systemctl says of a service that ended is only where to look for more.
+        // For a failed service, systemctl's own output only points to the journal.
         let is_reason = |line: &&String| !line.starts_with("Job for ") && !line.starts_with("See ");
         let mut output: Vec<String> = failed.0.output.iter().filter(is_reason).cloned().collect();
         output.push(tail(unit));
         Failed::new(kind, unit, message)
-            .hint(format!("Look with `journalctl -u {unit}` on the host."))
+            .hint(format!("Check `journalctl -u {unit}` on the host."))
             .output(&output.join("\n"))
     })?;
     if starts && !no_block && has_extension(unit, "timer") {
@@ -223,7 +225,7 @@ fn check_scheduled(timer: &UnitFact) -> Result<(), Failed> {
     )))
 }
 
-/// Why units that should run do not, as far as their logs tell.
+/// Fills in why the units in `names` are not running, from their journals.
 pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
     for fact in facts {
         let is_down = matches!(fact.active_state.as_str(), "activating" | "failed");
@@ -235,9 +237,9 @@ pub(crate) fn explain(facts: &mut [UnitFact], names: &[String]) {
     }
 }
 
-/// What the log of a unit says last; nothing where there is no journal.
+/// The relevant end of a unit's journal; empty if there is no journal.
 fn tail(unit: &str) -> String {
-    log_excerpt::telling(&journal(unit))
+    log_excerpt::relevant_lines(&journal(unit))
 }
 
 fn journal(unit: &str) -> String {
@@ -245,7 +247,7 @@ fn journal(unit: &str) -> String {
     command::run("journalctl", &arguments).unwrap_or_default()
 }
 
-/// Makes systemd read unit files again.
+/// Runs `systemctl daemon-reload`.
 pub(crate) fn reload() -> Result<(), Failed> {
     static RELOAD: Batch<String> = Batch::new();
     RELOAD
@@ -253,15 +255,15 @@ pub(crate) fn reload() -> Result<(), Failed> {
         .map(drop)
 }
 
-/// Keeps units from starting at boot. A [`reload`] must follow.
+/// Disables units. A [`reload`] must follow.
 pub(crate) fn disable(units: &[String]) -> Result<(), Failed> {
     static DISABLE: Batch<()> = Batch::new();
     DISABLE.run(units, |all| {
-        for_all(&["disable", "--quiet", "--no-reload"], all, USUAL)
+        for_all(&["disable", "--quiet", "--no-reload"], all, DEFAULT_TIMEOUT)
     })
 }
 
-/// Runs one command for several units, or nothing for none.
+/// Runs one systemctl command for all `units`, unless there are none.
 pub(crate) fn for_all(words: &[&str], units: &[String], limit: Duration) -> Result<(), Failed> {
     if units.is_empty() {
         return Ok(());
@@ -283,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn does_only_what_is_needed() {
+    fn skips_verbs_that_would_change_nothing() {
         for (verb, no_block, active_state, unit_file_state, needed) in [
             (Verb::Start, false, "inactive", "enabled", true),
             (Verb::Start, false, "active", "enabled", false),
@@ -307,8 +309,8 @@ mod tests {
     }
 
     #[test]
-    fn a_unit_that_crashes_again_and_again_may_be_started_all_the_same() {
-        for (verb, active_state, forgets) in [
+    fn a_crash_looping_unit_is_reset_before_it_is_started() {
+        for (verb, active_state, needs_reset) in [
             (Verb::Start, "failed", true),
             (Verb::Start, "activating", true),
             (Verb::Restart, "activating", true),
@@ -319,8 +321,8 @@ mod tests {
         ] {
             let fact = fact(active_state, "enabled");
             assert_eq!(
-                forgets_failures(verb, &fact),
-                forgets,
+                needs_reset_failed(verb, &fact),
+                needs_reset,
                 "{verb:?} {active_state}"
             );
         }
@@ -346,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_unit_without_a_file_that_still_runs_is_up() {
+    fn a_running_unit_without_a_file_is_up() {
         let fact = UnitFact {
             load_state: "not-found".to_owned(),
             main_pid: 7,
@@ -356,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn takes_only_names_of_units() {
+    fn accepts_only_valid_unit_names() {
         for unit in [
             "etcd-k8s-1.service",
             "step-renew-k8s-peer.timer",

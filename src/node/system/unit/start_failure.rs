@@ -1,14 +1,15 @@
-//! Failures that come from the settings of a unit and not from its program.
+//! Detects failures that are caused by a unit's settings rather than its binary.
 
 use std::ops::RangeInclusive;
 
 use super::facts::{facts, properties};
 use crate::proto::UnitFact;
 
-/// Exit codes with which systemd reports a failure before the program runs (systemd.exec(5), "Process Exit Codes").
+/// The exit codes with which systemd reports a failure before the binary runs (systemd.exec(5),
+/// "Process Exit Codes").
 const SETUP_CODES: RangeInclusive<u32> = 200..=245;
 
-/// Why systemd could not set up the process of a service at its last start; `None` if the program ran.
+/// Why systemd could not set up a service's process at its last start; `None` if the binary ran.
 pub(super) fn setup_error(unit: &str) -> Option<String> {
     let text = properties(unit, "ExecMainStatus,ExecStartPre").ok()?;
     let status = setup_status(&text)?;
@@ -19,7 +20,7 @@ pub(super) fn setup_error(unit: &str) -> Option<String> {
     ))
 }
 
-/// The drop-ins of a unit as the end of a sentence; empty if it has none.
+/// A clause that names the unit's drop-ins; empty if it has none.
 pub(super) fn drop_ins(unit: &UnitFact) -> String {
     match &unit.drop_ins[..] {
         [] => String::new(),
@@ -54,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn distinguishes_setup_failures_from_failures_of_the_program() {
+    fn distinguishes_setup_failures_from_failures_of_the_binary() {
         let before =
             "ExecMainStatus=0\nExecStartPre={ path=test ; pid=7 ; code=exited ; status=217 }";
         for (text, status) in [

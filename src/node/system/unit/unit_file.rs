@@ -1,11 +1,11 @@
-//! Units of other tools, by their files: systemd does not list what it has not loaded.
+//! Reads unit files directly, because systemd does not list units that it has not loaded.
 
 use std::{collections::BTreeSet, fs};
 
 use crate::files::{bounded, root::Root};
 
-/// Where units lie. The first that has a name counts.
-const PLACES: [&str; 3] = [
+/// The unit directories, in order of precedence.
+const DIRECTORIES: [&str; 3] = [
     "/etc/systemd/system",
     "/usr/lib/systemd/system",
     "/lib/systemd/system",
@@ -24,22 +24,22 @@ pub(crate) fn names_in(root: &Root, directory: &str) -> BTreeSet<String> {
 
 /// Units with `word` in their names.
 pub(crate) fn named(root: &Root, word: &str) -> BTreeSet<String> {
-    let all = PLACES.iter().flat_map(|place| names_in(root, place));
+    let all = DIRECTORIES.iter().flat_map(|place| names_in(root, place));
     all.filter(|name| name.contains(word)).collect()
 }
 
 /// Units that start at boot.
 pub(crate) fn enabled(root: &Root) -> BTreeSet<String> {
-    let targets = names_in(root, PLACES[0]).into_iter();
+    let targets = names_in(root, DIRECTORIES[0]).into_iter();
     let targets = targets.filter(|name| name.contains(".target."));
     targets
-        .flat_map(|name| names_in(root, &format!("{}/{name}", PLACES[0])))
+        .flat_map(|name| names_in(root, &format!("{}/{name}", DIRECTORIES[0])))
         .collect()
 }
 
 /// Each value of a setting of a unit, without drop-ins. An alias and a masked unit have none.
 pub(crate) fn values(root: &Root, unit: &str, setting: &str) -> Vec<String> {
-    let paths = PLACES.map(|place| root.at(&format!("{place}/{unit}")));
+    let paths = DIRECTORIES.map(|place| root.at(&format!("{place}/{unit}")));
     let path = paths.iter().find(|path| path.symlink_metadata().is_ok());
     let text = path
         .and_then(|path| bounded::text(path))
@@ -48,13 +48,13 @@ pub(crate) fn values(root: &Root, unit: &str, setting: &str) -> Vec<String> {
     let lines = text
         .lines()
         .filter_map(|line| line.trim().strip_prefix(setting)?.strip_prefix('='));
-    // A hyphen in front only says that it may fail.
+    // A leading hyphen only means that a failure is ignored.
     lines
         .map(|value| value.trim_start_matches('-').to_owned())
         .collect()
 }
 
-/// The words of the command of a service, if it starts a program of this name.
+/// A service's command line, if it runs a binary with this name.
 pub(crate) fn command(root: &Root, unit: &str, program: &str) -> Option<Vec<String>> {
     let line = values(root, unit, "ExecStart").pop()?;
     let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();

@@ -2,28 +2,28 @@
 
 use lab::{Release, build_host};
 
-use crate::station::Station;
+use crate::harness::Harness;
 
 pub(crate) use lab::build_host::{GATE, IMAGE};
 
-/// Bytes of what the stand-in makes.
+/// The size in bytes of the stand-in's output.
 pub(crate) const SIZE: u64 = (MIB as u64) << 20;
 
 const MIB: u32 = 96;
 
-/// Brings a build host up, with the stand-in loaded and the gate open.
-pub(crate) async fn up(name: &str, release: Release) -> Station {
-    let station = Station::on(name, build_host::spec(release)).await;
-    build_host::prepare(station.host(), MIB).expect("the stand-in is loaded");
-    station
+/// Starts a build host with the stand-in loaded and the gate open.
+pub(crate) async fn up(name: &str, release: Release) -> Harness {
+    let harness = Harness::on(name, build_host::spec(release)).await;
+    build_host::prepare(harness.host(), MIB).expect("the stand-in is loaded");
+    harness
 }
 
-/// Lets builds begin and not end, or end.
-pub(crate) fn hold(station: &Station, held: bool) {
-    build_host::hold(station.host(), held).expect("the gate moves");
+/// Closes or opens the gate at which builds wait.
+pub(crate) fn hold(harness: &Harness, held: bool) {
+    build_host::hold(harness.host(), held).expect("the gate moves");
 }
 
-/// Names of the containers that are there, running or not.
-pub(crate) fn containers(station: &Station) -> Vec<String> {
-    build_host::containers(station.host()).expect("podman answers")
+/// The names of all containers, running or not.
+pub(crate) fn containers(harness: &Harness) -> Vec<String> {
+    build_host::containers(harness.host()).expect("podman lists the containers")
 }

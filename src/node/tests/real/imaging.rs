@@ -1,19 +1,19 @@
-//! Images are built in containers of the real podman, sent, and nothing of them stays.
+//! Builds images with the real podman, streams them, and checks the cleanup.
 
 use lab::Release;
 use tonic::{Status, Streaming};
 
 use crate::{
     builder::{GATE, IMAGE, SIZE, containers, hold, up},
+    harness::{Harness, Node, failure, refused, until},
     proto::{
         BuildImageEvent, BuildImageRequest, Failure, OciLayout, ProbeEngineRequest,
         build_image_event::{Event, Phase},
         failure::Kind,
     },
-    station::{Node, Station, failure, refused, until},
 };
 
-/// Largest resident size of a helper that sends a build, in KiB.
+/// The limit on the helper's peak resident size while it streams a build.
 const MEMORY_KIB: u64 = 64 << 10;
 
 fn request() -> BuildImageRequest {
@@ -25,7 +25,7 @@ fn request() -> BuildImageRequest {
     }
 }
 
-/// One that waits at the gate.
+/// A build that waits at the gate.
 fn gated() -> BuildImageRequest {
     let layout = OciLayout {
         name: "gate".to_owned(),
@@ -37,7 +37,7 @@ fn gated() -> BuildImageRequest {
     }
 }
 
-/// Begins a build that waits at the gate, and comes as far as that.
+/// Starts a gated build, and waits until it reaches the gate.
 async fn half_way(node: &mut Node) -> Streaming<BuildImageEvent> {
     let stream = node.build_image(gated()).await;
     let mut stream = stream.expect("a stream").into_inner();
@@ -46,10 +46,10 @@ async fn half_way(node: &mut Node) -> Streaming<BuildImageEvent> {
             return stream;
         }
     }
-    panic!("it never came half-way");
+    panic!("the build never reached the gate");
 }
 
-/// What is told before the file, and the bytes of that.
+/// Reads a build to its end. Returns its events and the size of its file.
 async fn end(mut stream: Streaming<BuildImageEvent>) -> Result<(Vec<Event>, u64), Status> {
     let (mut events, mut bytes) = (Vec::new(), 0);
     while let Some(event) = stream.message().await? {
@@ -67,27 +67,27 @@ async fn build(node: &mut Node, request: BuildImageRequest) -> Result<(Vec<Event
     ended.map_err(|status| failure(&status))
 }
 
-fn is_clean(station: &Station) {
-    assert!(containers(station).is_empty(), "a container was left");
-    station.root(&["test", "!", "-e", "/var/lib/etcd-node"]);
+fn assert_clean(harness: &Harness) {
+    assert!(containers(harness).is_empty(), "a container was left");
+    harness.root(&["test", "!", "-e", "/var/lib/etcd-node"]);
 }
 
-async fn fails(station: &mut Station, request: BuildImageRequest, kind: Kind) -> Failure {
-    let failed = build(&mut station.node, request)
+async fn fails(harness: &mut Harness, request: BuildImageRequest, kind: Kind) -> Failure {
+    let failed = build(&mut harness.node, request)
         .await
         .expect_err("a failure");
     assert_eq!(failed.kind(), kind, "{failed:?}");
-    is_clean(station);
+    assert_clean(harness);
     failed
 }
 
-/// Each release of podman says in its own words that it does not have an image or a container.
-async fn absent_is_told(station: &mut Station) {
+/// Each podman release words the error for a missing image or container differently.
+async fn assert_missing_image_fails(harness: &mut Harness) {
     let absent = BuildImageRequest {
         image: "registry.internal/stand-in/imager:v9".to_owned(),
         ..request()
     };
-    let failed = fails(station, absent, Kind::PullFailed).await;
+    let failed = fails(harness, absent, Kind::PullFailed).await;
     assert!(
         failed.output.join(" ").contains("registry.internal"),
         "{failed:?}"
@@ -95,10 +95,10 @@ async fn absent_is_told(station: &mut Station) {
 }
 
 #[tokio::test]
-async fn an_image_is_built_and_sent() {
-    let mut station = up("imaging", Release::Bullseye).await;
-    absent_is_told(&mut station).await;
-    let probed = station
+async fn builds_and_streams_an_image() {
+    let mut harness = up("imaging", Release::Bullseye).await;
+    assert_missing_image_fails(&mut harness).await;
+    let probed = harness
         .node
         .probe_engine(ProbeEngineRequest::default())
         .await;
@@ -107,10 +107,10 @@ async fn an_image_is_built_and_sent() {
         (probed.engine.as_str(), probed.path.as_str()),
         ("podman", "/usr/bin/podman")
     );
-    let said = station.root(&["podman", "--version"]);
-    assert_eq!(said, format!("podman version {}", probed.version));
+    let output = harness.root(&["podman", "--version"]);
+    assert_eq!(output, format!("podman version {}", probed.version));
 
-    let (events, bytes) = build(&mut station.node, request()).await.expect("built");
+    let (events, bytes) = build(&mut harness.node, request()).await.expect("built");
     assert_eq!(bytes, SIZE);
     assert_eq!(events.first(), Some(&Event::Phase(Phase::Building.into())));
     assert_eq!(events.last(), Some(&Event::SizeBytes(SIZE)));
@@ -127,100 +127,100 @@ async fn an_image_is_built_and_sent() {
             .iter()
             .any(|path| path.contains("docker") || path.starts_with("/layouts"))
     );
-    is_clean(&station);
-    let status = station.root(&["sh", "-c", "cat /proc/$(pidof etcd-node)/status"]);
+    assert_clean(&harness);
+    let status = harness.root(&["sh", "-c", "cat /proc/$(pidof etcd-node)/status"]);
     let peak = status
         .lines()
         .find_map(|line| line.strip_prefix("VmHWM:"))
         .and_then(|rest| rest.trim().strip_suffix(" kB"))
         .and_then(|number| number.parse::<u64>().ok())
-        .expect("the peak is told");
+        .expect("the status has VmHWM");
     assert!(peak < MEMORY_KIB, "{peak} KiB");
-    station.down();
+    harness.down();
 }
 
 #[tokio::test]
-async fn what_the_engine_and_the_builder_refuse_is_told() {
-    let mut station = up("refusing", Release::Trixie).await;
+async fn reports_engine_and_builder_failures() {
+    let mut harness = up("refusing", Release::Trixie).await;
     let arguments = |words: &[&str]| BuildImageRequest {
         arguments: words.iter().map(|word| (*word).to_owned()).collect(),
         ..request()
     };
     let failed = fails(
-        &mut station,
+        &mut harness,
         arguments(&["iso", "--system-extension-image", "ghcr.io/absent/frr:v1"]),
         Kind::BuildFailed,
     )
     .await;
-    // podman 5 warns of old control groups before.
+    // podman 5 first prints a warning about cgroup v1.
     assert_eq!(
         failed.output.last().map(String::as_str),
         Some("Error: error pulling ghcr.io/absent/frr:v1: no route to host")
     );
-    let failed = fails(&mut station, arguments(&["iso"]), Kind::OutputMissing).await;
+    let failed = fails(&mut harness, arguments(&["iso"]), Kind::OutputMissing).await;
     assert!(
-        failed.message.ends_with("it made metal-amd64.iso"),
+        failed.message.ends_with("it produced metal-amd64.iso"),
         "{failed:?}"
     );
-    absent_is_told(&mut station).await;
+    assert_missing_image_fails(&mut harness).await;
 
-    // The same build by a profile on standard input, with a layout.
+    // The same build, with a profile on standard input and a layout.
     let profile = BuildImageRequest {
         arguments: vec!["-".to_owned()],
         standard_input: br#"{"baseProfileName":"iso","platform":"nocloud","arch":"amd64","input":{"systemExtensions":[{"ociPath":"/layouts/gate"}]}}"#.to_vec(),
         ..gated()
     };
-    let (_, bytes) = build(&mut station.node, profile).await.expect("built");
+    let (_, bytes) = build(&mut harness.node, profile).await.expect("built");
     assert_eq!(bytes, SIZE);
     let missing = ProbeEngineRequest {
         engine: "docker".to_owned(),
     };
     refused(
         Kind::EngineUnavailable,
-        station.node.probe_engine(missing).await,
+        harness.node.probe_engine(missing).await,
     );
-    station.down();
+    harness.down();
 }
 
 #[tokio::test]
-async fn a_build_ends_with_its_caller_and_what_is_left_goes_with_the_next() {
-    let mut station = up("cutting", Release::Bookworm).await;
-    absent_is_told(&mut station).await;
-    hold(&station, true);
+async fn an_interrupted_build_is_cleaned_up() {
+    let mut harness = up("cutting", Release::Bookworm).await;
+    assert_missing_image_fails(&mut harness).await;
+    hold(&harness, true);
 
-    // The connection is cut.
-    let stream = half_way(&mut station.node).await;
-    station.reconnect().await;
+    // The connection drops.
+    let stream = half_way(&mut harness.node).await;
+    harness.reconnect().await;
     drop(stream);
     until("the build has ended", async || {
-        containers(&station).is_empty().then_some(())
+        containers(&harness).is_empty().then_some(())
     })
     .await;
 
     // The container is killed.
-    let stream = half_way(&mut station.node).await;
-    station.root(&["podman", "kill", "--all"]);
+    let stream = half_way(&mut harness.node).await;
+    harness.root(&["podman", "kill", "--all"]);
     let failed = failure(&end(stream).await.expect_err("killed"));
     assert_eq!(failed.kind(), Kind::Killed, "{failed:?}");
-    is_clean(&station);
+    assert_clean(&harness);
 
-    // The helper is killed: its container runs on and is removed by the next.
-    let stream = half_way(&mut station.node).await;
-    station.root(&["sh", "-c", "kill -9 $(pidof etcd-node)"]);
+    // The helper is killed. Its container keeps running until the next build removes it.
+    let stream = half_way(&mut harness.node).await;
+    harness.root(&["sh", "-c", "kill -9 $(pidof etcd-node)"]);
     assert!(end(stream).await.is_err());
-    station.reconnect().await;
-    let before = containers(&station);
+    harness.reconnect().await;
+    let before = containers(&harness);
     assert_eq!(before.len(), 1);
-    let stream = half_way(&mut station.node).await;
-    let after = containers(&station);
+    let stream = half_way(&mut harness.node).await;
+    let after = containers(&harness);
     assert!(after.len() == 1 && after != before, "{before:?} {after:?}");
 
-    // The host dies.
-    station.power_cycle().await;
+    // The host loses power.
+    harness.power_cycle().await;
     drop(stream);
-    hold(&station, false);
-    let (_, bytes) = build(&mut station.node, gated()).await.expect("built");
+    hold(&harness, false);
+    let (_, bytes) = build(&mut harness.node, gated()).await.expect("built");
     assert_eq!(bytes, SIZE);
-    is_clean(&station);
-    station.down();
+    assert_clean(&harness);
+    harness.down();
 }

@@ -1,25 +1,25 @@
-//! The helper with the real programs on real hosts, spoken to over pipes as the provider does.
+//! Tests the helper with real binaries on real hosts, over pipes as the provider does.
 //!
-//! Needs root, the lab, its release archives and a built helper named by `ETCD_NODE_PATH`:
-//! `cargo lab test real` brings them along. Fails without them. Each test has a host of its own.
+//! The tests need root, the lab, its release archives, and a built helper in `ETCD_NODE_PATH`, and
+//! fail without them. `cargo lab test real` provides all of these. Each test has its own host.
 
-mod authority;
 mod builder;
+mod ca;
 mod etcd;
+mod harness;
 mod imaging;
-mod issuing;
-mod laying;
+mod install;
 mod member;
 mod release;
 mod renewal;
-mod station;
+mod signing;
 
-/// What the provider's client decodes by makes texts printable; here they are compared as they are.
+/// The provider's codec sanitizes strings. These tests compare them unchanged.
 mod codec {
     pub(crate) use tonic_prost::ProstCodec as AnswerCodec;
 }
 
-/// Messages and client of the helper's interface, as the provider has them.
+/// The messages and client of the helper's interface, as the provider uses them.
 #[expect(
     unused_qualifications,
     unreachable_pub,

@@ -1,18 +1,17 @@
-//! Members of etcd on one host, each with ports of its own on loopback.
+//! etcd members on one host, each with its own loopback ports.
 
 use crate::{
+    harness::{Harness, until},
     proto::{
         Directory, EtcdFact, EtcdQuery, MemberRequest, ObserveRequest, control_unit_request::Verb,
         item::Item as Desired,
     },
     release::{Archive, install},
-    station::{Station, until},
 };
 
 pub(crate) const OWNER: &str = "etcd_cluster/k8s";
 pub(crate) const ID: &str = "1";
 
-/// A member by its name and ports.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Member {
     pub(crate) name: &'static str,
@@ -51,7 +50,7 @@ impl Member {
         }
     }
 
-    /// A call about `other`, sent to this member.
+    /// A request that concerns the member `other`, sent to this member.
     pub(crate) fn about(self, other: u64) -> MemberRequest {
         MemberRequest {
             etcd: Some(self.query()),
@@ -60,8 +59,8 @@ impl Member {
         }
     }
 
-    /// Starts it with `members` as the initial cluster; its quota is a few MiB.
-    pub(crate) async fn start(self, station: &mut Station, members: &[Self], state: &str) {
+    /// Starts the member with `members` as the initial cluster, and a quota of 4 MiB.
+    pub(crate) async fn start(self, harness: &mut Harness, members: &[Self], state: &str) {
         let data = format!("/var/lib/etcd/{}", self.name);
         let cluster: Vec<String> = members
             .iter()
@@ -87,43 +86,43 @@ impl Member {
             shared: false,
             data: true,
         };
-        station
+        harness
             .ensure(OWNER, ID, [Desired::Directory(directory)])
             .await;
-        station.unit(OWNER, ID, &self.unit(), &content).await;
-        station.control(OWNER, &self.unit(), Verb::Start).await;
+        harness.unit(OWNER, ID, &self.unit(), &content).await;
+        harness.control(OWNER, &self.unit(), Verb::Start).await;
     }
 
-    /// What the helper sees of it.
-    pub(crate) async fn fact(self, station: &mut Station) -> EtcdFact {
+    /// Observes the member.
+    pub(crate) async fn fact(self, harness: &mut Harness) -> EtcdFact {
         let request = ObserveRequest {
             etcd: vec![self.query()],
             ..ObserveRequest::default()
         };
-        let seen = station.node.observe(request).await.expect("facts");
-        seen.into_inner().etcd.remove(0)
+        let observed = harness.node.observe(request).await.expect("facts");
+        observed.into_inner().etcd.remove(0)
     }
 
-    /// What the helper sees of it, as soon as it is as it should be.
-    pub(crate) async fn seen(
+    /// Observes the member until its facts satisfy `is_right`.
+    pub(crate) async fn wait_for(
         self,
-        station: &mut Station,
+        harness: &mut Harness,
         what: &str,
         is_right: impl Fn(&EtcdFact) -> bool,
     ) -> EtcdFact {
         until(what, async || {
-            let fact = self.fact(station).await;
+            let fact = self.fact(harness).await;
             is_right(&fact).then_some(fact)
         })
         .await
     }
 }
 
-/// Puts etcd and etcdctl on the host.
-pub(crate) async fn programs(station: &mut Station, version: &str) {
+/// Installs etcd and etcdctl.
+pub(crate) async fn install_binaries(harness: &mut Harness, version: &str) {
     let archive = Archive::of("etcd", version);
     let header = archive.header(OWNER, ID, "etcd", &["etcd", "etcdctl"]);
-    install(&mut station.node, header, &archive.content)
+    install(&mut harness.node, header, &archive.content)
         .await
         .expect("installed");
 }

@@ -1,4 +1,4 @@
-//! Release archives of the lab, sent as the provider sends them.
+//! The lab's release archives, uploaded as the provider uploads them.
 
 use std::{fs, path::PathBuf};
 
@@ -7,26 +7,25 @@ use prost::bytes::Bytes;
 use tonic::{Response, Status};
 
 use crate::{
+    harness::Node,
     proto::{
         InstallHeader, InstallProgram, InstallRequest, InstallResponse, Link, install_request::Part,
     },
-    station::Node,
 };
 
-/// Bytes of one message.
-const CHUNK: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 /// The archive of one release.
 pub(crate) struct Archive {
     pub(crate) version: String,
     pub(crate) content: Bytes,
-    /// As the release's own checksum file says.
+    /// From the release's own checksum file.
     pub(crate) sha256: String,
-    /// Directory of the programs in it, with a slash at its end.
+    /// The directory of the binaries in the archive, with a trailing slash.
     top: String,
 }
 
-/// Versions that the lab has of a program, as text in order.
+/// The versions of a product that the lab has, in order.
 pub(crate) fn versions(program: &str) -> Vec<String> {
     let programs = Program::named(program).expect("the lab builds it");
     programs
@@ -41,7 +40,7 @@ impl Archive {
         let directory = home.archives().join(program).join(format!("v{version}"));
         let missing = || -> ! {
             panic!(
-                "no release archive in {}: `cargo lab test real` makes it",
+                "no release archive in {}: `cargo lab test real` creates it",
                 directory.display()
             )
         };
@@ -75,14 +74,14 @@ impl Archive {
         }
     }
 
-    /// The newest of a program that the lab has in one version.
+    /// The newest archive of a product.
     pub(crate) fn only(program: &str) -> Self {
         let version = versions(program).pop().expect("at least one version");
         Self::of(program, &version)
     }
 
-    /// What is asked for with it: these programs in `/opt/<directory>/<version>`, with links
-    /// `/opt/bin/<name>` to them.
+    /// A header that installs these binaries in `/opt/<directory>/<version>`, with links in
+    /// `/opt/bin`.
     pub(crate) fn header(
         &self,
         owner: &str,
@@ -115,18 +114,18 @@ impl Archive {
     }
 }
 
-/// The messages that send an archive, or what there is of it.
+/// The messages that upload an archive, or a part of one.
 pub(crate) fn messages(header: InstallHeader, content: &Bytes) -> Vec<InstallRequest> {
     let chunks = (0..content.len())
-        .step_by(CHUNK)
-        .map(|start| Part::Chunk(content.slice(start..content.len().min(start + CHUNK))));
+        .step_by(CHUNK_BYTES)
+        .map(|start| Part::Chunk(content.slice(start..content.len().min(start + CHUNK_BYTES))));
     std::iter::once(Part::Header(header))
         .chain(chunks)
         .map(|part| InstallRequest { part: Some(part) })
         .collect()
 }
 
-/// Sends an archive, or what there is of it.
+/// Uploads an archive, or a part of one.
 pub(crate) async fn install(
     node: &mut Node,
     header: InstallHeader,

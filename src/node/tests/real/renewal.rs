@@ -1,24 +1,24 @@
-//! A certificate renews itself with the names it has, and stays as it is where it cannot.
+//! Renewal keeps a certificate's names, and leaves the certificate unchanged if it fails.
 
 use lab::Release;
 use serde_json::json;
 
 use crate::{
-    authority::{CLUSTER, CLUSTER_ID, KEY, OWNER, PORT, ROOT, UNIT, fact, request, start},
+    ca::{CLUSTER, CLUSTER_ID, KEY, OWNER, PORT, ROOT, UNIT, fact, request, start},
+    harness::{HELPER, Harness, plain_file, refused},
     proto::{
         CertificateFact, CertificateQuery, File, InstallCertificateRequest, ObserveRequest,
         Outcome, RenewCertificateRequest, control_unit_request::Verb, failure::Kind,
         item::Item as Desired,
     },
-    station::{HELPER, Station, plain_file, refused},
 };
 
 const PATH: &str = "/etc/etcd/ssl/etcd-k8s-1-peer.crt";
 const ISSUER: &str = "/etc/etcd/issuers/main.json";
 
-/// The certificate on the host, after the real step has found it good.
-async fn certificate(station: &mut Station) -> CertificateFact {
-    station.root(&[
+/// Verifies the certificate with the real step, and returns its facts.
+async fn certificate(harness: &mut Harness) -> CertificateFact {
+    harness.root(&[
         "/opt/bin/step",
         "certificate",
         "verify",
@@ -35,20 +35,23 @@ async fn certificate(station: &mut Station) -> CertificateFact {
         certificates: vec![query],
         ..ObserveRequest::default()
     };
-    let seen = station.node.observe(request).await.expect("facts");
-    let seen = seen.into_inner().certificates.remove(0);
-    assert!(seen.key_matches && seen.error.is_empty(), "{seen:?}");
-    seen
+    let observed = harness.node.observe(request).await.expect("facts");
+    let observed = observed.into_inner().certificates.remove(0);
+    assert!(
+        observed.key_matches && observed.error.is_empty(),
+        "{observed:?}"
+    );
+    observed
 }
 
 fn names(fact: &CertificateFact) -> (&str, &[String], &[String]) {
     (&fact.common_name, &fact.dns_names, &fact.ip_addresses)
 }
 
-/// Has the CA sign and puts the chain beside its key.
-async fn issue(station: &mut Station) {
-    let request = request(station).await;
-    let signed = station
+/// Has the CA sign a certificate, and installs it.
+async fn issue(harness: &mut Harness) {
+    let request = request(harness).await;
+    let signed = harness
         .node
         .sign(request)
         .await
@@ -64,21 +67,21 @@ async fn issue(station: &mut Station) {
         group: "root".to_owned(),
         mode: 0o444,
     };
-    let installed = station.node.install_certificate(request.clone()).await;
+    let installed = harness.node.install_certificate(request.clone()).await;
     assert_eq!(
         installed.expect("installed").into_inner().outcome(),
         Outcome::Added
     );
-    let again = station.node.install_certificate(request).await;
+    let again = harness.node.install_certificate(request).await;
     assert_eq!(
         again.expect("there").into_inner().outcome(),
         Outcome::NotNeeded
     );
 }
 
-/// Writes the issuer file: the first URL is of a node where nothing listens.
-async fn trust(station: &mut Station, fingerprint: &str, root_pem: &str) {
-    let address = station.address();
+/// Writes the issuer file. Nothing listens at its first URL.
+async fn trust(harness: &mut Harness, fingerprint: &str, root_pem: &str) {
+    let address = harness.address();
     let issuer = json!({
         "format": 1,
         "name": "main",
@@ -91,31 +94,35 @@ async fn trust(station: &mut Station, fingerprint: &str, root_pem: &str) {
         content: issuer.to_string().into_bytes(),
         ..plain_file()
     };
-    station
+    harness
         .ensure(CLUSTER, CLUSTER_ID, [Desired::File(file)])
         .await;
 }
 
-/// Why a renewal would not reach the CA; empty if it would.
-async fn trial(station: &mut Station) -> String {
+/// Why a renewal could not reach the CA; empty if it could.
+async fn issuer_error(harness: &mut Harness) -> String {
     let request = ObserveRequest {
         issuers: vec![ISSUER.to_owned()],
         ..ObserveRequest::default()
     };
-    let seen = station.node.observe(request).await.expect("facts");
-    seen.into_inner().issuers.remove(0).error
+    let observed = harness.node.observe(request).await.expect("facts");
+    observed.into_inner().issuers.remove(0).error
 }
 
 #[tokio::test]
-async fn a_certificate_is_renewed_with_the_same_key_and_names_by_whichever_node_answers() {
-    let mut station = Station::up("renewal", Release::Trixie).await;
-    start(&mut station).await;
-    issue(&mut station).await;
-    let ca = fact(&mut station).await;
-    assert_eq!(trial(&mut station).await, "", "no issuer file");
-    trust(&mut station, &ca.root_fingerprint, &ca.root_pem).await;
-    assert_eq!(trial(&mut station).await, "", "one of two answers");
-    let first = certificate(&mut station).await;
+async fn renews_with_the_same_key_and_names_at_any_reachable_url() {
+    let mut harness = Harness::up("renewal", Release::Trixie).await;
+    start(&mut harness).await;
+    issue(&mut harness).await;
+    let ca = fact(&mut harness).await;
+    assert_eq!(issuer_error(&mut harness).await, "", "no issuer file");
+    trust(&mut harness, &ca.root_fingerprint, &ca.root_pem).await;
+    assert_eq!(
+        issuer_error(&mut harness).await,
+        "",
+        "one of the two URLs responds"
+    );
+    let first = certificate(&mut harness).await;
     let renew = |force| RenewCertificateRequest {
         path: PATH.to_owned(),
         key_path: KEY.to_owned(),
@@ -123,29 +130,29 @@ async fn a_certificate_is_renewed_with_the_same_key_and_names_by_whichever_node_
         force,
     };
 
-    let early = station.node.renew_certificate(renew(false)).await;
+    let early = harness.node.renew_certificate(renew(false)).await;
     assert_eq!(
         early.expect("not due").into_inner().outcome(),
         Outcome::NotNeeded
     );
-    assert_eq!(certificate(&mut station).await, first);
-    let renewed = station.node.renew_certificate(renew(true)).await;
+    assert_eq!(certificate(&mut harness).await, first);
+    let renewed = harness.node.renew_certificate(renew(true)).await;
     assert_eq!(
         renewed.expect("renewed").into_inner().outcome(),
         Outcome::Updated
     );
-    let second = certificate(&mut station).await;
+    let second = certificate(&mut harness).await;
     assert_ne!(second.fingerprint, first.fingerprint);
     assert_eq!(second.chain_fingerprint, first.chain_fingerprint);
     assert_eq!(names(&second), names(&first));
     assert_eq!(
-        station.root(&["stat", "--format", "%a %U:%G", PATH]),
+        harness.root(&["stat", "--format", "%a %U:%G", PATH]),
         "444 root:root"
     );
-    let good = station.root(&["cat", "/var/lib/etcd-node/renew/main.json"]);
+    let good = harness.root(&["cat", "/var/lib/etcd-node/renew/main.json"]);
     assert!(good.contains(&format!(":{PORT}\"")), "{good}");
 
-    // As a timer does it.
+    // Run it as the timer does.
     let command = [
         HELPER,
         "renew",
@@ -156,16 +163,16 @@ async fn a_certificate_is_renewed_with_the_same_key_and_names_by_whichever_node_
         "--issuer",
         ISSUER,
     ];
-    assert_eq!(station.root(&command), "", "not due");
-    let said = station.root(&[&command[..], &["--force"]].concat());
-    assert!(said.starts_with(&format!("renewed {PATH}")), "{said}");
-    let third = certificate(&mut station).await;
+    assert_eq!(harness.root(&command), "", "not due");
+    let output = harness.root(&[&command[..], &["--force"]].concat());
+    assert!(output.starts_with(&format!("renewed {PATH}")), "{output}");
+    let third = certificate(&mut harness).await;
     assert_ne!(third.fingerprint, second.fingerprint);
     assert_eq!(names(&third), names(&first));
 
     // A server at the CA's address with another root is not trusted.
     let other = "/tmp/other.crt";
-    station.root(&[
+    harness.root(&[
         "/opt/bin/step",
         "certificate",
         "create",
@@ -177,28 +184,28 @@ async fn a_certificate_is_renewed_with_the_same_key_and_names_by_whichever_node_
         "--no-password",
         "--insecure",
     ]);
-    let other_pem = station.root(&["cat", other]);
-    let other_sum = station.root(&["/opt/bin/step", "certificate", "fingerprint", other]);
-    trust(&mut station, &other_sum, &other_pem).await;
-    assert_ne!(trial(&mut station).await, "");
+    let other_pem = harness.root(&["cat", other]);
+    let other_sum = harness.root(&["/opt/bin/step", "certificate", "fingerprint", other]);
+    trust(&mut harness, &other_sum, &other_pem).await;
+    assert_ne!(issuer_error(&mut harness).await, "");
     refused(
         Kind::CaUnavailable,
-        station.node.renew_certificate(renew(true)).await,
+        harness.node.renew_certificate(renew(true)).await,
     );
-    trust(&mut station, &ca.root_fingerprint, &other_pem).await;
+    trust(&mut harness, &ca.root_fingerprint, &other_pem).await;
     refused(
         Kind::ChecksumMismatch,
-        station.node.renew_certificate(renew(true)).await,
+        harness.node.renew_certificate(renew(true)).await,
     );
-    trust(&mut station, &ca.root_fingerprint, &ca.root_pem).await;
-    station.control(OWNER, UNIT, Verb::Stop).await;
-    let why = trial(&mut station).await;
+    trust(&mut harness, &ca.root_fingerprint, &ca.root_pem).await;
+    harness.control(OWNER, UNIT, Verb::Stop).await;
+    let why = issuer_error(&mut harness).await;
     assert!(why.contains(&format!(":{PORT}: ")), "{why}");
     let failure = refused(
         Kind::CaUnavailable,
-        station.node.renew_certificate(renew(true)).await,
+        harness.node.renew_certificate(renew(true)).await,
     );
     assert!(failure.hint.contains("hours"), "{failure:?}");
-    assert_eq!(certificate(&mut station).await, third, "kept");
-    station.down();
+    assert_eq!(certificate(&mut harness).await, third, "kept");
+    harness.down();
 }

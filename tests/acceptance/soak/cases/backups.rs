@@ -62,7 +62,7 @@ fn the_directory_of_backups_was_deleted(scene: &Scene) -> Outcome {
     scene.apply("")?.expect_ok();
     scene.on(1, "rm -r /srv/backups")?;
     scene.on(1, "echo 'disk /srv tmpfs' >> /etc/fstab")?;
-    scene.refuses("", &["/srv is in /etc/fstab and not mounted"])?;
+    scene.refuses("", &["/srv is listed in /etc/fstab but is not mounted"])?;
     scene.on(1, "sed -i /srv/d /etc/fstab")?;
     scene.converges("")?;
     backs_up(scene)
@@ -94,7 +94,7 @@ fn authentication_forbids_the_backup(scene: &Scene) -> Outcome {
     scene.apply("")?.expect_ok();
     scene.on(1, AUTHENTICATION)?;
     schedule(scene, "/srv/backups")?;
-    scene.refuses("", &["it takes the role root"])?;
+    scene.refuses("", &["snapshots require the root role"])?;
     let grant = "export ETCDCTL_USER=root:secret; name=demo.client.etcd.internal
         etcdctl user add $name --no-password; etcdctl user grant-role $name root";
     scene.on(1, grant)?;

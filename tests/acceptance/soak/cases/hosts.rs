@@ -67,7 +67,7 @@ fn the_data_was_moved_and_a_link_left_in_its_place(scene: &Scene) -> Outcome {
         "systemctl stop $unit; mv /var/lib/etcd /mnt; ln -s /mnt/etcd /var/lib",
     )?;
     scene.on(1, "systemctl start $unit")?;
-    scene.refuses("", &["/var/lib/etcd is a link", "bind mount"])?;
+    scene.refuses("", &["/var/lib/etcd is a symbolic link", "bind mount"])?;
     scene.on(
         1,
         "cd /var/lib; rm etcd; mkdir etcd; mount --bind /mnt/etcd etcd",

@@ -6,7 +6,7 @@ use rustls::{ServerConfig, ServerConnection, Stream};
 use super::*;
 use crate::{observe, proto::EtcdQuery, test_host::TestHost};
 
-/// A root, and a server of it with a certificate for `names`.
+/// Creates a root, and starts a server with a certificate for `names` under it.
 fn serve(names: &[&str]) -> (String, SocketAddr) {
     let key = || KeyPair::generate().expect("a key");
     let mut params = CertificateParams::default();
@@ -46,25 +46,37 @@ fn serve(names: &[&str]) -> (String, SocketAddr) {
 }
 
 #[tokio::test]
-async fn a_member_on_the_host_of_a_ca_does_not_pass_for_it() {
+async fn a_member_on_the_ca_host_cannot_impersonate_the_ca() {
     const NAME: &str = "main.ca.etcd.internal";
     let (root, member) = serve(&["localhost", "127.0.0.1", "main.server.etcd.internal"]);
     let (own_root, ca) = serve(&[NAME]);
-    let ask = async |root: &str, address: SocketAddr, name| {
+    let request = async |root: &str, address: SocketAddr, name| {
         let client = client(root, None, name).expect("a client");
         let answer = client.get(format!("https://{address}/")).send().await;
         answer.map(|_| ()).map_err(|error| chain(&error))
     };
-    assert_eq!(ask(&root, member, None).await, Ok(()), "as it is dialled");
-    let refused = ask(&root, member, Some(NAME)).await.expect_err("a member");
+    assert_eq!(
+        request(&root, member, None).await,
+        Ok(()),
+        "the dialed address matches"
+    );
+    let refused = request(&root, member, Some(NAME))
+        .await
+        .expect_err("a member");
     assert!(refused.contains("not valid for name"), "{refused}");
-    assert_eq!(ask(&own_root, ca, Some(NAME)).await, Ok(()));
-    assert!(ask(&own_root, ca, None).await.is_err(), "not its address");
-    assert!(ask(&root, ca, Some(NAME)).await.is_err(), "another root");
+    assert_eq!(request(&own_root, ca, Some(NAME)).await, Ok(()));
+    assert!(
+        request(&own_root, ca, None).await.is_err(),
+        "not its address"
+    );
+    assert!(
+        request(&root, ca, Some(NAME)).await.is_err(),
+        "another root"
+    );
 }
 
 #[tokio::test]
-async fn a_member_of_another_cluster_does_not_pass_for_one() {
+async fn a_member_of_another_cluster_is_rejected() {
     let (root, neighbour) = serve(&["127.0.0.1", "neighbour.server.etcd.internal"]);
     let host = TestHost::new();
     let key = KeyPair::generate().expect("a key");
@@ -72,7 +84,7 @@ async fn a_member_of_another_cluster_does_not_pass_for_one() {
     host.write("/ca.crt", &root);
     host.write("/own.crt", &own.expect("a certificate").pem());
     host.write("/own.key", &key.serialize_pem());
-    let ask = async |name: &str| {
+    let request = async |name: &str| {
         let query = EtcdQuery {
             endpoint: format!("https://{neighbour}"),
             ca_path: "/ca.crt".to_owned(),
@@ -86,27 +98,27 @@ async fn a_member_of_another_cluster_does_not_pass_for_one() {
             Err(failed) => failed.to_string(),
         }
     };
-    let refused = ask("demo.server.etcd.internal").await;
+    let refused = request("demo.server.etcd.internal").await;
     assert!(refused.contains("NotValidForName"), "{refused}");
-    // It speaks no gRPC, but is spoken to.
-    let spoken_to = ask("neighbour.server.etcd.internal").await;
-    assert!(!spoken_to.contains("NotValidForName"), "{spoken_to}");
+    // The server does not speak gRPC, but the TLS handshake succeeds.
+    let accepted = request("neighbour.server.etcd.internal").await;
+    assert!(!accepted.contains("NotValidForName"), "{accepted}");
 }
 
 #[tokio::test]
-async fn an_answer_without_end_is_cut_off() {
+async fn an_endless_response_is_truncated() {
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let address = listener.local_addr().expect("an address");
     std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().expect("a client");
         let _ = std::io::Read::read(&mut stream, &mut [0; 4096]);
-        let mut piece = b"HTTP/1.1 500 Internal Server Error\r\n\r\n".to_vec();
-        while std::io::Write::write_all(&mut stream, &piece).is_ok() {
-            piece = vec![b'x'; 4096];
+        let mut chunk = b"HTTP/1.1 500 Internal Server Error\r\n\r\n".to_vec();
+        while std::io::Write::write_all(&mut stream, &chunk).is_ok() {
+            chunk = vec![b'x'; 4096];
         }
     });
     let client = client("", None, None).expect("a client");
     let answer = client.get(format!("http://{address}/")).send().await;
     let text = text(answer.expect("an answer")).await.expect("a text");
-    assert_eq!(text.len(), LONGEST);
+    assert_eq!(text.len(), MAX_RESPONSE_BYTES);
 }

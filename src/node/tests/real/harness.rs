@@ -24,29 +24,28 @@ use crate::proto::{
     control_unit_request::Verb, failure::Kind, item::Item as Desired, node_client::NodeClient,
 };
 
-/// Longest wait for anything that a host or a program does by itself.
+/// The timeout for anything that a test waits for.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Between two checks of what may have changed.
-const PAUSE: Duration = Duration::from_millis(50);
-/// Where the helper under test lies on the host.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The path of the helper on the host.
 pub(crate) const HELPER: &str = "/usr/local/bin/etcd-node";
 
 pub(crate) type Node = NodeClient<Channel>;
 
-/// A host and a helper that serves there.
-pub(crate) struct Station {
+/// A host, and a connection to the helper on it.
+pub(crate) struct Harness {
     lab: Lab,
-    /// Ends when it is dropped, and the helper with it.
+    /// Dropping it ends the helper.
     ssh: Child,
     pub(crate) node: Node,
 }
 
-impl Station {
+impl Harness {
     pub(crate) async fn up(name: &str, release: Release) -> Self {
         Self::on(name, HostSpec::new(release)).await
     }
 
-    /// The same with a prepared host.
+    /// Like [`Self::up`], with a custom host.
     pub(crate) async fn on(name: &str, host: HostSpec) -> Self {
         let helper: PathBuf = std::env::var_os("ETCD_NODE_PATH")
             .expect("ETCD_NODE_PATH names the built helper; `cargo lab test real` sets it")
@@ -63,14 +62,14 @@ impl Station {
         Self { lab, ssh, node }
     }
 
-    /// Cuts the connection, as a network does, and makes another with a helper of its own.
+    /// Drops the connection, and connects to a new helper.
     pub(crate) async fn reconnect(&mut self) {
-        // It may have ended with its helper.
+        // It may already have exited with its helper.
         let _ = self.ssh.kill().await;
         (self.ssh, self.node) = connect(&self.lab.hosts()[0]).await;
     }
 
-    /// Takes the host's power away, gives it back, and starts a helper there.
+    /// Cuts the host's power, boots it again, and reconnects.
     pub(crate) async fn power_cycle(&mut self) {
         let host = &self.lab.hosts()[0];
         host.kill().expect("the power is off");
@@ -86,7 +85,7 @@ impl Station {
         self.lab.hosts()[0].address().to_string()
     }
 
-    /// What a command prints that must succeed, run as root on the host.
+    /// Runs a command as root on the host and returns its output. Panics if it fails.
     #[track_caller]
     pub(crate) fn root(&self, argv: &[&str]) -> String {
         match self.lab.hosts()[0].root_text(argv) {
@@ -95,12 +94,12 @@ impl Station {
         }
     }
 
-    /// Takes the host down. One whose test failed stays until the lab is used again.
+    /// Removes the host. The host of a failed test stays until the lab is next used.
     pub(crate) fn down(self) {
         self.lab.down().expect("the lab goes down");
     }
 
-    /// Has the helper write a unit of `owner` and tells systemd.
+    /// Has the helper write a unit for `owner` and reload systemd.
     pub(crate) async fn unit(&mut self, owner: &str, id: &str, name: &str, content: &str) {
         let file = File {
             path: format!("/etc/systemd/system/{name}"),
@@ -149,7 +148,7 @@ impl Station {
     }
 }
 
-/// A file of root's that any user reads, without path and content.
+/// A root-owned, world-readable file, without a path or content.
 pub(crate) fn plain_file() -> File {
     File {
         user: "root".to_owned(),
@@ -191,38 +190,35 @@ async fn serve(host: &Host) -> (Child, Node) {
     (ssh, NodeClient::new(channel))
 }
 
-/// What the helper says about a call that failed.
+/// Decodes the failure in a status.
 pub(crate) fn failure(status: &Status) -> Failure {
-    assert!(
-        !status.details().is_empty(),
-        "a failure of the connection: {status}"
-    );
+    assert!(!status.details().is_empty(), "a transport error: {status}");
     Failure::decode(status.details()).expect("the details are a failure")
 }
 
-/// The failure of a call that must fail in this way.
+/// Asserts that a call failed with `kind`, and returns the failure.
 #[track_caller]
 pub(crate) fn refused<T>(kind: Kind, result: Result<tonic::Response<T>, Status>) -> Failure {
     let Err(status) = result else {
-        panic!("it was done, not refused as {kind:?}");
+        panic!("the call succeeded instead of failing with {kind:?}");
     };
     let failure = failure(&status);
     assert_eq!(failure.kind(), kind, "{failure:?}");
     failure
 }
 
-/// What `look` finds, as soon as it finds something.
-pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
+/// Polls `probe` until it returns a value.
+pub(crate) async fn until<T>(what: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
     let end = Instant::now() + TIMEOUT;
     loop {
-        if let Some(found) = look().await {
+        if let Some(found) = probe().await {
             return found;
         }
         assert!(
             Instant::now() < end,
-            "not within {} s: {what}",
+            "timed out after {} s waiting until {what}",
             TIMEOUT.as_secs()
         );
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

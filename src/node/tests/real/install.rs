@@ -1,4 +1,4 @@
-//! A release archive is laid down whole or not at all.
+//! A release archive is installed completely or not at all.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -7,78 +7,81 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::{
+    harness::{Harness, refused},
     proto::{Outcome, failure::Kind},
     release::{Archive, install, messages, versions},
-    station::{Station, refused},
 };
 
 const OWNER: &str = "etcd_cluster/k8s";
 const ID: &str = "1";
 
 /// Everything on the host that an installation could leave behind or change.
-fn everything(station: &Station) -> BTreeSet<String> {
+fn everything(harness: &Harness) -> BTreeSet<String> {
     let find =
         "find /etc /opt /usr /var/lib -xdev ! -path '/var/lib/systemd/*' -printf '%p %s %m\\n'";
-    let listed = station.root(&["sh", "-c", find]);
+    let listed = harness.root(&["sh", "-c", find]);
     listed.lines().map(str::to_owned).collect()
 }
 
 #[tokio::test]
-async fn programs_of_a_release_run_and_nothing_is_left_of_a_wrong_one() {
-    let mut station = Station::up("laying", Release::Bookworm).await;
+async fn installs_a_valid_release_and_leaves_nothing_of_an_invalid_one() {
+    let mut harness = Harness::up("laying", Release::Bookworm).await;
     let version = versions("etcd").pop().expect("the lab builds etcd");
     let archive = Archive::of("etcd", &version);
     let names = ["etcd", "etcdctl", "etcdutl"];
     let header = || archive.header(OWNER, ID, "etcd", &names);
-    let before = everything(&station);
+    let before = everything(&harness);
     let mut other = header();
     other.archive_sha256 = "0".repeat(64);
     let failure = refused(
         Kind::ChecksumMismatch,
-        install(&mut station.node, other, &archive.content).await,
+        install(&mut harness.node, other, &archive.content).await,
     );
     assert!(failure.message.contains(&archive.sha256), "{failure:?}");
     let half = archive.content.slice(..archive.content.len() / 2);
     refused(
         Kind::ChecksumMismatch,
-        install(&mut station.node, header(), &half).await,
+        install(&mut harness.node, header(), &half).await,
     );
-    let after = everything(&station);
+    let after = everything(&harness);
     let changed: Vec<_> = after.symmetric_difference(&before).collect();
     assert!(changed.is_empty(), "{changed:?}");
 
-    let installed = install(&mut station.node, header(), &archive.content)
+    let installed = install(&mut harness.node, header(), &archive.content)
         .await
         .expect("a good archive")
         .into_inner();
     assert_eq!(installed.outcome(), Outcome::Added);
     for (program, name) in installed.programs.iter().zip(names) {
         assert_eq!(program.path, format!("/opt/etcd/{version}/{name}"));
-        let sum = station.root(&["sha256sum", &program.path]);
+        let sum = harness.root(&["sha256sum", &program.path]);
         assert!(sum.starts_with(&program.sha256), "{sum}");
     }
-    let said = station.root(&["/opt/bin/etcd", "--version"]);
-    assert!(said.contains(&format!("etcd Version: {version}")), "{said}");
-    let again = install(&mut station.node, header(), &archive.content).await;
+    let output = harness.root(&["/opt/bin/etcd", "--version"]);
+    assert!(
+        output.contains(&format!("etcd Version: {version}")),
+        "{output}"
+    );
+    let again = install(&mut harness.node, header(), &archive.content).await;
     assert_eq!(
         again.expect("the same again").into_inner().outcome(),
         Outcome::NotNeeded
     );
-    station.down();
+    harness.down();
 }
 
-/// No working helper waits so long.
+/// Far longer than any working helper takes.
 const LONG: Duration = Duration::from_secs(30);
 
 #[tokio::test]
-async fn installations_that_wait_for_another_do_not_hold_it_up() {
-    let station = Station::up("waiting", Release::Bookworm).await;
+async fn waiting_uploads_do_not_block_the_running_one() {
+    let harness = Harness::up("waiting", Release::Bookworm).await;
     let version = versions("etcd").pop().expect("the lab builds etcd");
     let archive = Archive::of("etcd", &version);
     let offer = |owner: &str| {
         let header = archive.header(owner, ID, "etcd", &["etcd"]);
         let (sender, receiver) = mpsc::channel(1);
-        let mut node = station.node.clone();
+        let mut node = harness.node.clone();
         let answer = tokio::spawn(async move { node.install(ReceiverStream::new(receiver)).await });
         (messages(header, &archive.content), sender, answer)
     };
@@ -86,9 +89,11 @@ async fn installations_that_wait_for_another_do_not_hold_it_up() {
     let (begin, rest) = parts.split_at(parts.len() / 2);
     for part in begin {
         let sent = timeout(LONG, sender.send(part.clone())).await;
-        sent.expect("nobody else sends").expect("it is read");
+        sent.expect("no other upload is running")
+            .expect("it is read");
     }
-    // Two more of the same, which wait for the first, and send as much as they are let.
+    // Two more uploads of the same archive wait for the first, and send until their windows are
+    // full.
     let mut others = Vec::new();
     for owner in ["etcd_cluster/second", "etcd_cluster/third"] {
         let (parts, sender, answer) = offer(owner);
@@ -107,7 +112,8 @@ async fn installations_that_wait_for_another_do_not_hold_it_up() {
     }
     for part in rest {
         let sent = timeout(LONG, sender.send(part.clone())).await;
-        sent.expect("the first is not held up").expect("it is read");
+        sent.expect("the first upload is not blocked")
+            .expect("it is read");
     }
     drop(sender);
     let answer = timeout(LONG, first)
@@ -119,7 +125,7 @@ async fn installations_that_wait_for_another_do_not_hold_it_up() {
         Outcome::Added
     );
     for (unsent, left, sender, answer) in others {
-        // What is there already is not read to its end.
+        // The helper does not read the rest of an archive that is already installed.
         for part in unsent.into_iter().chain(left) {
             if sender.send(part).await.is_err() {
                 break;
@@ -135,5 +141,5 @@ async fn installations_that_wait_for_another_do_not_hold_it_up() {
             Outcome::NotNeeded
         );
     }
-    station.down();
+    harness.down();
 }

@@ -1,12 +1,12 @@
-//! A CA on a host: made and started by the helper, with the real step and step-ca.
+//! Creates and starts a CA through the helper, with the real step and step-ca.
 
 use crate::{
+    harness::{Harness, until},
     proto::{
         CaFact, CaQuery, Consumer, CreateCertificateRequestRequest, InitialiseCaRequest,
         ObserveRequest, SignRequest, control_unit_request::Verb,
     },
     release::{Archive, install},
-    station::{Station, until},
 };
 
 pub(crate) const OWNER: &str = "etcd_step_ca/main";
@@ -16,21 +16,21 @@ pub(crate) const ROOT: &str = "/etc/step-ca/certs/root_ca.crt";
 pub(crate) const UNIT: &str = "step-ca.service";
 pub(crate) const PORT: u32 = 9000;
 
-/// The cluster that asks for certificates.
+/// The cluster that requests certificates.
 pub(crate) const CLUSTER: &str = "etcd_cluster/k8s";
 pub(crate) const CLUSTER_ID: &str = "k8s-1";
 pub(crate) const KEY: &str = "/etc/etcd/ssl/etcd-k8s-1-peer.key";
 const NAMES: [&str; 2] = ["etcd-k8s-1", "k8s.peer.etcd.internal"];
 
-/// What the helper is asked to make on this host.
-pub(crate) fn of_ca(station: &Station) -> InitialiseCaRequest {
+/// The request that creates the CA on this host.
+pub(crate) fn ca_request(harness: &Harness) -> InitialiseCaRequest {
     InitialiseCaRequest {
         owner: OWNER.to_owned(),
         id: ID.to_owned(),
         directory: DIRECTORY.to_owned(),
         name: "Main".to_owned(),
         provisioner: "etcd-provisioner".to_owned(),
-        dns_names: vec![station.address(), "main.ca.etcd.internal".to_owned()],
+        dns_names: vec![harness.address(), "main.ca.etcd.internal".to_owned()],
         listen: format!(":{PORT}"),
         root_lifetime_hours: 87_600,
         intermediate_lifetime_hours: 43_800,
@@ -42,27 +42,27 @@ pub(crate) fn of_ca(station: &Station) -> InitialiseCaRequest {
     }
 }
 
-/// Puts step and step-ca on the host.
-pub(crate) async fn programs(station: &mut Station) {
+/// Installs step and step-ca.
+pub(crate) async fn install_binaries(harness: &mut Harness) {
     for program in ["step", "step-ca"] {
         let archive = Archive::only(program);
         let header = archive.header(OWNER, ID, program, &[program]);
-        install(&mut station.node, header, &archive.content)
+        install(&mut harness.node, header, &archive.content)
             .await
             .expect("installed");
     }
 }
 
-/// Makes the CA and starts it.
-pub(crate) async fn start(station: &mut Station) {
-    programs(station).await;
-    let request = of_ca(station);
-    station.node.initialise_ca(request).await.expect("made");
-    serve(station).await;
+/// Creates and starts the CA.
+pub(crate) async fn start(harness: &mut Harness) {
+    install_binaries(harness).await;
+    let request = ca_request(harness);
+    harness.node.initialise_ca(request).await.expect("made");
+    serve(harness).await;
 }
 
-/// Starts step-ca and waits until it answers.
-pub(crate) async fn serve(station: &mut Station) {
+/// Starts step-ca and waits until it is healthy.
+pub(crate) async fn serve(harness: &mut Harness) {
     let content = format!(
         "[Service]\n\
          User=step-ca\n\
@@ -70,16 +70,16 @@ pub(crate) async fn serve(station: &mut Station) {
          {DIRECTORY}/config/ca.json\n\
          Environment=STEPPATH={DIRECTORY}\n"
     );
-    station.unit(OWNER, ID, UNIT, &content).await;
-    station.control(OWNER, UNIT, Verb::Start).await;
+    harness.unit(OWNER, ID, UNIT, &content).await;
+    harness.control(OWNER, UNIT, Verb::Start).await;
     until("step-ca is healthy", async || {
-        fact(station).await.healthy.then_some(())
+        fact(harness).await.healthy.then_some(())
     })
     .await;
 }
 
-/// What the helper sees of the CA.
-pub(crate) async fn fact(station: &mut Station) -> CaFact {
+/// Observes the CA.
+pub(crate) async fn fact(harness: &mut Harness) -> CaFact {
     let query = CaQuery {
         directory: DIRECTORY.to_owned(),
         port: PORT,
@@ -89,14 +89,14 @@ pub(crate) async fn fact(station: &mut Station) -> CaFact {
         cas: vec![query],
         ..ObserveRequest::default()
     };
-    let seen = station.node.observe(request).await.expect("facts");
-    seen.into_inner().cas.remove(0)
+    let observed = harness.node.observe(request).await.expect("facts");
+    observed.into_inner().cas.remove(0)
 }
 
-/// What is to be signed for a request of [`CLUSTER`], which the helper makes with its key.
-pub(crate) async fn request(station: &mut Station) -> SignRequest {
+/// Has the helper create a key and a CSR for [`CLUSTER`], and returns the signing request.
+pub(crate) async fn request(harness: &mut Harness) -> SignRequest {
     let names = NAMES.map(str::to_owned).to_vec();
-    let addresses = vec![station.address(), "127.0.0.1".to_owned()];
+    let addresses = vec![harness.address(), "127.0.0.1".to_owned()];
     let request = CreateCertificateRequestRequest {
         owner: CLUSTER.to_owned(),
         id: CLUSTER_ID.to_owned(),
@@ -108,11 +108,11 @@ pub(crate) async fn request(station: &mut Station) -> SignRequest {
         dns_names: names.clone(),
         ip_addresses: addresses.clone(),
     };
-    let made = station.node.create_certificate_request(request).await;
+    let created = harness.node.create_certificate_request(request).await;
     SignRequest {
         ca_directory: DIRECTORY.to_owned(),
         ca_port: PORT,
-        csr_pem: made.expect("a request").into_inner().csr_pem,
+        csr_pem: created.expect("a request").into_inner().csr_pem,
         common_name: NAMES[1].to_owned(),
         dns_names: names,
         ip_addresses: addresses,
