@@ -476,10 +476,12 @@ impl fmt::Display for NodeErrorKind {
                 if !failure.subject.is_empty() && !failure.message.contains(&failure.subject) {
                     write!(f, " ({})", failure.subject)?;
                 }
-                if !failure.output.is_empty() {
-                    write!(f, ": {}", failure.output.join(" / "))?;
+                match &failure.output[..] {
+                    [] => Ok(()),
+                    [line] => write!(f, ": {line}"),
+                    // The indentation keeps a host's output from passing for a diagnostic.
+                    lines => write!(f, ":\n  {}", lines.join("\n  ")),
                 }
-                Ok(())
             }
             Self::Lost {
                 ending: Some(ending),
@@ -576,5 +578,27 @@ impl NodeError {
                 "this is a bug in the provider; please report it.".to_owned()
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_line_of_output_is_printed_on_its_own_line() {
+        let text = |output: &[&str]| {
+            let failure = Failure {
+                message: "systemctl start a.service failed".to_owned(),
+                output: output.iter().map(|line| (*line).to_owned()).collect(),
+                ..Failure::default()
+            };
+            NodeErrorKind::Failed(Box::new(failure)).to_string()
+        };
+        assert_eq!(text(&["one"]), "systemctl start a.service failed: one");
+        assert_eq!(
+            text(&["one", "two"]),
+            "systemctl start a.service failed:\n  one\n  two"
+        );
     }
 }
