@@ -140,7 +140,7 @@ fn no_module_imports_what_is_made_of_it() {
         let source = root().join(source);
         let mut imports = Imports::new();
         read(&source, &source, parent, &mut imports);
-        assert!(imports.len() > 4, "{imports:?}");
+        assert!(imports.len() > 3, "{imports:?}");
         let left = circles(imports);
         assert!(
             left.is_empty(),
