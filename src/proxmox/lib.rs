@@ -20,7 +20,7 @@ mod download;
 mod encode;
 mod error;
 mod fingerprint;
-mod left;
+mod leftover;
 mod login;
 mod name;
 mod pace;
@@ -40,7 +40,7 @@ pub use distribute::{Distribution, Outcome, Placed, Target, Transfer, distribute
 pub use download::Download;
 pub use error::{Error, Kind, Setting};
 pub use fingerprint::{Fingerprint, ParseFingerprintError};
-pub use left::Left;
+pub use leftover::Left;
 pub use name::{ContentKind, NameError, check_file_name, normalise_file_name};
 pub use pace::Pace;
 pub use permission::{Action, Missing};

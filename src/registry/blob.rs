@@ -10,7 +10,6 @@ use reqwest::{
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use crate::{
-    answer,
     client::{Call, Registries},
     content::{Content, Slot},
     digest::Hasher,
@@ -19,6 +18,7 @@ use crate::{
     manifest::Descriptor,
     progress::{Meter, Progress},
     reference::Repository,
+    response,
     token::Access,
 };
 
@@ -454,14 +454,14 @@ impl Upload<'_> {
             return Ok(());
         }
         let status = response.status();
-        let retry_after = answer::retry_after(response.headers());
-        let refusal = answer::refusal(response).await;
+        let retry_after = response::retry_after(response.headers());
+        let refusal = response::refusal(response).await;
         if refusal.has("DIGEST_INVALID") || refusal.has("SIZE_INVALID") {
             return Err(mismatch(&call.context(), self.descriptor, refusal.message));
         }
         let who = self.registries.who(&call).await;
         let context = call.context();
-        Err(answer::of_refusal(
+        Err(response::of_refusal(
             status,
             retry_after,
             refusal,

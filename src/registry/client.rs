@@ -15,13 +15,12 @@ use reqwest::{
 };
 
 use crate::{
-    answer,
     challenge::{Challenge, challenges},
     credentials::{Credentials, Keychain},
     endpoint::{self, Endpoint, is_same_server},
     error::{Error, RequestContext},
     reference::Repository,
-    tls,
+    response, tls,
     token::{self, Access, Service, Tokens},
 };
 
@@ -205,13 +204,13 @@ impl Registries {
                 }
                 Ok(response) if response.status() == StatusCode::UNAUTHORIZED => {
                     return Err(
-                        answer::error(response, call.context(), self.who(call).await).await,
+                        response::error(response, call.context(), self.who(call).await).await,
                     );
                 }
                 Ok(response) if is_passing(response.status()) => {
-                    let pause = answer::retry_after(response.headers());
+                    let pause = response::retry_after(response.headers());
                     let who = self.who(call).await;
-                    (pause, answer::error(response, call.context(), who).await)
+                    (pause, response::error(response, call.context(), who).await)
                 }
                 Ok(response) => return Ok(response),
                 Err(error) => (None, error),
@@ -355,7 +354,7 @@ impl Registries {
             }
             _ => {}
         }
-        Err(answer::error(response, call.context(), credentials.who()).await)
+        Err(response::error(response, call.context(), credentials.who()).await)
     }
 
     /// The login of this call. Looked up once for each repository: helpers are slow and may ask their owner.
@@ -385,7 +384,7 @@ impl Registries {
     /// The error of an answer that the caller did not want.
     pub(crate) async fn unwanted(&self, call: &Call<'_>, response: Response) -> Error {
         let who = self.who(call).await;
-        answer::error(response, call.context(), who).await
+        response::error(response, call.context(), who).await
     }
 }
 

@@ -6,7 +6,6 @@
 //!
 //! Absent: running, changing or removing images, signatures, referrers, and any knowledge of what an image is for.
 
-mod answer;
 mod artifact;
 mod blob;
 mod challenge;
@@ -21,6 +20,7 @@ mod manifest;
 mod progress;
 mod push;
 mod reference;
+mod response;
 mod source;
 mod tag;
 mod tls;

@@ -6,12 +6,12 @@ use reqwest::{
 };
 
 use crate::{
-    answer,
     client::{Call, Registries},
     digest::Digest,
     error::Error,
     manifest::{Manifest, media_type},
     reference::Reference,
+    response,
     token::Access,
 };
 
@@ -161,8 +161,8 @@ impl Registries {
             };
         }
         let status = response.status();
-        let retry_after = answer::retry_after(response.headers());
-        let refusal = answer::refusal(response).await;
+        let retry_after = response::retry_after(response.headers());
+        let refusal = response::refusal(response).await;
         if reference.tag().is_some() && status.is_client_error() && refusal.is_immutable(status) {
             return Err(Error::Immutable {
                 reference: Box::new(reference.clone()),
@@ -171,7 +171,7 @@ impl Registries {
         }
         let who = self.who(&call).await;
         let context = call.context();
-        Err(answer::of_refusal(
+        Err(response::of_refusal(
             status,
             retry_after,
             refusal,

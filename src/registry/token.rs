@@ -15,9 +15,10 @@ use reqwest::{
 use serde::Deserialize;
 
 use crate::{
-    Secret, answer,
+    Secret,
     credentials::Credentials,
     error::{Error, RequestContext},
+    response,
 };
 
 /// Life of a token whose answer names none (specification, `expires_in`).
@@ -167,10 +168,10 @@ impl Service<'_> {
         };
         let response = request.send().await.map_err(unreachable)?;
         if !response.status().is_success() {
-            let error = answer::error(response, context.clone(), credentials.who()).await;
+            let error = response::error(response, context.clone(), credentials.who()).await;
             return Err(error);
         }
-        let body = answer::whole(response).await.map_err(unreachable)?;
+        let body = response::whole(response).await.map_err(unreachable)?;
         let body = zeroize::Zeroizing::new(body.unwrap_or_default());
         let no_token = || Error::Protocol {
             context: context.clone(),

@@ -4,7 +4,7 @@
 //! Needs the lab's programs; run by `cargo lab test real`.
 
 mod configurations;
-mod lives;
+mod lifecycle;
 mod local_file;
 mod scene;
 mod secrets;

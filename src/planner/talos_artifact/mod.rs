@@ -1,7 +1,8 @@
 //! Talos images: what is in them, where they should be, and the steps that bring them there.
 
-mod announced;
+mod approval;
 mod attribute;
+mod catalog;
 mod config;
 mod desired;
 mod extension;
@@ -11,7 +12,6 @@ mod findings;
 mod fixture;
 mod imager;
 mod observed;
-mod offer;
 mod plan;
 mod platform;
 mod read;
@@ -20,10 +20,11 @@ mod reference;
 mod release;
 mod schematic;
 mod step;
-mod warn;
+mod warnings;
 
-pub use announced::unannounced;
+pub use approval::unannounced;
 pub use attribute::attribute;
+pub use catalog::{Offer, check_offer};
 pub use config::{
     BuilderConfig, Config, CopyConfig, Handle, InstallerConfig, OverlayConfig, ProxmoxConfig,
 };
@@ -38,7 +39,6 @@ pub use imager::{
 pub use observed::{
     Absent, Begun, Bytes, LocalSeen, Observed, Refused, StorageSeen, TagSeen, schematic_at,
 };
-pub use offer::{Offer, check_offer};
 pub use plan::{
     Plan, Query, announce_creation, drift, left_by_removal, plan, plan_removal, queries, sentences,
     status, tags,

@@ -16,10 +16,10 @@ use tokio::{fs::File, io::AsyncWriteExt};
 use tonic::{Response, Status};
 
 use super::{
+    cache::{self, IMAGE_LIMIT_BYTES},
     config::BuildHost,
+    error::Fault,
     factory::Fetched,
-    fault::Fault,
-    images::{self, IMAGE_LIMIT_BYTES},
     progress::Progress,
 };
 use crate::{context::Context, executor::Retry, hosts::Hosts, report::HostError};
@@ -81,7 +81,7 @@ impl Builder {
         let is_packed = Path::new(&request.output)
             .extension()
             .is_some_and(|extension| extension == "zst");
-        let failed = |source| images::Error::File {
+        let failed = |source| cache::Error::File {
             path: to.to_owned(),
             source,
         };

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use tokio::{fs::File, io::AsyncWriteExt};
 
-use super::{images::Hashing, progress::Progress};
+use super::{cache::Hashing, progress::Progress};
 use store::web as http;
 
 /// How a factory is reached.

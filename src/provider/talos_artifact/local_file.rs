@@ -15,8 +15,8 @@ use planner::{
 use rustix::fs::Access;
 
 use super::{
+    cache::{Error, Hashing, blocking},
     factory::Fetched,
-    images::{Error, Hashing, blocking},
 };
 
 /// Observes the configured and the recorded files.

@@ -2,17 +2,17 @@
 //! they are booted and installed from.
 
 mod build;
+mod cache;
+mod claims;
 mod config;
 mod copy;
+mod error;
 pub(crate) mod factory;
-mod fault;
 mod function;
 mod handle;
-mod images;
-mod life;
+mod lifecycle;
 mod local_file;
 mod observe;
-mod places;
 mod progress;
 mod publish;
 mod schema;
@@ -29,10 +29,10 @@ use tf_plugin::{
 };
 
 use crate::{provider::Shared, timeouts};
-use life::Kind;
+use lifecycle::Kind;
 
+pub(crate) use claims::Places;
 pub(crate) use function::SchematicId;
-pub(crate) use places::Places;
 
 /// Either resource.
 pub(crate) struct TalosArtifact {
@@ -82,26 +82,26 @@ impl Resource for TalosArtifact {
     }
 
     async fn read(&self, current: Current) -> Outcome {
-        life::read(self.kind, &self.shared.get(), current).await
+        lifecycle::read(self.kind, &self.shared.get(), current).await
     }
 
     async fn plan(&self, change: Change) -> Plan {
-        life::plan(self.kind, &self.shared.get(), change).await
+        lifecycle::plan(self.kind, &self.shared.get(), change).await
     }
 
     async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
-        life::plan_delete(&self.shared.get(), current)
+        lifecycle::plan_delete(&self.shared.get(), current)
     }
 
     async fn create(&self, change: Change) -> Outcome {
-        life::create(self.kind, &self.shared.get(), change).await
+        lifecycle::create(self.kind, &self.shared.get(), change).await
     }
 
     async fn update(&self, change: Change) -> Outcome {
-        life::update(self.kind, &self.shared.get(), change).await
+        lifecycle::update(self.kind, &self.shared.get(), change).await
     }
 
     async fn delete(&self, current: Current) -> Outcome {
-        life::delete(self.kind, &self.shared.get(), current).await
+        lifecycle::delete(self.kind, &self.shared.get(), current).await
     }
 }

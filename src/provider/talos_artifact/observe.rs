@@ -13,9 +13,10 @@ use planner::{
 use registry::{Reference, Registries};
 
 use super::{
+    cache,
+    error::Fault,
     factory::Factory,
-    fault::Fault,
-    images, local_file,
+    local_file,
     publish::{CONTENT, content_of},
 };
 use crate::{context::Context, services::Services};
@@ -59,7 +60,7 @@ pub(super) async fn all(
         local,
         at_hand: before.at_hand.clone(),
         installer_at_hand: before.installer_at_hand.clone(),
-        begun: images::begun(&desired.content(), cluster.as_deref()),
+        begun: cache::begun(&desired.content(), cluster.as_deref()),
         cluster,
         refused,
         lacking,

@@ -3,7 +3,7 @@
 use planner::talos_artifact::{Desired, ImagerOutput, Observed, Step, drift, status};
 use tf_plugin::Value;
 
-use super::{handle, life::Kind, schema};
+use super::{handle, lifecycle::Kind, schema};
 use crate::common;
 
 /// Outputs that follow from the id of the content: unknown while a factory has to be asked for it.

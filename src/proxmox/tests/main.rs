@@ -1,8 +1,8 @@
 //! The client against a server with the API of Proxmox VE, faults included.
 
-mod broken;
 mod distribution;
 mod downloads;
+mod interruptions;
 mod login;
 mod memory;
 mod permissions;

@@ -2,13 +2,13 @@
 
 mod builders;
 mod builds;
-mod elsewhere;
+mod cluster_identity;
+mod concurrency;
 mod faults;
 mod formats;
 mod imager;
 mod killed;
 mod logins;
-mod refusals;
-mod saved;
+mod rejections;
+mod saved_plans;
 mod sharing;
-mod turns;

@@ -2,10 +2,10 @@
 //!
 //! Drift, plan and status are made from this one list, so that no sentence is without an answer.
 
+mod cleanup;
 mod file;
+mod image_source;
 mod local;
-mod old;
-mod supply;
 mod tag;
 
 use super::{
@@ -19,8 +19,8 @@ use crate::{
     problem::{Place, Problem},
 };
 
-pub use old::{EXCHANGED, forget_unreachable};
-pub(super) use old::{exchanged, remove};
+pub use cleanup::{EXCHANGED, forget_unreachable};
+pub(super) use cleanup::{exchanged, remove};
 
 /// Something that is not as it should be.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -139,9 +139,9 @@ pub(super) fn findings(desired: &Desired, observed: &Observed) -> Vec<Finding> {
     }
     found.extend(tag::installer(desired, observed));
     found.extend(tag::factory_installer(desired, observed));
-    supply::supply(desired, observed, &mut found);
+    image_source::supply(desired, observed, &mut found);
     found.extend(local::missing_source(desired, observed, &found));
-    old::old(desired, observed, &mut found);
+    cleanup::old(desired, observed, &mut found);
     found
 }
 

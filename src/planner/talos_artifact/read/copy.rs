@@ -1,8 +1,8 @@
 //! What is copied.
 
 use super::{
+    destinations::{destinations, file_name, targets},
     kubernetes,
-    places::{destinations, file_name, targets},
 };
 use crate::{
     problem::Problems,

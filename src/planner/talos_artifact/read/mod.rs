@@ -2,8 +2,8 @@
 
 mod content;
 mod copy;
+mod destinations;
 mod imager;
-mod places;
 
 use crate::{
     near::nearest,
@@ -14,13 +14,13 @@ use crate::{
         file::Format,
         reference,
         release::KubernetesVersion,
-        warn,
+        warnings,
     },
 };
 
 use content::{factory, variant};
+use destinations::{destinations, file_name, installer, targets};
 use imager::imager;
-use places::{destinations, file_name, installer, targets};
 
 impl Desired {
     /// Reads a configuration; problems are collected at the attributes where they are.
@@ -85,7 +85,7 @@ impl Desired {
             keep_previous: config.keep_previous,
         };
         destinations(&desired, problems);
-        warn::config(config, &desired, problems);
+        warnings::config(config, &desired, problems);
         (!problems.has_errors()).then_some(desired)
     }
 }

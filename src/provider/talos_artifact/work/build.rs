@@ -4,7 +4,7 @@ use planner::talos_artifact::{Done, ImagerOutput, Source};
 use tokio::time::Instant;
 
 use super::{ArtifactWork, bytes};
-use crate::talos_artifact::fault::Fault;
+use crate::talos_artifact::error::Fault;
 
 impl ArtifactWork<'_> {
     /// Runs the imager, unless a former run did that could not put the result in its place.

@@ -6,9 +6,9 @@ use planner::talos_artifact::{Done, Handle, Origin, Source};
 
 use super::{ArtifactWork, bytes, listener};
 use crate::talos_artifact::{
+    cache::{self, LockedImage},
+    error::Fault,
     factory::{Factory, Fetched, Keep},
-    fault::Fault,
-    images::{self, LockedImage},
     local_file,
     observe::reference,
     progress::Progress,
@@ -106,7 +106,7 @@ impl ArtifactWork<'_> {
         }
         let what = match &self.desired.source {
             Source::Copy(_) => {
-                return Err(images::Error::Checksum {
+                return Err(cache::Error::Checksum {
                     place: from.to_owned(),
                     found: fetched.sha256.clone(),
                     wanted: wanted.sha256,
@@ -170,7 +170,7 @@ impl ArtifactWork<'_> {
                 place: None,
             });
         };
-        let failed = |source| images::Error::File {
+        let failed = |source| cache::Error::File {
             path: to.to_owned(),
             source,
         };

@@ -13,9 +13,9 @@ use super::{ArtifactWork, fetch::packed};
 use crate::{
     common::held,
     talos_artifact::{
-        fault::Fault,
-        images::{self, Note},
-        places::Place,
+        cache::{self, Note},
+        claims::Place,
+        error::Fault,
         progress::Progress,
     },
 };
@@ -100,7 +100,7 @@ impl ArtifactWork<'_> {
         }
         let source = proxmox::Source::file(&path, &wanted.sha256)
             .await
-            .map_err(|source| images::Error::File { path, source })?;
+            .map_err(|source| cache::Error::File { path, source })?;
         let is_changed = match self.place(place, Transfer::Upload(source), replaces).await {
             Ok(()) => true,
             // Another apply that wants the same was there first.
@@ -153,7 +153,7 @@ impl ArtifactWork<'_> {
             return fault;
         };
         if let Source::Copy(_) = &self.desired.source {
-            return images::Error::Checksum {
+            return cache::Error::Checksum {
                 place: url.to_owned(),
                 found: got.to_owned(),
                 wanted: wanted.sha256.clone(),

@@ -6,7 +6,7 @@ use planner::talos_artifact::{Done, EXCHANGED};
 use tf_plugin::Diagnostic;
 
 use super::ArtifactWork;
-use crate::talos_artifact::{fault::Fault, images, local_file, places::Place};
+use crate::talos_artifact::{cache, claims::Place, error::Fault, local_file};
 
 impl ArtifactWork<'_> {
     pub(super) async fn write_local(&self, path: &str) -> Result<Done, Fault> {
@@ -52,7 +52,7 @@ impl ArtifactWork<'_> {
         match tokio::fs::remove_file(path).await {
             Err(source) if source.kind() != ErrorKind::NotFound => {
                 let path = path.into();
-                Err(images::Error::Local { path, source }.into())
+                Err(cache::Error::Local { path, source }.into())
             }
             removed => Ok(Done {
                 is_changed: removed.is_ok(),

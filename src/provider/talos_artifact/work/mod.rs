@@ -25,9 +25,9 @@ use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use super::{
     build::Builder,
+    cache::{self, LockedImage, Note},
+    error::Fault,
     factory::Fetched,
-    fault::Fault,
-    images::{self, LockedImage, Note},
     observe::{self, Depth},
     progress::Progress,
 };
@@ -130,7 +130,7 @@ impl<'a> ArtifactWork<'a> {
             let content = self.desired.content();
             let mut slot = self.slot.into_inner();
             // A run that only took over what another one had sent has not had its image in hand.
-            if slot.is_none() && images::has(&content) {
+            if slot.is_none() && cache::has(&content) {
                 let taken = LockedImage::lock(&content, &self.context.operator).await;
                 slot = taken.ok();
             }
@@ -175,7 +175,7 @@ impl<'a> ArtifactWork<'a> {
     /// The place of some content on this machine. Names its holder once.
     async fn lock(&self, content: &str) -> Result<LockedImage, Fault> {
         let slot = LockedImage::lock(content, &self.context.operator).await;
-        if let Err(images::Error::Busy { by }) = &slot
+        if let Err(cache::Error::Busy { by }) = &slot
             && !self.has_waited.swap(true, Ordering::Relaxed)
         {
             tracing::info!(by, "another operation has locked the image: waiting");

@@ -8,8 +8,8 @@ use super::{ArtifactWork, listener};
 use crate::{
     report::sentence,
     talos_artifact::{
-        fault::Fault,
-        images::LockedImage,
+        cache::LockedImage,
+        error::Fault,
         observe::{self, reference},
         progress::Progress,
         publish,

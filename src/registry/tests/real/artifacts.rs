@@ -13,7 +13,7 @@ use lab::alone::{is_alone, peak_memory};
 use registry::{Artifact, Digest, Error, Hasher, Outcome, Progress, hash};
 use tokio::io::AsyncWrite;
 
-use crate::site::{anonymous, open, tag};
+use crate::support::{anonymous, open, tag};
 
 const TYPE: &str = "application/vnd.example.boot-image.v1";
 

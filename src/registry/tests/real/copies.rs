@@ -3,7 +3,7 @@
 use registries::{Catalog, Factory};
 use registry::{Body, Error, Image, Outcome, Progress};
 
-use crate::site::{anonymous, layers, open, pulled, tag};
+use crate::support::{anonymous, layers, open, pulled, tag};
 
 #[tokio::test]
 async fn an_index_comes_over_with_all_its_platforms() {

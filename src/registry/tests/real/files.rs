@@ -4,7 +4,7 @@ use std::fs;
 
 use registry::{Error, Image, NoImage, media_type};
 
-use crate::site::{Archive, layers};
+use crate::support::{Archive, layers};
 
 #[tokio::test]
 async fn the_same_archive_has_the_same_digest() {

@@ -5,7 +5,7 @@ use std::fs;
 use registries::{IDENTITY, Login, Options, PASSWORD, RegistryServer, USER};
 use registry::{Credentials, Error, Keychain, Outcome, Progress, Registries, Secret, Settings};
 
-use crate::site::{Archive, settings, tag};
+use crate::support::{Archive, settings, tag};
 
 fn as_user(password: &str) -> Credentials {
     Credentials::Basic {

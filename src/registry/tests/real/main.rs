@@ -2,8 +2,8 @@
 
 mod artifacts;
 mod copies;
-mod cuts;
 mod files;
+mod interruptions;
 mod logins;
-mod site;
+mod support;
 mod tags;

@@ -4,7 +4,7 @@ use registry::{
     Body, Descriptor, Digest, Error, Image, Outcome, Platform, Progress, Pushed, media_type,
 };
 
-use crate::site::{Archive, anonymous, layers, open, pulled, repository, tag};
+use crate::support::{Archive, anonymous, layers, open, pulled, repository, tag};
 
 #[tokio::test]
 async fn puts_an_archive_as_it_is() {

@@ -1,13 +1,13 @@
 //! What a plan says, one scenario a test.
 
 mod builds;
-mod former;
+mod cleanup;
 mod local;
-mod names;
-mod silence;
+mod name_conflicts;
 mod sources;
 mod storages;
 mod tags;
+mod unreachable;
 
 use expect_test::Expect;
 

@@ -10,7 +10,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Value, provider::Outcome};
 
 use super::{
     config::{self, BuildHost},
-    fault::{self, Fault},
+    error::{self, Fault},
 };
 use crate::{
     common::text,
@@ -166,7 +166,7 @@ fn elsewhere() -> Diagnostic {
          its own with `alias`. To leave the files where they are, take the resource out of the state \
          (`tofu state rm ADDRESS`) and apply: it is made anew here, and takes over what is there already.",
     )
-    .at(fault::storage())
+    .at(error::storage())
 }
 
 fn refusal(refused: &Refused) -> Diagnostic {
@@ -189,7 +189,7 @@ fn refusal(refused: &Refused) -> Diagnostic {
             sentence(why)
         ),
     )
-    .at(fault::storage())
+    .at(error::storage())
 }
 
 /// Why a run ended, at the user's own attribute where one is known to be at fault.

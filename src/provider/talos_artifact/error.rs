@@ -6,7 +6,7 @@ use host::proto::{Failure, failure::Kind};
 use planner::talos_artifact::{Desired, Refused, Source, Step, attribute as attribute_of_step};
 use tf_plugin::{Diagnostic, Path};
 
-use super::{factory, images};
+use super::{cache, factory};
 use crate::{
     executor::Retry,
     report::{self, HostError, ToDiagnostic, sentence},
@@ -26,7 +26,7 @@ pub(crate) enum Fault {
     Registry(#[from] Arc<registry::Error>),
     /// This machine.
     #[error("the image cannot be kept here")]
-    Image(#[from] images::Error),
+    Image(#[from] cache::Error),
     /// The build host.
     #[error("the build host did not do what was asked")]
     Builder(#[from] HostError),
@@ -79,7 +79,7 @@ impl Fault {
     /// Whether trying again helps.
     pub(super) fn retry(&self) -> Retry {
         match self {
-            Self::Wait(_) | Self::Image(images::Error::Busy { .. }) => Retry::NotYet,
+            Self::Wait(_) | Self::Image(cache::Error::Busy { .. }) => Retry::NotYet,
             // The clients have tried again already, as often as it makes sense.
             _ => Retry::Permanent,
         }
@@ -188,7 +188,7 @@ impl Fault {
             Self::Factory(factory::Error::Write { .. }) => None,
             Self::Factory(_)
             | Self::Refused { place: None, .. }
-            | Self::Image(images::Error::Local { .. }) => of_step(),
+            | Self::Image(cache::Error::Local { .. }) => of_step(),
             Self::Proxmox(error) => match error.kind() {
                 proxmox::Kind::Name { .. } | proxmox::Kind::Exists { .. } => {
                     Some(Path::attribute("file_name"))
@@ -197,7 +197,7 @@ impl Fault {
                 _ => of_step(),
             },
             Self::Registry(error) => registry_place(error, desired, step),
-            Self::Image(images::Error::Checksum { .. }) => match desired.source {
+            Self::Image(cache::Error::Checksum { .. }) => match desired.source {
                 Source::Copy(_) => Some(Path::attribute("source")),
                 _ => Some(Path::attribute("talos_version")),
             },
@@ -336,7 +336,7 @@ mod tests {
             .into()
         };
         let checksum = || -> Fault {
-            images::Error::Checksum {
+            cache::Error::Checksum {
                 place: "x".to_owned(),
                 found: "a".to_owned(),
                 wanted: "b".to_owned(),

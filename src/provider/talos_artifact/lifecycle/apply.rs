@@ -26,8 +26,8 @@ use crate::{
     session,
     talos_artifact::{
         build::Builder,
+        error::Fault,
         factory::Factory,
-        fault::Fault,
         observe::{self, Depth},
         state,
         work::ArtifactWork,

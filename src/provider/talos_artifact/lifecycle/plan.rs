@@ -22,10 +22,10 @@ use crate::{
     services::Services,
     talos_artifact::{
         build::Builder,
+        claims::{Place, places},
         config, copy,
         factory::Factory,
         observe::{self, Depth},
-        places::{Place, places},
         schema, state,
     },
 };

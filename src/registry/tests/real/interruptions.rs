@@ -5,7 +5,7 @@ use std::fs;
 use registries::Cut;
 use registry::{Artifact, Error, Progress, Registries, Settings, hash};
 
-use crate::site::{anonymous, open, pulled, settings, tag};
+use crate::support::{anonymous, open, pulled, settings, tag};
 
 /// Bytes of a file that does not fit into the buffers on its way.
 const SIZE: u64 = 64 << 20;

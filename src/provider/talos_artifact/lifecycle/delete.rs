@@ -16,9 +16,9 @@ use crate::{
     executor,
     report::{self, sentence},
     talos_artifact::{
-        fault,
+        claims::Place,
+        error,
         observe::{self, Depth},
-        places::Place,
         work::ArtifactWork,
     },
     timeouts::limits,
@@ -155,7 +155,7 @@ async fn try_delete(
                         sentence(why)
                     ),
                 )
-                .at(fault::storage()),
+                .at(error::storage()),
             );
         }
     }
