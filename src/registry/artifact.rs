@@ -1,4 +1,4 @@
-//! Files as artifacts: one file, a type, notes (image-spec, "Guidelines for Artifact Usage").
+//! Single-file OCI artifacts (image-spec, "Guidelines for Artifact Usage").
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -7,7 +7,7 @@ use tokio::io::AsyncReadExt;
 
 use crate::{
     client::Registries,
-    content::{Content, PIECE},
+    content::{CHUNK_BYTES, Content},
     digest::{Digest, Hasher},
     error::Error,
     image::Image,
@@ -17,49 +17,45 @@ use crate::{
     reference::Reference,
 };
 
-/// Key of the note with a file's name (image-spec, "Pre-Defined Annotation Keys").
+/// The annotation that holds a file name (image-spec, "Pre-Defined Annotation Keys").
 pub const TITLE: &str = "org.opencontainers.image.title";
 
-/// A file that is to become an artifact. The same file with the same words has the same digest.
+/// A file to push as an artifact. The same file and metadata always give the same digest.
 #[derive(Clone, Debug)]
 pub struct Artifact {
-    /// The file. It must not change while it is pushed; the registry notices.
+    /// The file must not change during the push, or the registry rejects it.
     pub path: PathBuf,
-    /// Digest and number of bytes, if they are known: else the file is read once more.
+    /// The file's digest and size, if known. Otherwise the file is read an extra time to hash it.
     pub known: Option<(Digest, u64)>,
-    /// What the artifact is, as a media type of the caller's own.
     pub artifact_type: String,
-    /// What the file is, as a media type.
     pub media_type: String,
-    /// Name of the file after a pull.
+    /// The file name that a pull should use.
     pub file_name: String,
-    /// Notes of the artifact. Part of its digest: no times here.
+    /// Annotations affect the digest, so they must not contain timestamps.
     pub annotations: BTreeMap<String, String>,
 }
 
-/// An artifact in a registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundArtifact {
-    /// Digest of the artifact: what `repository@…` is called by.
+    /// The digest of the manifest.
     pub digest: Digest,
-    /// What it is.
     pub artifact_type: Option<String>,
-    /// Its file: digest and number of bytes are the file's own.
+    /// The descriptor of the file, with the file's own digest and size.
     pub file: Descriptor,
-    /// Its notes.
     pub annotations: BTreeMap<String, String>,
 }
 
 impl FoundArtifact {
-    /// The file's name.
+    /// The file name from the [`TITLE`] annotation.
     pub fn file_name(&self) -> Option<&str> {
         self.file.annotations.get(TITLE).map(String::as_str)
     }
 }
 
 impl Registries {
-    /// Puts a file under the tag `to`, or only under its digest if `to` has no tag: registries clear away what has no tag
-    /// some day. The rules are those of [`Registries::push`]. While the file is hashed, `progress` counts too.
+    /// Pushes a file to `to`, with the same rules as [`Registries::push`]. Without a tag it is
+    /// pushed by digest only, and the registry may garbage-collect it. `progress` also covers the
+    /// hashing.
     pub async fn push_artifact(
         &self,
         artifact: &Artifact,
@@ -75,7 +71,7 @@ impl Registries {
         self.push(&image, to, overwrite, progress).await
     }
 
-    /// The artifact at a reference; nothing if it is not there.
+    /// Looks up an artifact. Returns `None` if it does not exist.
     pub async fn find_artifact(
         &self,
         reference: &Reference,
@@ -92,11 +88,13 @@ impl Registries {
             what: what.to_owned(),
         };
         let Body::Image(mut body) = manifest.body else {
-            return Err(no_artifact("it is an index, where one file is expected"));
+            return Err(no_artifact(
+                "expected a single-file artifact, but found an index",
+            ));
         };
         if body.layers.len() != 1 {
             return Err(no_artifact(
-                "it has several parts, where one file is expected",
+                "expected a single-file artifact, but the manifest does not have exactly one layer",
             ));
         }
         Ok(Some(FoundArtifact {
@@ -108,7 +106,7 @@ impl Registries {
     }
 }
 
-/// The artifact as the registry is to hold it.
+/// Builds the artifact's manifest and blobs.
 fn image(artifact: &Artifact, digest: Digest, size: u64) -> Image {
     let config = Descriptor::of(media_type::EMPTY, EMPTY_BLOB);
     let mut file = Descriptor::new(&artifact.media_type, digest, size);
@@ -127,7 +125,7 @@ fn image(artifact: &Artifact, digest: Digest, size: u64) -> Image {
     image
 }
 
-/// Digest and number of bytes of a file, read in pieces.
+/// Streams a file to compute its digest and size.
 pub async fn hash(path: &std::path::Path, progress: &Progress) -> Result<(Digest, u64), Error> {
     let failed = |source| Error::File {
         path: path.to_owned(),
@@ -135,19 +133,19 @@ pub async fn hash(path: &std::path::Path, progress: &Progress) -> Result<(Digest
     };
     let mut file = tokio::fs::File::open(path).await.map_err(failed)?;
     let total = file.metadata().await.map_err(failed)?.len();
-    file.set_max_buf_size(PIECE);
+    file.set_max_buf_size(CHUNK_BYTES);
     let meter = Meter::new(progress, total);
     let mut hasher = Hasher::new();
     let mut size = 0;
-    let mut piece = vec![0; PIECE];
+    let mut chunk = vec![0; CHUNK_BYTES];
     loop {
-        let read = file.read(&mut piece).await.map_err(failed)?;
+        let read = file.read(&mut chunk).await.map_err(failed)?;
         if read == 0 {
             break;
         }
         size += read as u64;
         meter.add(read as u64);
-        hasher.update(&piece[..read]);
+        hasher.update(&chunk[..read]);
     }
     Ok((hasher.finish(), size))
 }

@@ -1,4 +1,4 @@
-//! Blobs: content without a meaning of its own, by digest (distribution-spec, "Pulling blobs", "Pushing a blob").
+//! Blob downloads and uploads (distribution-spec, "Pulling blobs" and "Pushing a blob").
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,28 +22,28 @@ use crate::{
     token::Access,
 };
 
-/// Times that a sent body is looked at while the connection may be silent.
-const LOOKS: u32 = 20;
+/// How many times per timeout period an upload's progress is checked.
+const STALL_CHECKS: u32 = 20;
 
-/// A blob that is being read.
+/// A blob download in progress.
 pub(crate) struct Opened {
     response: Response,
     pub(crate) context: RequestContext,
-    /// Bytes before the place that was asked for, which a server without ranges sends too.
+    /// Bytes to discard, because a server without range support sends the blob from the start.
     skip: u64,
 }
 
 impl Opened {
-    /// The next bytes; nothing at the end.
-    pub(crate) async fn piece(
+    /// The next chunk, or `None` at the end.
+    pub(crate) async fn chunk(
         &mut self,
         context: &RequestContext,
         timeout: Duration,
     ) -> Result<Option<Bytes>, Error> {
         loop {
-            let piece = tokio::time::timeout(timeout, self.response.chunk())
+            let chunk = tokio::time::timeout(timeout, self.response.chunk())
                 .await
-                .map_err(|_| Error::Silent {
+                .map_err(|_| Error::TimedOut {
                     context: context.clone(),
                     seconds: timeout.as_secs(),
                 })?
@@ -51,15 +51,15 @@ impl Opened {
                     context: context.clone(),
                     source: source.without_url(),
                 })?;
-            let Some(mut piece) = piece else {
+            let Some(mut chunk) = chunk else {
                 return Ok(None);
             };
             if self.skip == 0 {
-                return Ok(Some(piece));
+                return Ok(Some(chunk));
             }
-            let cut = usize::try_from(self.skip).map_or(piece.len(), |skip| skip.min(piece.len()));
+            let cut = usize::try_from(self.skip).map_or(chunk.len(), |skip| skip.min(chunk.len()));
             self.skip -= cut as u64;
-            let rest = piece.split_off(cut);
+            let rest = chunk.split_off(cut);
             if !rest.is_empty() {
                 return Ok(Some(rest));
             }
@@ -76,17 +76,17 @@ impl Registries {
         access: Access,
     ) -> Result<bool, Error> {
         let url = self.url(repository, &format!("blobs/{}", descriptor.digest))?;
-        let what = format!("look for {repository}@{}", descriptor.digest);
+        let what = format!("check for {repository}@{}", descriptor.digest);
         let call = Call::new(Method::HEAD, url, repository, access, what);
         let response = self.send(&call).await?;
         match response.status() {
             StatusCode::OK => Ok(true),
             StatusCode::NOT_FOUND => Ok(false),
-            _ => Err(self.unwanted(&call, response).await),
+            _ => Err(self.unexpected_status(&call, response).await),
         }
     }
 
-    /// Begins to read a blob at `offset`.
+    /// Starts to download a blob at `offset`.
     pub(crate) async fn open(
         &self,
         repository: &Repository,
@@ -106,7 +106,7 @@ impl Registries {
         let skip = match response.status() {
             StatusCode::OK => offset,
             StatusCode::PARTIAL_CONTENT => 0,
-            _ => return Err(self.unwanted(&call, response).await),
+            _ => return Err(self.unexpected_status(&call, response).await),
         };
         Ok(Opened {
             response,
@@ -115,8 +115,8 @@ impl Registries {
         })
     }
 
-    /// Writes the blob to `writer`, in pieces, and checks that it is the one that was asked for. A broken connection is
-    /// taken up where it broke. What was written before an error must not be used.
+    /// Streams a blob to `writer` and verifies its digest. An interrupted download is resumed.
+    /// After an error, the written data must not be used.
     pub async fn pull_blob(
         &self,
         repository: &Repository,
@@ -133,20 +133,24 @@ impl Registries {
             let mut opened = self.open(repository, descriptor, received).await?;
             let context = opened.context.clone();
             let result: Result<(), Error> = async {
-                while let Some(piece) = opened.piece(&context, self.settings().timeout).await? {
-                    received += piece.len() as u64;
+                while let Some(chunk) = opened.chunk(&context, self.settings().timeout).await? {
+                    received += chunk.len() as u64;
                     if received > descriptor.size {
-                        return Err(mismatch(&context, descriptor, "more bytes".to_owned()));
+                        return Err(mismatch(
+                            &context,
+                            descriptor,
+                            "more bytes than its size".to_owned(),
+                        ));
                     }
-                    hasher.update(&piece);
+                    hasher.update(&chunk);
                     writer
-                        .write_all(&piece)
+                        .write_all(&chunk)
                         .await
                         .map_err(|source| Error::Write {
                             context: context.clone(),
                             source,
                         })?;
-                    meter.add(piece.len() as u64);
+                    meter.add(chunk.len() as u64);
                 }
                 Ok(())
             }
@@ -172,14 +176,15 @@ impl Registries {
         Ok(())
     }
 
-    /// Sees to it that the repository holds the blob: it is there, or taken from the repository `near` of the same
-    /// registry, or sent. A broken connection is taken up where it broke, if the registry can, else from the start.
+    /// Ensures that the repository has the blob. A missing blob is mounted from `mount_from` if
+    /// that is in the same registry, and uploaded otherwise. An interrupted upload is resumed if
+    /// the registry supports it, and restarted if not.
     pub(crate) async fn push_blob(
         &self,
         repository: &Repository,
         descriptor: &Descriptor,
         content: &Content,
-        near: Option<&Repository>,
+        mount_from: Option<&Repository>,
         meter: &Arc<Meter>,
     ) -> Result<(), Error> {
         let mut failures = 0;
@@ -188,7 +193,10 @@ impl Registries {
             if self.has_blob(repository, descriptor, Access::Push).await? {
                 break;
             }
-            let Some(location) = self.begin(repository, descriptor, near).await? else {
+            let Some(location) = self
+                .start_upload(repository, descriptor, mount_from)
+                .await?
+            else {
                 break;
             };
             let mut upload = Upload {
@@ -201,12 +209,12 @@ impl Registries {
             };
             match upload.run(&mut failures).await {
                 Ok(()) => break,
-                Err(Broken::Restart(error)) => {
+                Err(Recovery::RetryLater(error)) => {
                     upload.cancel().await;
                     self.wait_anyway(&mut failures, None, error).await?;
                 }
-                Err(Broken::Anew) => upload.cancel().await,
-                Err(Broken::Finally(error)) => {
+                Err(Recovery::RestartNow) => upload.cancel().await,
+                Err(Recovery::GiveUp(error)) => {
                     upload.cancel().await;
                     return Err(error);
                 }
@@ -216,33 +224,40 @@ impl Registries {
         Ok(())
     }
 
-    /// Begins an upload. Nothing if the registry took the blob from `near`.
-    async fn begin(
+    /// Starts an upload. Returns `None` if the registry mounted the blob instead.
+    async fn start_upload(
         &self,
         repository: &Repository,
         descriptor: &Descriptor,
-        near: Option<&Repository>,
+        mount_from: Option<&Repository>,
     ) -> Result<Option<Url>, Error> {
-        let near = near.filter(|near| near.host() == repository.host());
-        let url = |near: Option<&Repository>| -> Result<Url, Error> {
+        let mount_from = mount_from.filter(|mount_from| mount_from.host() == repository.host());
+        let url = |mount_from: Option<&Repository>| -> Result<Url, Error> {
             let mut url = self.url(repository, "blobs/uploads/")?;
-            if let Some(near) = near {
+            if let Some(mount_from) = mount_from {
                 url.query_pairs_mut()
                     .append_pair("mount", &descriptor.digest.to_string())
-                    .append_pair("from", near.name());
+                    .append_pair("from", mount_from.name());
             }
             Ok(url)
         };
-        let what = format!("begin to send {} to {repository}", descriptor.digest);
-        let mut call = Call::new(Method::POST, url(near)?, repository, Access::Push, what);
-        call.also = near;
+        let what = format!("start uploading {} to {repository}", descriptor.digest);
+        let mut call = Call::new(
+            Method::POST,
+            url(mount_from)?,
+            repository,
+            Access::Push,
+            what,
+        );
+        call.also = mount_from;
         let mut result = self.send(&call).await;
         let is_refused = match &result {
             Ok(response) => response.status().is_client_error(),
             Err(error) => matches!(error, Error::Unauthorised { .. } | Error::Denied { .. }),
         };
-        // Some registries refuse a mount that they cannot or may not do, where they should begin an upload.
-        if near.is_some() && is_refused {
+        // Some registries reject a mount that they cannot perform, although they should start an
+        // upload.
+        if mount_from.is_some() && is_refused {
             call.url = url(None)?;
             call.also = None;
             result = self.send(&call).await;
@@ -251,12 +266,13 @@ impl Registries {
         match response.status() {
             StatusCode::CREATED => Ok(None),
             StatusCode::ACCEPTED => location(&call, &response).map(Some),
-            _ => Err(self.unwanted(&call, response).await),
+            _ => Err(self.unexpected_status(&call, response).await),
         }
     }
 }
 
-/// Where an upload goes on: may be relative and carries a state of the registry's own, so it is only completed.
+/// The URL at which an upload continues. It may be relative and carries the registry's own state,
+/// so it is resolved but not otherwise changed.
 fn location(call: &Call<'_>, response: &Response) -> Result<Url, Error> {
     let wrong = |what: &str| Error::Protocol {
         context: call.context(),
@@ -266,17 +282,17 @@ fn location(call: &Call<'_>, response: &Response) -> Result<Url, Error> {
         .headers()
         .get(LOCATION)
         .and_then(|value| value.to_str().ok())
-        .ok_or_else(|| wrong("it begins an upload without a Location"))?;
+        .ok_or_else(|| wrong("the upload response has no Location header"))?;
     let base = response.url();
     let mut url = base
         .join(location)
-        .map_err(|_| wrong("the Location of the upload is no URL"))?;
+        .map_err(|_| wrong("the upload Location is not a valid URL"))?;
     if base.scheme() == "https" && url.scheme() == "http" {
-        // A registry behind a proxy that it does not know of.
+        // The registry is behind a TLS proxy that it does not know about.
         let mut secure = url.clone();
         let is_same = secure.set_scheme("https").is_ok() && is_same_server(&secure, base);
         if !is_same {
-            return Err(wrong("the Location of the upload leaves HTTPS"));
+            return Err(wrong("the upload Location downgrades from HTTPS to HTTP"));
         }
         url = secure;
     }
@@ -286,22 +302,22 @@ fn location(call: &Call<'_>, response: &Response) -> Result<Url, Error> {
 fn mismatch(context: &RequestContext, descriptor: &Descriptor, found: String) -> Error {
     Error::DigestMismatch {
         context: context.clone(),
-        wanted: descriptor.digest,
+        expected: descriptor.digest,
         found,
     }
 }
 
-/// Why an upload did not come to its end.
-enum Broken {
-    /// It may be begun anew after a pause.
-    Restart(Error),
-    /// It is to be begun anew.
-    Anew,
-    /// There is no use in it.
-    Finally(Error),
+/// How to proceed after a failed upload.
+enum Recovery {
+    /// Restart after a backoff, if retries are left.
+    RetryLater(Error),
+    /// Restart immediately.
+    RestartNow,
+    /// Give up.
+    GiveUp(Error),
 }
 
-/// Whether the registry has another number of bytes than was thought, or has forgotten the upload.
+/// Whether the registry expects a different offset, or has forgotten the upload.
 fn is_gap(error: &Error) -> bool {
     matches!(
         error,
@@ -309,7 +325,7 @@ fn is_gap(error: &Error) -> bool {
     )
 }
 
-/// An upload that has begun.
+/// An upload in progress.
 struct Upload<'a> {
     registries: &'a Registries,
     repository: &'a Repository,
@@ -320,38 +336,39 @@ struct Upload<'a> {
 }
 
 impl Upload<'_> {
-    /// Sends the bytes as docker does: one PATCH with all of them, then PUT with the digest. It is the one way that every
-    /// registry has to know.
-    async fn run(&mut self, failures: &mut u32) -> Result<(), Broken> {
+    /// Uploads as Docker does: one PATCH with all data, then a PUT with the digest. Every registry
+    /// supports this sequence.
+    async fn run(&mut self, failures: &mut u32) -> Result<(), Recovery> {
         let mut offset = 0;
         while let Err(error) = self.send_from(offset).await {
             let is_gap = offset > 0 && is_gap(&error);
             if !is_gap && !error.is_transient() {
-                return Err(Broken::Finally(error));
+                return Err(Recovery::GiveUp(error));
             }
             let text = error.to_string();
-            // Before it is asked: it may still be writing what arrived before the break.
+            // Wait before querying the offset, because the registry may still be writing received
+            // data.
             let waited = self.registries.wait_anyway(failures, None, error).await;
-            waited.map_err(Broken::Finally)?;
-            let Some(reached) = self.reached().await else {
+            waited.map_err(Recovery::GiveUp)?;
+            let Some(uploaded) = self.uploaded_bytes().await else {
                 tracing::debug!(
                     host = self.repository.host(),
                     error = text,
-                    "an upload begins anew"
+                    "restarting the upload"
                 );
-                return Err(Broken::Anew);
+                return Err(Recovery::RestartNow);
             };
-            if reached > offset {
+            if uploaded > offset {
                 *failures = 0;
             }
-            offset = reached;
+            offset = uploaded;
             self.meter.set(offset);
         }
         self.finish().await.map_err(|error| {
             if error.is_transient() {
-                Broken::Restart(error)
+                Recovery::RetryLater(error)
             } else {
-                Broken::Finally(error)
+                Recovery::GiveUp(error)
             }
         })
     }
@@ -366,10 +383,10 @@ impl Upload<'_> {
         )
     }
 
-    /// Sends the bytes from `offset` to the end.
+    /// Sends the data from `offset` to the end.
     async fn send_from(&mut self, offset: u64) -> Result<(), Error> {
         let size = self.descriptor.size;
-        let mut call = self.call(Method::PATCH, "send");
+        let mut call = self.call(Method::PATCH, "upload");
         let number = |number: u64| HeaderValue::from(number);
         let stream = HeaderValue::from_static("application/octet-stream");
         call.headers.insert(CONTENT_TYPE, stream);
@@ -397,11 +414,11 @@ impl Upload<'_> {
                 self.location = location;
                 Ok(())
             }
-            _ => Err(self.registries.unwanted(&call, response).await),
+            _ => Err(self.registries.unexpected_status(&call, response).await),
         }
     }
 
-    /// Waits for an answer as long as bytes move.
+    /// Waits for the response, and times out only if the upload stalls.
     async fn watch(
         &self,
         call: &Call<'_>,
@@ -410,18 +427,18 @@ impl Upload<'_> {
         let timeout = self.registries.settings().timeout;
         let mut sent = Box::pin(sent);
         let mut done = self.meter.done();
-        let mut looks = 0;
+        let mut idle_checks = 0;
         loop {
-            if let Ok(result) = tokio::time::timeout(timeout / LOOKS, &mut sent).await {
+            if let Ok(result) = tokio::time::timeout(timeout / STALL_CHECKS, &mut sent).await {
                 return result;
             }
-            looks += 1;
+            idle_checks += 1;
             if self.meter.done() != done {
                 done = self.meter.done();
-                looks = 0;
+                idle_checks = 0;
             }
-            if looks >= LOOKS {
-                return Err(Error::Silent {
+            if idle_checks >= STALL_CHECKS {
+                return Err(Error::TimedOut {
                     context: call.context(),
                     seconds: timeout.as_secs(),
                 });
@@ -429,23 +446,23 @@ impl Upload<'_> {
         }
     }
 
-    /// How many bytes the registry has of a broken upload; nothing if it does not say so.
-    async fn reached(&mut self) -> Option<u64> {
-        let call = self.call(Method::GET, "ask how much has arrived of");
+    /// How many bytes of an interrupted upload the registry has. `None` if it does not report that.
+    async fn uploaded_bytes(&mut self) -> Option<u64> {
+        let call = self.call(Method::GET, "resume uploading");
         let response = self.registries.send(&call).await.ok()?;
         if response.status() != StatusCode::NO_CONTENT {
             return None;
         }
         let range = response.headers().get(RANGE)?.to_str().ok()?;
-        // `0-0` stands for both no byte and one byte.
-        let reached = reached(range)?;
+        // `0-0` is ambiguous: it can mean zero bytes or one.
+        let uploaded = uploaded_bytes(range)?;
         let location = location(&call, &response).ok()?;
         self.location = location;
-        (reached <= self.descriptor.size).then_some(reached)
+        (uploaded <= self.descriptor.size).then_some(uploaded)
     }
 
     async fn finish(&self) -> Result<(), Error> {
-        let mut call = self.call(Method::PUT, "send");
+        let mut call = self.call(Method::PUT, "upload");
         call.url
             .query_pairs_mut()
             .append_pair("digest", &self.descriptor.digest.to_string());
@@ -455,35 +472,39 @@ impl Upload<'_> {
         }
         let status = response.status();
         let retry_after = response::retry_after(response.headers());
-        let refusal = response::refusal(response).await;
-        if refusal.has("DIGEST_INVALID") || refusal.has("SIZE_INVALID") {
-            return Err(mismatch(&call.context(), self.descriptor, refusal.message));
+        let error_body = response::read_error_body(response).await;
+        if error_body.has("DIGEST_INVALID") || error_body.has("SIZE_INVALID") {
+            return Err(mismatch(
+                &call.context(),
+                self.descriptor,
+                error_body.message,
+            ));
         }
         let who = self.registries.who(&call).await;
         let context = call.context();
-        Err(response::of_refusal(
+        Err(response::from_body(
             status,
             retry_after,
-            refusal,
+            error_body,
             context,
             who,
         ))
     }
 
-    /// Leaves nothing half there. If this fails too, the registry clears it away some day.
+    /// Cancels the upload. If that fails too, the registry eventually garbage-collects it.
     async fn cancel(&self) {
-        let call = self.call(Method::DELETE, "give up to send");
+        let call = self.call(Method::DELETE, "cancel uploading");
         let cancelled = self.registries.send_once(&call, None).await;
         tracing::debug!(
             host = self.repository.host(),
             is_cancelled = cancelled.is_ok_and(|response| response.status().is_success()),
-            "gave up an upload"
+            "cancelled an upload"
         );
     }
 }
 
-/// The number of bytes of a range `0-<last byte>`; nothing if that is not clear.
-fn reached(range: &str) -> Option<u64> {
+/// The length of the range `0-<last byte>`. `None` if it is invalid or ambiguous.
+fn uploaded_bytes(range: &str) -> Option<u64> {
     let range = range.strip_prefix("bytes=").unwrap_or(range);
     let last: u64 = range.strip_prefix("0-")?.trim().parse().ok()?;
     (last > 0).then(|| last + 1)
@@ -491,14 +512,14 @@ fn reached(range: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::reached;
+    use super::uploaded_bytes;
 
     #[test]
-    fn knows_how_much_has_arrived() {
-        assert_eq!(reached("0-99"), Some(100));
-        assert_eq!(reached("bytes=0-1"), Some(2));
+    fn parses_the_uploaded_range() {
+        assert_eq!(uploaded_bytes("0-99"), Some(100));
+        assert_eq!(uploaded_bytes("bytes=0-1"), Some(2));
         for unclear in ["0-0", "1-2", "", "0-", "x"] {
-            assert_eq!(reached(unclear), None, "{unclear}");
+            assert_eq!(uploaded_bytes(unclear), None, "{unclear}");
         }
     }
 }

@@ -1,11 +1,11 @@
-//! What a registry wants to see before it answers: the header `WWW-Authenticate`.
+//! Parses the `WWW-Authenticate` header.
 
 use std::collections::BTreeMap;
 
-/// One way to authenticate.
+/// An authentication scheme that a registry offers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Challenge {
-    /// Name and password with each request.
+    /// A username and password on each request.
     Basic,
     /// A token that is fetched from `realm`.
     Bearer {
@@ -14,9 +14,10 @@ pub(crate) enum Challenge {
     },
 }
 
-/// The challenges of one header, in its order; schemes that we do not speak are left out.
+/// Parses the challenges of one header in order, skipping unsupported schemes.
 ///
-/// Grammar: RFC 9110, 11.6.1. A comma separates both challenges and parameters, so a word without `=` begins a challenge.
+/// The grammar is in RFC 9110, 11.6.1. A comma separates both challenges and parameters, so a word
+/// without `=` starts a new challenge.
 pub(crate) fn challenges(header: &str) -> Vec<Challenge> {
     let mut found: Vec<(String, BTreeMap<String, String>)> = Vec::new();
     let mut rest = header;
@@ -51,7 +52,7 @@ pub(crate) fn challenges(header: &str) -> Vec<Challenge> {
         .collect()
 }
 
-/// A token or quoted text, and what follows it.
+/// Splits off a token or a quoted string, and returns it with the remaining input.
 fn value_of(text: &str) -> (String, &str) {
     let Some(quoted) = text.strip_prefix('"') else {
         let end = text.find([',', ' ', '\t']).unwrap_or(text.len());
@@ -81,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_what_registries_send() {
+    fn parses_real_challenges() {
         let header = r#"Bearer realm="https://ghcr.io/token",service="ghcr.io",scope="repository:a/b:pull,push""#;
         let ghcr = bearer("https://ghcr.io/token", Some("ghcr.io"));
         assert_eq!(challenges(header), [ghcr]);
@@ -94,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn is_not_upset_by_nonsense() {
+    fn ignores_malformed_challenges() {
         for header in [
             "",
             ",,",

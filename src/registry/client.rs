@@ -1,4 +1,4 @@
-//! One client for all registries: logins, retries, timeouts.
+//! The HTTP client for all registries: authentication, retries and timeouts.
 
 use std::{
     collections::HashMap,
@@ -24,28 +24,28 @@ use crate::{
     token::{self, Access, Service, Tokens},
 };
 
-/// For the TCP and TLS handshake.
-const CONNECT_LIMIT: Duration = Duration::from_secs(10);
-/// Redirects that are followed for one request.
+/// The timeout of the TCP and TLS handshakes.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The redirect limit of one request.
 const REDIRECTS: usize = 5;
 
-/// How registries are spoken to.
+/// The client's settings.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Hosts, with port, that speak plain HTTP. This machine's own (`localhost`, `127.0.0.1`, `[::1]`) always do.
+    /// Registries, as `HOST[:PORT]`, that use plain HTTP. `localhost`, `127.0.0.1` and `[::1]`
+    /// always do.
     pub insecure: Vec<String>,
-    /// Certificates in PEM form that are trusted besides the system's.
+    /// PEM certificates to trust in addition to the system's.
     pub ca_pem: Option<Vec<u8>>,
-    /// Where credentials are looked for.
     pub keychain: Keychain,
-    /// How often a request that failed for a passing reason is tried again.
+    /// How often a request is retried after a transient error.
     pub retries: u32,
-    /// Pause before the second try; doubled each time.
-    pub first_pause: Duration,
-    /// Longest pause; a registry that wants to be left alone for longer is an error.
-    pub longest_pause: Duration,
-    /// How long a connection may be silent: nothing sent, nothing received. A registry that builds what is asked for
-    /// (an image factory) needs minutes.
+    /// The first backoff, which doubles after each attempt.
+    pub initial_backoff: Duration,
+    /// The maximum backoff. A longer `Retry-After` fails the request.
+    pub max_backoff: Duration,
+    /// How long a connection may be idle. A registry that builds images on demand, such as an Image
+    /// Factory, needs minutes.
     pub timeout: Duration,
 }
 
@@ -56,14 +56,14 @@ impl Default for Settings {
             ca_pem: None,
             keychain: Keychain::usual(),
             retries: 4,
-            first_pause: Duration::from_millis(500),
-            longest_pause: Duration::from_mins(1),
+            initial_backoff: Duration::from_millis(500),
+            max_backoff: Duration::from_mins(1),
             timeout: Duration::from_mins(3),
         }
     }
 }
 
-/// The client of all registries. Cheap to clone; clones share connections and tokens.
+/// A client for any number of registries. Clones are cheap and share connections and tokens.
 #[derive(Clone)]
 pub struct Registries {
     inner: Arc<Inner>,
@@ -71,9 +71,9 @@ pub struct Registries {
 
 struct Inner {
     settings: Settings,
-    /// By the system's proxies.
+    /// Uses the system's proxy settings.
     proxied: reqwest::Client,
-    /// For this machine itself.
+    /// Bypasses proxies, for loopback addresses.
     direct: reqwest::Client,
     tokens: Tokens,
     credentials: tokio::sync::Mutex<HashMap<Repository, Credentials>>,
@@ -85,17 +85,17 @@ impl fmt::Debug for Registries {
     }
 }
 
-/// A request, as often as it has to be sent.
+/// A request that can be sent repeatedly.
 pub(crate) struct Call<'a> {
     pub(crate) method: Method,
     pub(crate) url: Url,
     pub(crate) repository: &'a Repository,
     pub(crate) access: Access,
-    /// Another repository of the same registry that is read from.
+    /// Another repository of the same registry for which the request needs pull access.
     pub(crate) also: Option<&'a Repository>,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
-    /// What is asked, for errors.
+    /// The operation as a verb phrase, for error messages.
     pub(crate) what: String,
 }
 
@@ -134,12 +134,12 @@ impl<'a> Call<'a> {
 }
 
 impl Registries {
-    /// A client with these settings. Nothing is connected to yet.
+    /// Creates a client without connecting.
     pub fn new(settings: Settings) -> Result<Self, Error> {
         let tls = tls::config(settings.ca_pem.as_deref())?;
         let builder = || {
             dns::client_builder()
-                .connect_timeout(CONNECT_LIMIT)
+                .connect_timeout(CONNECT_TIMEOUT)
                 .user_agent(concat!(
                     "terraform-provider-etcd/",
                     env!("CARGO_PKG_VERSION")
@@ -170,7 +170,7 @@ impl Registries {
         })
     }
 
-    /// The address of `rest` below the repository: `…/v2/<name>/<rest>`.
+    /// The URL `…/v2/<name>/<rest>`.
     pub(crate) fn url(&self, repository: &Repository, rest: &str) -> Result<Url, Error> {
         let endpoint = self.endpoint(repository)?;
         let path = format!("v2/{}/{rest}", repository.name());
@@ -187,17 +187,19 @@ impl Registries {
         }
     }
 
-    /// Sends a request, again after passing faults, with a token if the registry wants one. Gives whatever answer is the
-    /// registry's last word, also a refusal.
+    /// Sends a request, authenticates if challenged, and retries transient errors. Returns the
+    /// final response, which may have an error status.
     pub(crate) async fn send(&self, call: &Call<'_>) -> Result<Response, Error> {
         let mut failures = 0;
-        let mut is_proven = false;
+        let mut is_authenticated = false;
         loop {
             let result = self.send_once(call, None).await;
             let (pause, error) = match result {
-                Ok(response) if response.status() == StatusCode::UNAUTHORIZED && !is_proven => {
-                    is_proven = true;
-                    match self.prove(call, response).await {
+                Ok(response)
+                    if response.status() == StatusCode::UNAUTHORIZED && !is_authenticated =>
+                {
+                    is_authenticated = true;
+                    match self.authenticate(call, response).await {
                         Ok(()) => continue,
                         Err(error) => (None, error),
                     }
@@ -207,7 +209,7 @@ impl Registries {
                         response::error(response, call.context(), self.who(call).await).await,
                     );
                 }
-                Ok(response) if is_passing(response.status()) => {
+                Ok(response) if is_transient(response.status()) => {
                     let pause = response::retry_after(response.headers());
                     let who = self.who(call).await;
                     (pause, response::error(response, call.context(), who).await)
@@ -219,50 +221,51 @@ impl Registries {
         }
     }
 
-    /// Waits before the next try, or gives the error back if there is none.
+    /// Sleeps before the next attempt. Returns the error if it is permanent or no retries are left.
     pub(crate) async fn wait(
         &self,
         failures: &mut u32,
-        asked: Option<Duration>,
+        requested: Option<Duration>,
         error: Error,
     ) -> Result<(), Error> {
         if error.is_transient() {
-            self.wait_anyway(failures, asked, error).await
+            self.wait_anyway(failures, requested, error).await
         } else {
             Err(error)
         }
     }
 
-    /// The same for an error that only passes by in this place.
+    /// Like [`Self::wait`], but retries any error.
     pub(crate) async fn wait_anyway(
         &self,
         failures: &mut u32,
-        asked: Option<Duration>,
+        requested: Option<Duration>,
         error: Error,
     ) -> Result<(), Error> {
         let settings = self.settings();
-        let asked = match &error {
+        let requested = match &error {
             Error::RateLimited { retry_after, .. } => *retry_after,
-            _ => asked,
+            _ => requested,
         };
-        let is_too_long = asked.is_some_and(|pause| pause > settings.longest_pause);
+        let is_too_long = requested.is_some_and(|pause| pause > settings.max_backoff);
         if *failures >= settings.retries || is_too_long {
             return Err(error);
         }
-        let pause = asked.unwrap_or_else(|| pause(settings, *failures, random()));
+        let pause = requested.unwrap_or_else(|| pause(settings, *failures, random()));
         *failures += 1;
         tracing::warn!(
             host = host_of(&error),
             attempt = *failures,
             pause_ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX),
             error = %error,
-            "asking the registry again"
+            "retrying the registry request"
         );
         tokio::time::sleep(pause).await;
         Ok(())
     }
 
-    /// Sends a request once, with the authorization that is known. `body` takes the place of the call's own.
+    /// Sends a request once, with cached authorization if there is any. `body` replaces the call's
+    /// body.
     pub(crate) async fn send_once(
         &self,
         call: &Call<'_>,
@@ -273,7 +276,8 @@ impl Registries {
             .client(&endpoint)
             .request(call.method.clone(), call.url.clone())
             .headers(call.headers.clone());
-        // What is secret to the registry goes to no other server, also not where an upload is to go.
+        // Credentials go only to the registry itself, even if it directs an upload to another
+        // server.
         if is_same_server(&call.url, &endpoint.base) {
             let host = call.repository.host();
             if let Some(value) = self.inner.tokens.get(host, &call.scopes()) {
@@ -292,13 +296,13 @@ impl Registries {
         }
         let sent = request.send();
         let result = if is_watched {
-            // A body's sender watches it.
+            // The caller monitors the progress of a streamed body.
             sent.await
         } else {
             let timeout = self.settings().timeout;
             tokio::time::timeout(timeout, sent)
                 .await
-                .map_err(|_| Error::Silent {
+                .map_err(|_| Error::TimedOut {
                     context: call.context(),
                     seconds: timeout.as_secs(),
                 })?
@@ -309,20 +313,24 @@ impl Registries {
         })
     }
 
-    /// Gets what the registry wants to see, after it has answered 401.
-    pub(crate) async fn prove(&self, call: &Call<'_>, response: Response) -> Result<(), Error> {
+    /// Responds to a 401 challenge by caching the authorization for the next attempt.
+    pub(crate) async fn authenticate(
+        &self,
+        call: &Call<'_>,
+        response: Response,
+    ) -> Result<(), Error> {
         let endpoint = self.endpoint(call.repository)?;
         let credentials = self.credentials(call).await?;
-        // A server that we were sent to has no business with our credentials.
+        // A redirect target must not receive the registry's credentials.
         let is_registry = is_same_server(response.url(), &endpoint.base);
-        let wanted: Vec<Challenge> = response
+        let offered: Vec<Challenge> = response
             .headers()
             .get_all(WWW_AUTHENTICATE)
             .iter()
             .filter_map(|value| value.to_str().ok())
             .flat_map(challenges)
             .collect();
-        let bearer = wanted.iter().find_map(|challenge| match challenge {
+        let bearer = offered.iter().find_map(|challenge| match challenge {
             Challenge::Bearer { realm, service } => Some((realm, service)),
             Challenge::Basic => None,
         });
@@ -344,11 +352,13 @@ impl Registries {
                 let client = self.client(&endpoint);
                 let context = call.context();
                 let fetch = service.token(client, &credentials, &scopes, &context);
-                let (token, life) = fetch.await?;
-                tokens.keep(host, &scopes, token::bearer(&token), Some(life));
+                let (token, lifetime) = fetch.await?;
+                tokens.keep(host, &scopes, token::bearer(&token), Some(lifetime));
                 return Ok(());
             }
-            (Credentials::Basic { user, password }, None) if wanted.contains(&Challenge::Basic) => {
+            (Credentials::Basic { user, password }, None)
+                if offered.contains(&Challenge::Basic) =>
+            {
                 tokens.keep(host, &scopes, token::basic(user, password), None);
                 return Ok(());
             }
@@ -357,7 +367,8 @@ impl Registries {
         Err(response::error(response, call.context(), credentials.who()).await)
     }
 
-    /// The login of this call. Looked up once for each repository: helpers are slow and may ask their owner.
+    /// The credentials for this call. They are cached per repository, because credential helpers
+    /// are slow and may prompt the user.
     async fn credentials(&self, call: &Call<'_>) -> Result<Credentials, Error> {
         let mut known = self.inner.credentials.lock().await;
         if let Some(known) = known.get(call.repository) {
@@ -373,30 +384,30 @@ impl Registries {
         Ok(found)
     }
 
-    /// The login of this call, for messages.
+    /// Describes the credentials of this call, for messages.
     pub(crate) async fn who(&self, call: &Call<'_>) -> String {
         let known = self.inner.credentials.lock().await;
         known
             .get(call.repository)
-            .map_or_else(|| "us".to_owned(), Credentials::who)
+            .map_or_else(|| "this client".to_owned(), Credentials::who)
     }
 
-    /// The error of an answer that the caller did not want.
-    pub(crate) async fn unwanted(&self, call: &Call<'_>, response: Response) -> Error {
+    /// Converts a response with an unexpected status to an error.
+    pub(crate) async fn unexpected_status(&self, call: &Call<'_>, response: Response) -> Error {
         let who = self.who(call).await;
         response::error(response, call.context(), who).await
     }
 }
 
-/// Redirects are followed for reading (blobs often lie with a cloud's storage), never from HTTPS to HTTP. reqwest leaves
-/// the authorization out when the server changes.
+/// Follows redirects, because blobs are often served from cloud storage, but never from HTTPS to
+/// HTTP. reqwest drops the `Authorization` header when the server changes.
 fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
     let was_secure = attempt
         .previous()
         .last()
         .is_some_and(|url| url.scheme() == "https");
     if was_secure && attempt.url().scheme() != "https" {
-        attempt.error("the redirect leaves HTTPS")
+        attempt.error("the redirect downgrades from HTTPS to HTTP")
     } else if attempt.previous().len() > REDIRECTS {
         attempt.error("too many redirects")
     } else {
@@ -404,23 +415,23 @@ fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
     }
 }
 
-fn is_passing(status: StatusCode) -> bool {
+fn is_transient(status: StatusCode) -> bool {
     status == StatusCode::TOO_MANY_REQUESTS
         || status == StatusCode::REQUEST_TIMEOUT
         || status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED
 }
 
-/// The pause after `failures` failures: doubled each time, between a half and the whole of it by `random` (0 to 1), so
-/// that calls that failed together do not come back together.
+/// Exponential backoff with jitter: `random`, from 0 to 1, scales it to between half and all of its
+/// value, so that requests that failed together do not retry together.
 fn pause(settings: &Settings, failures: u32, random: f64) -> Duration {
     let whole = settings
-        .first_pause
+        .initial_backoff
         .saturating_mul(2_u32.saturating_pow(failures))
-        .min(settings.longest_pause);
+        .min(settings.max_backoff);
     whole.mul_f64(0.5 + random / 2.0)
 }
 
-/// Good enough to tell processes apart: the clock's last digits.
+/// The clock's lowest digits, which are random enough for jitter.
 fn random() -> f64 {
     let nanoseconds = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
@@ -431,10 +442,10 @@ fn random() -> f64 {
 fn host_of(error: &Error) -> &str {
     match error {
         Error::Unreachable { context, .. }
-        | Error::Silent { context, .. }
+        | Error::TimedOut { context, .. }
         | Error::RateLimited { context, .. }
         | Error::Refused { context, .. }
-        | Error::Fault { context, .. } => &context.host,
+        | Error::Server { context, .. } => &context.host,
         _ => "",
     }
 }
@@ -444,10 +455,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_grow_to_a_limit() {
+    fn backoff_grows_to_its_limit() {
         let settings = Settings {
-            first_pause: Duration::from_secs(1),
-            longest_pause: Duration::from_secs(6),
+            initial_backoff: Duration::from_secs(1),
+            max_backoff: Duration::from_secs(6),
             ..Settings::default()
         };
         let seconds = |failures, random| pause(&settings, failures, random).as_secs_f64();
@@ -458,10 +469,10 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_lacks_a_function_is_not_asked_again() {
-        assert!(is_passing(StatusCode::BAD_GATEWAY));
-        assert!(is_passing(StatusCode::TOO_MANY_REQUESTS));
-        assert!(!is_passing(StatusCode::NOT_IMPLEMENTED));
-        assert!(!is_passing(StatusCode::NOT_FOUND));
+    fn not_implemented_is_not_retried() {
+        assert!(is_transient(StatusCode::BAD_GATEWAY));
+        assert!(is_transient(StatusCode::TOO_MANY_REQUESTS));
+        assert!(!is_transient(StatusCode::NOT_IMPLEMENTED));
+        assert!(!is_transient(StatusCode::NOT_FOUND));
     }
 }

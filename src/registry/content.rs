@@ -1,4 +1,4 @@
-//! Where the bytes of a blob come from, read in pieces from any offset, so that an upload can be resumed.
+//! Sources of blob data. Each can be streamed from any offset, so that an upload can be resumed.
 
 use std::{
     io::SeekFrom,
@@ -14,25 +14,29 @@ use crate::{
     client::Registries, error::Error, manifest::Descriptor, progress::Meter, reference::Repository,
 };
 
-/// Bytes that are read, and held in memory, at a time.
-pub(crate) const PIECE: usize = 256 * 1024;
+/// The size of the read buffer.
+pub(crate) const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Where the bytes of a blob come from.
+/// Where a blob's data comes from.
 #[derive(Clone, Debug)]
 pub(crate) enum Content {
-    /// From memory.
     Bytes(Bytes),
     /// From a file, beginning at an offset.
-    File { path: PathBuf, offset: u64 },
+    File {
+        path: PathBuf,
+        offset: u64,
+    },
     /// From another repository.
     Remote(Registries, Repository),
 }
 
-/// A failure inside of a body that is being sent, kept because HTTP only tells that the body failed.
+/// Holds an error from a request body's stream, because the HTTP client reports only that the body
+/// failed.
 pub(crate) type Slot = Arc<Mutex<Option<Error>>>;
 
 impl Content {
-    /// The bytes from `offset` to the blob's end as a request's body. A failure is put into `slot`; `meter` counts.
+    /// Streams the blob from `offset` as a request body. Progress goes to `meter`, and a read error
+    /// to `slot`.
     pub(crate) async fn body(
         &self,
         descriptor: &Descriptor,
@@ -40,11 +44,11 @@ impl Content {
         meter: Arc<Meter>,
         slot: Slot,
     ) -> Result<reqwest::Body, Error> {
-        let pieces = self.pieces(descriptor, offset).await?;
-        let pieces = pieces.map(move |piece| match piece {
-            Ok(piece) => {
-                meter.add(piece.len() as u64);
-                Ok(piece)
+        let chunks = self.chunks(descriptor, offset).await?;
+        let chunks = chunks.map(move |chunk| match chunk {
+            Ok(chunk) => {
+                meter.add(chunk.len() as u64);
+                Ok(chunk)
             }
             Err(error) => {
                 let text = error.to_string();
@@ -52,10 +56,10 @@ impl Content {
                 Err(std::io::Error::other(text))
             }
         });
-        Ok(reqwest::Body::wrap_stream(pieces))
+        Ok(reqwest::Body::wrap_stream(chunks))
     }
 
-    async fn pieces(
+    async fn chunks(
         &self,
         descriptor: &Descriptor,
         offset: u64,
@@ -74,20 +78,20 @@ impl Content {
                 let response = registries.open(repository, descriptor, offset).await?;
                 let timeout = registries.settings().timeout;
                 let context = response.context.clone();
-                let pieces = stream::try_unfold(response, move |mut response| {
+                let chunks = stream::try_unfold(response, move |mut response| {
                     let context = context.clone();
                     async move {
-                        let piece = response.piece(&context, timeout).await?;
-                        Ok(piece.map(|piece| (piece, response)))
+                        let chunk = response.chunk(&context, timeout).await?;
+                        Ok(chunk.map(|chunk| (chunk, response)))
                     }
                 });
-                Ok(pieces.boxed())
+                Ok(chunks.boxed())
             }
         }
     }
 }
 
-/// `length` bytes of the file at `path` from `offset`; fewer are an error.
+/// Streams `length` bytes of a file from `offset`. Fails if the file is shorter.
 async fn file(
     path: PathBuf,
     offset: u64,
@@ -102,27 +106,27 @@ async fn file(
     };
     let mut file = tokio::fs::File::open(&path).await.map_err(&failed)?;
     file.seek(SeekFrom::Start(offset)).await.map_err(&failed)?;
-    file.set_max_buf_size(PIECE);
-    let pieces = stream::try_unfold((file, length), move |(mut file, left)| {
+    file.set_max_buf_size(CHUNK_BYTES);
+    let chunks = stream::try_unfold((file, length), move |(mut file, left)| {
         let failed = failed.clone();
         async move {
             if left == 0 {
                 return Ok(None);
             }
-            let wanted = usize::try_from(left).map_or(PIECE, |left| left.min(PIECE));
-            let mut piece = Vec::with_capacity(wanted);
+            let expected = usize::try_from(left).map_or(CHUNK_BYTES, |left| left.min(CHUNK_BYTES));
+            let mut chunk = Vec::with_capacity(expected);
             let read = (&mut file)
-                .take(wanted as u64)
-                .read_buf(&mut piece)
+                .take(expected as u64)
+                .read_buf(&mut chunk)
                 .await
                 .map_err(&failed)?;
             if read == 0 {
                 return Err(failed(std::io::ErrorKind::UnexpectedEof.into()));
             }
-            Ok(Some((Bytes::from(piece), (file, left - read as u64))))
+            Ok(Some((Bytes::from(chunk), (file, left - read as u64))))
         }
     });
-    Ok(pieces.boxed())
+    Ok(chunks.boxed())
 }
 
 #[cfg(test)]
@@ -133,16 +137,16 @@ mod tests {
 
     async fn read(content: &Content, size: u64, offset: u64) -> Result<Vec<u8>, Error> {
         let descriptor = Descriptor::new("x", crate::Digest::of(b""), size);
-        let pieces = content.pieces(&descriptor, offset).await?;
-        let pieces: Vec<Bytes> = pieces.try_collect().await?;
-        Ok(pieces.concat())
+        let chunks = content.chunks(&descriptor, offset).await?;
+        let chunks: Vec<Bytes> = chunks.try_collect().await?;
+        Ok(chunks.concat())
     }
 
     #[tokio::test]
-    async fn reads_a_slice_of_a_file_from_any_place() {
+    async fn reads_a_file_range_from_any_offset() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("file");
-        let whole: Vec<u8> = (0..PIECE * 2 + 100)
+        let whole: Vec<u8> = (0..CHUNK_BYTES * 2 + 100)
             .map(|index| u8::try_from(index % 251).expect("below 251"))
             .collect();
         std::fs::write(&path, &whole).expect("written");
@@ -150,17 +154,20 @@ mod tests {
             path: path.clone(),
             offset: 10,
         };
-        let size = PIECE as u64 + 50;
-        let wanted = &whole[10..PIECE + 60];
-        assert_eq!(read(&slice, size, 0).await.expect("read"), wanted);
-        assert_eq!(read(&slice, size, 40).await.expect("read"), &wanted[40..]);
+        let size = CHUNK_BYTES as u64 + 50;
+        let expected = &whole[10..CHUNK_BYTES + 60];
+        assert_eq!(read(&slice, size, 0).await.expect("read"), expected);
+        assert_eq!(read(&slice, size, 40).await.expect("read"), &expected[40..]);
         assert_eq!(read(&slice, size, size).await.expect("read"), b"");
         let short = read(&slice, whole.len() as u64, 0).await;
-        assert!(matches!(short, Err(Error::File { .. })), "10 bytes lack");
+        assert!(
+            matches!(short, Err(Error::File { .. })),
+            "the file is 10 bytes too short"
+        );
     }
 
     #[tokio::test]
-    async fn reads_memory_from_any_place() {
+    async fn reads_memory_from_any_offset() {
         let content = Content::Bytes(Bytes::from_static(b"abc"));
         assert_eq!(read(&content, 3, 1).await.expect("read"), b"bc");
         assert_eq!(read(&content, 3, 9).await.expect("read"), b"");

@@ -1,19 +1,18 @@
-//! What content is called: the SHA-256 of its bytes.
+//! Content digests.
 
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use sha2::{Digest as _, Sha256};
 
-/// SHA-256 of some content, written `sha256:` and 64 lower-case hex digits.
+/// A SHA-256 digest, written as `sha256:` and 64 lowercase hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest([u8; 32]);
 
-/// A text that is no digest which we can check.
+/// The input is not a supported digest.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is not a digest: sha256: and 64 hex digits in lower case are expected")]
-pub struct NoDigest {
-    /// The text.
+#[error("{text:?} is not a digest: expected sha256: and 64 lowercase hexadecimal digits")]
+pub struct DigestError {
     pub text: String,
 }
 
@@ -25,7 +24,7 @@ impl Digest {
         hasher.finish()
     }
 
-    /// The 64 hex digits without `sha256:`, as checksum files have them.
+    /// The hexadecimal digits without the `sha256:` prefix.
     pub fn hex(&self) -> String {
         hex::encode(self.0)
     }
@@ -44,15 +43,15 @@ impl fmt::Debug for Digest {
 }
 
 impl FromStr for Digest {
-    type Err = NoDigest;
+    type Err = DigestError;
 
-    fn from_str(text: &str) -> Result<Self, NoDigest> {
+    fn from_str(text: &str) -> Result<Self, DigestError> {
         let bytes = text
             .strip_prefix("sha256:")
             .filter(|digits| !digits.bytes().any(|byte| byte.is_ascii_uppercase()))
             .and_then(|digits| hex::decode(digits).ok())
             .and_then(|bytes| bytes.try_into().ok());
-        bytes.map(Self).ok_or_else(|| NoDigest {
+        bytes.map(Self).ok_or_else(|| DigestError {
             text: text.to_owned(),
         })
     }
@@ -71,22 +70,19 @@ impl<'de> Deserialize<'de> for Digest {
     }
 }
 
-/// Digests content that comes in pieces.
+/// Computes a digest incrementally.
 #[derive(Clone, Default)]
 pub struct Hasher(Sha256);
 
 impl Hasher {
-    /// A hasher that has seen nothing.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes the next piece.
-    pub fn update(&mut self, piece: &[u8]) {
-        self.0.update(piece);
+    pub fn update(&mut self, chunk: &[u8]) {
+        self.0.update(chunk);
     }
 
-    /// Digest of all pieces.
     pub fn finish(self) -> Digest {
         Digest(self.0.finalize().into())
     }
@@ -103,14 +99,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_content_as_others_do() {
+    fn matches_a_known_digest() {
         let empty = "sha256:44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a";
         assert_eq!(Digest::of(b"{}").to_string(), empty);
         assert_eq!(empty.parse(), Ok(Digest::of(b"{}")));
     }
 
     #[test]
-    fn refuses_what_it_cannot_check() {
+    fn rejects_invalid_and_unsupported_digests() {
         for text in ["", "sha256:", "sha512:00", "44136f", "sha256:zz"] {
             assert!(text.parse::<Digest>().is_err(), "{text}");
         }

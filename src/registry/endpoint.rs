@@ -1,17 +1,16 @@
-//! Where a registry's API is.
+//! Resolves a registry host to its API URL.
 
 use reqwest::Url;
 
-/// A registry's API, and how it is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Endpoint {
     /// Ends with a slash.
     pub(crate) base: Url,
-    /// On this machine: never through a proxy.
+    /// Whether the registry is on this machine, and so is never reached through a proxy.
     pub(crate) is_local: bool,
 }
 
-/// Where the API of the registry `host` is: HTTPS, but for names of this machine itself and those of `insecure`.
+/// The API of the registry `host`. It uses HTTPS unless the host is local or listed in `insecure`.
 pub(crate) fn endpoint(host: &str, insecure: &[String]) -> Option<Endpoint> {
     let is_local = ["localhost", "127.0.0.1", "[::1]"].contains(&name(host));
     let scheme = if is_local || insecure.iter().any(|insecure| insecure == host) {
@@ -19,7 +18,7 @@ pub(crate) fn endpoint(host: &str, insecure: &[String]) -> Option<Endpoint> {
     } else {
         "https"
     };
-    // Docker Hub is written by a name that its API does not have.
+    // Docker Hub serves its API under a different host name than its references use.
     let host = match host {
         "docker.io" | "index.docker.io" => "registry-1.docker.io",
         host => host,
@@ -37,7 +36,7 @@ fn name(host: &str) -> &str {
     host.split_once(':').map_or(host, |(name, _)| name)
 }
 
-/// Whether both are the same server, so that what is secret to one may be told to the other.
+/// Whether two URLs have the same origin, and so may share credentials.
 pub(crate) fn is_same_server(one: &Url, other: &Url) -> bool {
     one.scheme() == other.scheme()
         && one.host() == other.host()
@@ -55,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn speaks_plain_http_only_where_it_may() {
+    fn uses_http_only_for_local_and_insecure_hosts() {
         assert_eq!(base("ghcr.io"), "https://ghcr.io/");
         assert_eq!(base("docker.io"), "https://registry-1.docker.io/");
         assert_eq!(base("127.0.0.1:5000"), "http://127.0.0.1:5000/");
@@ -68,14 +67,14 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_no_url_can_have() {
+    fn rejects_invalid_hosts() {
         for host in ["a.b:x", "a.b:99999", "[::1", ":5000"] {
             assert_eq!(endpoint(host, &[]), None, "{host}");
         }
     }
 
     #[test]
-    fn another_port_is_another_server() {
+    fn origins_differ_by_port_and_scheme() {
         let url = |text: &str| Url::parse(text).expect(text);
         let one = url("https://a.example/v2/");
         assert!(is_same_server(&one, &url("https://a.example:443/x")));

@@ -1,210 +1,155 @@
-//! Why a registry did not do what was asked, what holds now and what to do next.
+//! Registry errors and their hints.
 
 use std::{error::Error as StdError, fmt, io, path::PathBuf, time::Duration};
 
 use crate::{
-    credentials::NoCredentials,
+    credentials::CredentialsError,
     digest::Digest,
-    manifest::NoManifest,
-    reference::{NoReference, Reference},
-    source::NoImage,
-    tls::NoAuthority,
+    manifest::ManifestError,
+    reference::{Reference, ReferenceError},
+    source::ImageError,
+    tls::CaError,
 };
 
-/// What was being done when it failed.
+/// The operation that failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestContext {
-    /// The registry's host.
     pub host: String,
-    /// What was asked of it, as "read the tag ghcr.io/x/y:v1".
+    /// A verb phrase, such as "read ghcr.io/x/y:v1".
     pub what: String,
 }
 
 impl fmt::Display for RequestContext {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.what)
+        write!(formatter, "failed to {}", self.what)
     }
 }
 
-/// Why a registry did not do what was asked.
-///
-/// `Display` is a fragment without its source; [`Error::hint`] is the next step.
+/// A failed registry operation. `Display` gives a sentence fragment without the source, and
+/// [`Error::hint`] the next step.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A name that is none.
     #[error(transparent)]
-    Reference(#[from] NoReference),
-    /// A host that no URL can have.
-    #[error("{host:?} is not a host that can be connected to")]
-    Host {
-        /// As written.
-        host: String,
-    },
-    /// The CA that is configured.
+    Reference(#[from] ReferenceError),
+    #[error("{host:?} is not a valid registry host")]
+    Host { host: String },
+    /// The configured CA file is invalid.
     #[error(transparent)]
-    Authority(#[from] NoAuthority),
-    /// The HTTP client could not be made.
-    #[error("prepare HTTP")]
-    Client {
-        /// Why.
-        source: reqwest::Error,
-    },
-    /// Credentials could not be looked up.
-    #[error("look up the credentials for {host}")]
+    Authority(#[from] CaError),
+    #[error("failed to create the HTTP client")]
+    Client { source: reqwest::Error },
+    #[error("failed to look up the credentials for {host}")]
     Credentials {
-        /// The registry.
         host: String,
-        /// Why.
-        source: NoCredentials,
+        source: CredentialsError,
     },
-    /// No connection, or one that broke.
+    /// The connection failed or was lost.
     #[error("{context}: {host} could not be reached", host = .context.host)]
     Unreachable {
-        /// What was asked.
         context: RequestContext,
-        /// Why.
         source: reqwest::Error,
     },
-    /// A connection on which nothing moves.
-    #[error("{context}: {host} has been silent for {seconds} s", host = .context.host)]
-    Silent {
-        /// What was asked.
+    /// The connection stalled.
+    #[error("{context}: {host} did not respond for {seconds} s", host = .context.host)]
+    TimedOut {
         context: RequestContext,
-        /// The limit.
         seconds: u64,
     },
-    /// The login is unknown there, or not let in.
-    #[error("{context}: {host} does not let in {who}{}", said(.message), host = .context.host)]
+    /// The registry did not accept the credentials.
+    #[error("{context}: {host} did not authenticate {who}{}", suffix(.message), host = .context.host)]
     Unauthorised {
-        /// What was asked.
         context: RequestContext,
-        /// The login.
         who: String,
-        /// What the registry says; may be empty.
         message: String,
     },
-    /// The login may not do this.
-    #[error("{context}: {host} denies it to {who}{}", said(.message), host = .context.host)]
+    /// The credentials lack a permission.
+    #[error("{context}: {host} denied access to {who}{}", suffix(.message), host = .context.host)]
     Denied {
-        /// What was asked.
         context: RequestContext,
-        /// The login.
         who: String,
-        /// What the registry says; may be empty.
         message: String,
     },
-    /// The registry does not let the tag be moved.
-    #[error("{host} does not let the tag {reference} be moved{}", said(.message), host = .reference.repository().host())]
+    /// The registry does not allow the tag to be overwritten.
+    #[error("{host} does not allow the tag {reference} to be overwritten{}", suffix(.message), host = .reference.repository().host())]
     Immutable {
-        /// The tag.
         reference: Box<Reference>,
-        /// What the registry says; may be empty.
         message: String,
     },
-    /// The tag holds something else, and the caller did not allow replacing it.
-    #[error("{reference} holds other content: {found}, not {wanted}")]
+    /// The tag points to different content, and the caller did not allow overwriting it.
+    #[error("{reference} points to different content: {found} instead of {expected}")]
     OtherContent {
-        /// The tag.
         reference: Box<Reference>,
-        /// What it holds.
         found: Digest,
-        /// What was to be put there.
-        wanted: Digest,
+        expected: Digest,
     },
-    /// It is not there.
-    #[error("{context}: it is not there{}", said(.message))]
+    #[error("{context}: not found{}", suffix(.message))]
     NotFound {
-        /// What was asked.
         context: RequestContext,
-        /// What the registry says; may be empty.
         message: String,
     },
-    /// Bytes that are not what their name says.
-    #[error("{context}: the content is not what was asked for: {wanted} is wanted, {found} came")]
+    /// The content does not match its digest.
+    #[error("{context}: digest mismatch: expected {expected}, got {found}")]
     DigestMismatch {
-        /// What was asked.
         context: RequestContext,
-        /// Digest that was wanted.
-        wanted: Digest,
-        /// Digest that came, or what the registry says of it.
+        expected: Digest,
+        /// The actual digest, or the registry's description of the mismatch.
         found: String,
     },
-    /// Too many requests.
-    #[error("{context}: {host} wants fewer requests{}", later(*.retry_after), host = .context.host)]
+    #[error("{context}: the rate limit of {host} was exceeded{}", retry_suffix(*.retry_after), host = .context.host)]
     RateLimited {
-        /// What was asked.
         context: RequestContext,
-        /// How long it wants to be left alone, if it says so.
+        /// The delay that the registry requested, if any.
         retry_after: Option<Duration>,
     },
-    /// The registry has a fault.
-    #[error("{context}: {host} answers {status}{}", said(.message), host = .context.host)]
-    Fault {
-        /// What was asked.
+    /// A 5xx status.
+    #[error("{context}: {host} returned status {status}{}", suffix(.message), host = .context.host)]
+    Server {
         context: RequestContext,
-        /// From 500.
         status: u16,
-        /// What the registry says; may be empty.
         message: String,
     },
-    /// The registry refuses the request for another reason.
-    #[error("{context}: {host} refuses with {status}{}", said(.message), host = .context.host)]
+    /// Any other 4xx status.
+    #[error("{context}: {host} rejected the request with status {status}{}", suffix(.message), host = .context.host)]
     Refused {
-        /// What was asked.
         context: RequestContext,
-        /// From 400 to 499.
         status: u16,
-        /// The registry's codes, as `MANIFEST_INVALID`.
+        /// The registry's error codes, such as `MANIFEST_INVALID`.
         codes: Vec<String>,
-        /// What the registry says; may be empty.
         message: String,
     },
-    /// What answers does not keep to the protocol.
-    #[error("{context}: the answer of {host} is not that of a registry: {what}", host = .context.host)]
+    /// The response violates the distribution specification.
+    #[error("{context}: unexpected response from {host}: {what}", host = .context.host)]
     Protocol {
-        /// What was asked.
         context: RequestContext,
-        /// What is wrong with it.
         what: String,
     },
-    /// Credentials would have to be sent without encryption.
-    #[error("{context}: {host} sends us for a token to {realm}, where the credentials would travel in clear", host = .context.host)]
+    /// The token service would receive the credentials without TLS.
+    #[error("{context}: {host} uses the token service {realm}, which would receive the credentials \
+     unencrypted", host = .context.host)]
     Realm {
-        /// What was asked.
         context: RequestContext,
-        /// Where the token would be.
         realm: String,
     },
-    /// A manifest that is none.
     #[error("{context}")]
     Manifest {
-        /// What was asked.
         context: RequestContext,
-        /// Why.
-        source: NoManifest,
+        source: ManifestError,
     },
-    /// An archive or layout on this machine.
+    /// A local archive or layout is invalid.
     #[error(transparent)]
-    Image(#[from] NoImage),
-    /// A file on this machine.
-    #[error("read {}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-    /// Where the content was to be written to.
-    #[error("{context}: write what comes")]
+    Image(#[from] ImageError),
+    /// A local file cannot be read.
+    #[error("failed to read {}", path.display())]
+    File { path: PathBuf, source: io::Error },
+    /// The destination of a download cannot be written.
+    #[error("{context}: the download could not be written")]
     Write {
-        /// What was asked.
         context: RequestContext,
-        /// Why.
         source: io::Error,
     },
 }
 
-fn said(message: &str) -> String {
+fn suffix(message: &str) -> String {
     if message.is_empty() {
         String::new()
     } else {
@@ -212,14 +157,14 @@ fn said(message: &str) -> String {
     }
 }
 
-fn later(retry_after: Option<Duration>) -> String {
+fn retry_suffix(retry_after: Option<Duration>) -> String {
     retry_after.map_or_else(String::new, |pause| {
-        format!(", the next in {} s", pause.as_secs())
+        format!(", retry in {} s", pause.as_secs())
     })
 }
 
 impl Error {
-    /// The registry that it is about, as references begin; nothing where it is about something here.
+    /// The host of the registry that failed. `None` for a local error.
     pub fn host(&self) -> Option<&str> {
         match self {
             Self::Host { host } | Self::Credentials { host, .. } => Some(host),
@@ -227,13 +172,13 @@ impl Error {
                 Some(reference.repository().host())
             }
             Self::Unreachable { context, .. }
-            | Self::Silent { context, .. }
+            | Self::TimedOut { context, .. }
             | Self::Unauthorised { context, .. }
             | Self::Denied { context, .. }
             | Self::NotFound { context, .. }
             | Self::DigestMismatch { context, .. }
             | Self::RateLimited { context, .. }
-            | Self::Fault { context, .. }
+            | Self::Server { context, .. }
             | Self::Refused { context, .. }
             | Self::Protocol { context, .. }
             | Self::Realm { context, .. }
@@ -247,74 +192,89 @@ impl Error {
         }
     }
 
-    /// Whether the same may work if it is asked again soon.
+    /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         match self {
-            // A certificate that is not trusted does not become so.
+            // Retrying does not make a certificate trusted.
             Self::Unreachable { source, .. } => !is_certificate(source),
-            Self::Silent { .. } | Self::RateLimited { .. } | Self::Fault { .. } => true,
+            Self::TimedOut { .. } | Self::RateLimited { .. } | Self::Server { .. } => true,
             _ => false,
         }
     }
 
-    /// Whether nothing is known of what the registry holds, because it gave no answer of its own.
+    /// Whether the registry gave no definite response, so that its content is unknown.
     pub fn is_unreachable(&self) -> bool {
         matches!(
             self,
             Self::Unreachable { .. }
-                | Self::Silent { .. }
+                | Self::TimedOut { .. }
                 | Self::RateLimited { .. }
-                | Self::Fault { .. }
+                | Self::Server { .. }
         )
     }
 
-    /// What to do next, as a sentence without "Hint:"; nothing where the error says it.
+    /// What the user should do next, without the "Hint:" prefix. `None` if the error itself is
+    /// enough.
     pub fn hint(&self) -> Option<String> {
         Some(match self {
             Self::Unreachable { source, context } if is_certificate(source) => format!(
-                "give the CA that signed the certificate of {} as the registry's CA file.",
+                "set the registry's CA file to the CA that signed the certificate of {}.",
                 context.host
             ),
-            Self::Unreachable { context, .. } | Self::Silent { context, .. } => format!(
-                "see that {} is up and can be reached from here; if it speaks plain HTTP, list it as insecure.",
+            Self::Unreachable { context, .. } | Self::TimedOut { context, .. } => format!(
+                "check that {} is running and reachable from this machine. If it uses plain \
+                 HTTP, list it as insecure.",
                 context.host
             ),
             Self::Unauthorised { context, .. } => format!(
-                "log in with `docker login {0}` or `podman login {0}`, or name the file that has the credentials.",
+                "log in with `docker login {0}` or `podman login {0}`, or configure the file \
+                 that holds the credentials.",
                 context.host
             ),
             Self::Denied { context, who, .. } => {
-                format!("give {who} the right to do this on {}.", context.host)
+                format!(
+                    "grant {who} permission for this operation on {}.",
+                    context.host
+                )
             }
             Self::Immutable { .. } => {
-                "choose another tag: this one keeps its content for ever.".to_owned()
+                "choose another tag, because this one is immutable.".to_owned()
             }
             Self::OtherContent { reference, .. } => format!(
-                "choose another tag, or allow {reference} to be overwritten; any installation from it then gets the new content."
+                "choose another tag, or allow {reference} to be overwritten. Anything that \
+                 installs from it then gets the new content."
             ),
             Self::RateLimited { context, .. } => {
-                format!("wait, or log in to {}: users have higher limits.", context.host)
+                format!(
+                    "try again later, or log in to {} to get a higher rate limit.",
+                    context.host
+                )
             }
-            Self::Fault { context, .. } => {
-                format!("try again later, and see the log of {}.", context.host)
+            Self::Server { context, .. } => {
+                format!("try again later, or check the logs of {}.", context.host)
             }
             Self::DigestMismatch { .. } => {
-                "nothing of it was used; see whether the file changed meanwhile, else whether the registry's storage is sound.".to_owned()
+                "the content was not used. Check whether the file changed during the transfer, \
+                 and otherwise check the registry's storage for corruption."
+                    .to_owned()
             }
             Self::Realm { context, .. } => {
-                format!("let {} name its token service by https.", context.host)
+                format!(
+                    "configure {} with an HTTPS URL for its token service.",
+                    context.host
+                )
             }
             _ => return None,
         })
     }
 }
 
-/// Whether TLS failed on the certificate.
+/// Whether the error is a failed certificate verification.
 fn is_certificate(error: &(dyn StdError + 'static)) -> bool {
     if let Some(error) = error.downcast_ref() {
         return matches!(error, rustls::Error::InvalidCertificate(_));
     }
-    // An `io::Error` names as its source not what it wraps, but the source of that.
+    // `io::Error::source` skips the wrapped error and returns that error's source.
     let wrapped = error
         .downcast_ref::<io::Error>()
         .and_then(io::Error::get_ref);
@@ -329,7 +289,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_the_certificate_within_errors() {
+    fn finds_a_nested_certificate_error() {
         let refused = |cause| rustls::Error::InvalidCertificate(cause);
         let inner = io::Error::other(refused(rustls::CertificateError::UnknownIssuer));
         assert!(is_certificate(&io::Error::other(inner)));

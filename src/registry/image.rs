@@ -1,4 +1,4 @@
-//! An image with all that belongs to it, wherever its bytes are.
+//! An image with its manifests and the sources of its blobs.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,17 @@ use crate::{
     reference::Repository,
 };
 
-/// An image, an index of images, or an artifact: manifests, and where the blobs' bytes are.
+/// An image, an index of images, or an artifact, ready to be pushed.
 #[derive(Clone, Debug)]
 pub struct Image {
-    /// What a tag is to point to.
+    /// The manifest that a tag points to.
     pub(crate) root: Manifest,
-    /// What an index points to, each after what it points to itself.
+    /// The manifests below an index, each listed after its own children.
     pub(crate) children: Vec<Manifest>,
-    /// Blobs of all manifests, each once.
+    /// The blobs of all manifests, without duplicates.
     pub(crate) blobs: Vec<(Descriptor, Content)>,
-    /// Where the blobs lie already, if that is a repository.
-    pub(crate) near: Option<Repository>,
+    /// A repository that already has the blobs, from which they may be mounted.
+    pub(crate) mount_from: Option<Repository>,
 }
 
 impl Image {
@@ -28,11 +28,11 @@ impl Image {
             root,
             children: Vec::new(),
             blobs: Vec::new(),
-            near: None,
+            mount_from: None,
         }
     }
 
-    /// Adds a blob unless it is there.
+    /// Adds a blob unless it is already listed.
     pub(crate) fn add_blob(&mut self, descriptor: &Descriptor, content: Content) {
         let is_there = |(known, _): &(Descriptor, Content)| known.digest == descriptor.digest;
         if !self.blobs.iter().any(is_there) {
@@ -40,33 +40,33 @@ impl Image {
         }
     }
 
-    /// The same with these notes in its manifest; an image has another digest then, and the same content.
+    /// Adds annotations to the root manifest. This changes the digest but not the content.
     #[must_use]
-    pub fn noted(mut self, notes: BTreeMap<String, String>) -> Self {
+    pub fn with_annotations(mut self, annotations: BTreeMap<String, String>) -> Self {
         self.root = match self.root.body {
             Body::Image(mut body) => {
-                body.annotations.extend(notes);
+                body.annotations.extend(annotations);
                 Manifest::image(body)
             }
             Body::Index(mut body) => {
-                body.annotations.extend(notes);
-                Manifest::noted_index(body)
+                body.annotations.extend(annotations);
+                Manifest::from_index(body)
             }
         };
         self
     }
 
-    /// Its digest: what the registry will call it.
+    /// The digest of the root manifest.
     pub fn digest(&self) -> Digest {
         self.root.digest()
     }
 
-    /// Its manifest.
+    /// The root manifest.
     pub fn manifest(&self) -> &Manifest {
         &self.root
     }
 
-    /// Bytes of all blobs.
+    /// The total size of all blobs.
     pub fn size_bytes(&self) -> u64 {
         self.blobs
             .iter()

@@ -1,10 +1,13 @@
-//! OCI registries: images, tags and artifacts, over HTTPS, with the credentials that docker and podman keep.
+//! A client for OCI registries that uses the credentials of Docker and Podman.
 //!
-//! [`Registries`] is the one client. It reads docker archives and OCI layouts ([`Image::open`]), puts them under tags
-//! without replacing other content unasked ([`Registries::push`]), copies between registries, and keeps files as artifacts.
-//! Everything large is streamed: memory does not grow with size.
+//! [`Registries`] pushes Docker archives and OCI layouts ([`Image::open`]) without overwriting
+//! other content unless allowed to ([`Registries::push`]), copies images between registries, and
+//! stores files as artifacts. Blobs are streamed, so memory use does not depend on their size.
 //!
-//! Absent: running, changing or removing images, signatures, referrers, and any knowledge of what an image is for.
+//! Out of scope: running, modifying or deleting images, signatures, referrers, and any knowledge of
+//! what an image is for.
+
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 
 mod artifact;
 mod blob;
@@ -28,17 +31,17 @@ mod token;
 
 pub use artifact::{Artifact, FoundArtifact, TITLE, hash};
 pub use client::{Registries, Settings};
-pub use credentials::{Credentials, HelperFailed, Keychain, NoCredentials, NoFile};
-pub use digest::{Digest, Hasher, NoDigest};
+pub use credentials::{Credentials, CredentialsError, CredentialsFileError, HelperError, Keychain};
+pub use digest::{Digest, DigestError, Hasher};
 pub use error::{Error, RequestContext};
 pub use image::Image;
 pub use manifest::{
-    Body, Descriptor, ImageManifest, Index, Manifest, NoManifest, Platform, media_type,
+    Body, Descriptor, ImageManifest, Index, Manifest, ManifestError, Platform, media_type,
 };
 pub use progress::{Progress, Transferred};
 pub use push::{Outcome, Pushed};
-pub use reference::{NoReference, Reference, Repository};
+pub use reference::{Reference, ReferenceError, Repository};
 pub use secret::Secret;
-pub use source::NoImage;
+pub use source::ImageError;
 pub use tag::Found;
-pub use tls::NoAuthority;
+pub use tls::CaError;

@@ -1,4 +1,4 @@
-//! Manifests and indexes: what a registry keeps verbatim and names by its bytes.
+//! Manifests and indexes. A registry stores them verbatim and addresses them by digest.
 
 use std::collections::BTreeMap;
 
@@ -6,62 +6,48 @@ use serde::{Deserialize, Serialize};
 
 use crate::digest::Digest;
 
-/// Media types of the OCI image specification 1.1 and of docker's schema 2, which older images have.
+/// The media types of the OCI image specification 1.1, and of Docker's schema 2 for older images.
 pub mod media_type {
-    /// An image or artifact.
     pub const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
-    /// Several, by platform.
     pub const INDEX: &str = "application/vnd.oci.image.index.v1+json";
-    /// An image's configuration.
     pub const CONFIG: &str = "application/vnd.oci.image.config.v1+json";
-    /// A layer that is not compressed.
     pub const LAYER: &str = "application/vnd.oci.image.layer.v1.tar";
-    /// A layer compressed by gzip.
     pub const LAYER_GZIP: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
-    /// A layer compressed by zstd.
     pub const LAYER_ZSTD: &str = "application/vnd.oci.image.layer.v1.tar+zstd";
-    /// `{}`: where something must stand and nothing is to be said.
+    /// The type of `{}`, the placeholder for a required but unused descriptor.
     pub const EMPTY: &str = "application/vnd.oci.empty.v1+json";
-    /// Docker's manifest.
     pub const DOCKER_MANIFEST: &str = "application/vnd.docker.distribution.manifest.v2+json";
-    /// Docker's index.
     pub const DOCKER_INDEX: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
 
-    /// What is asked for when a manifest is read: without it, some registries convert or find nothing.
+    /// The `Accept` header for manifests. Without it, some registries convert the manifest or
+    /// return 404.
     pub(crate) const ACCEPTED: &str = "application/vnd.oci.image.manifest.v1+json, \
         application/vnd.oci.image.index.v1+json, \
         application/vnd.docker.distribution.manifest.v2+json, \
         application/vnd.docker.distribution.manifest.list.v2+json";
 }
 
-/// Content of the blob of type [`media_type::EMPTY`].
 pub(crate) const EMPTY_BLOB: &[u8] = b"{}";
 
-/// Points to content by digest.
+/// A reference to content by digest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Descriptor {
-    /// What it is.
     pub media_type: String,
-    /// Digest of its bytes.
     pub digest: Digest,
-    /// Number of its bytes.
     pub size: u64,
-    /// The platform that it runs on, in an index.
+    /// Set only in an index.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub platform: Option<Platform>,
-    /// Notes, by key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }
 
 impl Descriptor {
-    /// Describes `content`.
     pub fn of(media_type: &str, content: &[u8]) -> Self {
         Self::new(media_type, Digest::of(content), content.len() as u64)
     }
 
-    /// A descriptor without notes.
     pub fn new(media_type: &str, digest: Digest, size: u64) -> Self {
         Self {
             media_type: media_type.to_owned(),
@@ -73,41 +59,37 @@ impl Descriptor {
     }
 }
 
-/// What an image runs on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Platform {
-    /// Go's name: `amd64`, `arm64`.
+    /// A `GOARCH` value, such as `amd64`.
     pub architecture: String,
-    /// Go's name: `linux`.
+    /// A `GOOS` value, such as `linux`.
     pub os: String,
-    /// `v8` of arm64 and the like.
+    /// A CPU variant, such as `v8` for arm64.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub variant: Option<String>,
 }
 
-/// An image or artifact.
+/// The manifest of one image or artifact.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ImageManifest {
     /// Always 2.
     pub schema_version: u32,
-    /// Its own type; OCI leaves it out at times.
+    /// Optional in OCI manifests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub media_type: Option<String>,
-    /// What an artifact is.
+    /// Set only for artifacts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub artifact_type: Option<String>,
-    /// The configuration.
     pub config: Descriptor,
-    /// The layers, lowest first; the files of an artifact.
+    /// The layers of an image, lowest first, or the files of an artifact.
     pub layers: Vec<Descriptor>,
-    /// Notes, by key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }
 
 impl ImageManifest {
-    /// An OCI manifest without notes.
     pub(crate) fn new(config: Descriptor, layers: Vec<Descriptor>) -> Self {
         Self {
             schema_version: 2,
@@ -120,64 +102,51 @@ impl ImageManifest {
     }
 }
 
-/// Several images, by platform.
+/// A list of images by platform.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Index {
     /// Always 2.
     pub schema_version: u32,
-    /// Its own type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub media_type: Option<String>,
-    /// The images.
     pub manifests: Vec<Descriptor>,
-    /// Notes, by key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }
 
-/// What a manifest says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// One image or artifact.
     Image(ImageManifest),
-    /// Several.
     Index(Index),
 }
 
-/// A manifest with the bytes that its digest is of.
+/// A parsed manifest, together with the bytes that determine its digest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Manifest {
     /// Exactly as read or to be sent.
     pub bytes: Vec<u8>,
-    /// Its type, as the registry or the bytes say.
+    /// From the registry's header, or else from the manifest itself.
     pub media_type: String,
-    /// What it says.
     pub body: Body,
 }
 
-/// Bytes that are no manifest.
+/// The bytes are not a supported manifest.
 #[derive(Debug, thiserror::Error)]
-pub enum NoManifest {
-    /// A type that is not known.
-    #[error("the type {media_type:?} is neither an image nor an index")]
-    Type {
-        /// The type.
-        media_type: String,
-    },
-    /// Not what the type promises.
-    #[error("{media_type} cannot be read")]
+pub enum ManifestError {
+    #[error("the media type {media_type:?} is neither an image nor an index")]
+    Type { media_type: String },
+    #[error("failed to parse {media_type}")]
     Parse {
-        /// The type.
         media_type: String,
-        /// Why.
         source: serde_json::Error,
     },
 }
 
 impl Manifest {
-    /// Reads a manifest. `declared` is its type by descriptor or header; without it, the bytes say.
-    pub fn parse(bytes: Vec<u8>, declared: Option<&str>) -> Result<Self, NoManifest> {
+    /// Parses a manifest. `declared` is the media type from a descriptor or header. Without it, the
+    /// type is taken from the content.
+    pub fn parse(bytes: Vec<u8>, declared: Option<&str>) -> Result<Self, ManifestError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Probe {
@@ -185,11 +154,12 @@ impl Manifest {
             #[serde(default)]
             manifests: Option<serde::de::IgnoredAny>,
         }
-        let probe: Probe = serde_json::from_slice(&bytes).map_err(|source| NoManifest::Parse {
-            media_type: declared.unwrap_or("a manifest").to_owned(),
-            source,
-        })?;
-        // A header without parameters, and only if it is one of ours: proxies say text/plain at times.
+        let probe: Probe =
+            serde_json::from_slice(&bytes).map_err(|source| ManifestError::Parse {
+                media_type: declared.unwrap_or("a manifest").to_owned(),
+                source,
+            })?;
+        // Ignore parameters and unknown types, because some proxies send text/plain.
         let declared = declared
             .map(|declared| declared.split(';').next().unwrap_or_default().trim())
             .filter(|declared| is_manifest(declared));
@@ -199,7 +169,7 @@ impl Manifest {
             (None, None) if probe.manifests.is_some() => media_type::INDEX.to_owned(),
             (None, None) => media_type::MANIFEST.to_owned(),
         };
-        let failed = |source| NoManifest::Parse {
+        let failed = |source| ManifestError::Parse {
             media_type: media_type.clone(),
             source,
         };
@@ -210,7 +180,7 @@ impl Manifest {
             media_type::INDEX | media_type::DOCKER_INDEX => {
                 Body::Index(serde_json::from_slice(&bytes).map_err(failed)?)
             }
-            _ => return Err(NoManifest::Type { media_type }),
+            _ => return Err(ManifestError::Type { media_type }),
         };
         Ok(Self {
             bytes,
@@ -219,18 +189,18 @@ impl Manifest {
         })
     }
 
-    /// The manifest of one image; its bytes follow from it alone.
+    /// Serializes an image manifest deterministically.
     pub(crate) fn image(image: ImageManifest) -> Self {
         Self {
-            bytes: serde_json::to_vec(&image).expect("texts and numbers become JSON"),
+            bytes: serde_json::to_vec(&image).expect("strings and numbers serialize to JSON"),
             media_type: media_type::MANIFEST.to_owned(),
             body: Body::Image(image),
         }
     }
 
-    /// An index of `manifests`; its bytes follow from it alone.
+    /// Serializes an index of `manifests` deterministically.
     pub(crate) fn index(manifests: Vec<Descriptor>) -> Self {
-        Self::noted_index(Index {
+        Self::from_index(Index {
             schema_version: 2,
             media_type: Some(media_type::INDEX.to_owned()),
             manifests,
@@ -238,21 +208,19 @@ impl Manifest {
         })
     }
 
-    /// An index as it is described.
-    pub(crate) fn noted_index(index: Index) -> Self {
+    /// Serializes `index`.
+    pub(crate) fn from_index(index: Index) -> Self {
         Self {
-            bytes: serde_json::to_vec(&index).expect("texts and numbers become JSON"),
+            bytes: serde_json::to_vec(&index).expect("strings and numbers serialize to JSON"),
             media_type: media_type::INDEX.to_owned(),
             body: Body::Index(index),
         }
     }
 
-    /// Digest of the bytes.
     pub fn digest(&self) -> Digest {
         Digest::of(&self.bytes)
     }
 
-    /// Points to it.
     pub fn descriptor(&self) -> Descriptor {
         Descriptor::of(&self.media_type, &self.bytes)
     }
@@ -268,8 +236,8 @@ fn is_manifest(media_type: &str) -> bool {
     .contains(&media_type)
 }
 
-/// Whether two manifests hold the same: type of artifact, configuration and layers. Notes and the spelling of types do
-/// not count, because each tool that pushes one archive chooses its own.
+/// Whether two manifests have the same artifact type, configuration and layers. Annotations and
+/// media types are ignored, because they depend on the tool that pushed the archive.
 pub(crate) fn is_same_image(one: &ImageManifest, other: &ImageManifest) -> bool {
     one.artifact_type == other.artifact_type
         && one.config.digest == other.config.digest
@@ -293,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_of_a_manifest_are_fixed() {
+    fn manifest_serialization_is_stable() {
         let manifest = Manifest::image(image(b""));
         assert_eq!(
             String::from_utf8(manifest.bytes.clone()).expect("JSON is text"),
@@ -309,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn the_declared_type_wins_if_it_is_one() {
+    fn prefers_a_valid_declared_media_type() {
         let mut plain = image(b"");
         plain.media_type = None;
         let bytes = serde_json::to_vec(&plain).expect("JSON");
@@ -326,17 +294,17 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_manifest() {
+    fn rejects_unsupported_manifests() {
         let schema1 = br#"{"schemaVersion":1,"mediaType":"application/vnd.docker.distribution.manifest.v1+json"}"#;
         assert!(matches!(
             Manifest::parse(schema1.to_vec(), None),
-            Err(NoManifest::Type { .. })
+            Err(ManifestError::Type { .. })
         ));
         assert!(Manifest::parse(b"<html>".to_vec(), None).is_err());
     }
 
     #[test]
-    fn the_same_content_under_another_type_is_the_same() {
+    fn comparison_ignores_media_types_and_annotations() {
         let mut other = image(b"x");
         other.layers[0].media_type = "application/vnd.docker.image.rootfs.diff.tar.gzip".into();
         other.annotations.insert("by".into(), "another".into());

@@ -1,4 +1,4 @@
-//! How far a transfer has come.
+//! Progress reporting for transfers.
 
 use std::{
     fmt,
@@ -8,28 +8,25 @@ use std::{
     },
 };
 
-/// How far a transfer has come, in bytes. What the registry has already is counted as done.
+/// The progress of a transfer in bytes. Blobs that the registry already has count as done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transferred {
-    /// Bytes that are there. It goes back when a part has to be sent again.
+    /// May decrease when data has to be resent.
     pub done: u64,
-    /// Bytes of the whole.
     pub total: u64,
 }
 
 type Listener = dyn Fn(Transferred) + Send + Sync;
 
-/// Reports the progress of a transfer: after each piece, so the listener must be quick.
+/// A progress callback. It is called after every chunk, so it must be fast.
 #[derive(Clone, Default)]
 pub struct Progress(Option<Arc<Listener>>);
 
 impl Progress {
-    /// No listener.
     pub fn silent() -> Self {
         Self(None)
     }
 
-    /// `listener` is told.
     pub fn to(listener: impl Fn(Transferred) + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(listener)))
     }
@@ -41,15 +38,15 @@ impl fmt::Debug for Progress {
     }
 }
 
-/// Counts the bytes of one transfer of several blobs, one after the other.
+/// Counts the bytes of a transfer of several blobs in sequence.
 #[derive(Debug)]
 pub(crate) struct Meter {
     progress: Progress,
     total: u64,
-    /// Bytes of the blobs before the present one.
+    /// Bytes of the completed blobs.
     finished: AtomicU64,
-    /// Bytes of the present one.
-    present: AtomicU64,
+    /// Bytes of the current blob.
+    current: AtomicU64,
 }
 
 impl Meter {
@@ -58,35 +55,35 @@ impl Meter {
             progress: progress.clone(),
             total,
             finished: AtomicU64::new(0),
-            present: AtomicU64::new(0),
+            current: AtomicU64::new(0),
         }
     }
 
-    /// The present blob has come to `bytes`.
+    /// Sets the position in the current blob.
     pub(crate) fn set(&self, bytes: u64) {
-        self.present.store(bytes, Ordering::Relaxed);
-        self.tell();
+        self.current.store(bytes, Ordering::Relaxed);
+        self.report();
     }
 
-    /// `bytes` more of the present blob are there.
+    /// Advances the position in the current blob.
     pub(crate) fn add(&self, bytes: u64) {
-        self.present.fetch_add(bytes, Ordering::Relaxed);
-        self.tell();
+        self.current.fetch_add(bytes, Ordering::Relaxed);
+        self.report();
     }
 
-    /// The present blob, of `size` bytes, is there, however it came there.
+    /// Completes the current blob, whether it was uploaded, mounted or already present.
     pub(crate) fn finish(&self, size: u64) {
-        self.present.store(0, Ordering::Relaxed);
+        self.current.store(0, Ordering::Relaxed);
         self.finished.fetch_add(size, Ordering::Relaxed);
-        self.tell();
+        self.report();
     }
 
-    /// Bytes so far: it changes as long as something moves.
+    /// The total so far. A value that does not change indicates a stall.
     pub(crate) fn done(&self) -> u64 {
-        self.finished.load(Ordering::Relaxed) + self.present.load(Ordering::Relaxed)
+        self.finished.load(Ordering::Relaxed) + self.current.load(Ordering::Relaxed)
     }
 
-    fn tell(&self) {
+    fn report(&self) {
         if let Some(listener) = &self.progress.0 {
             listener(Transferred {
                 done: self.done(),
@@ -105,8 +102,8 @@ mod tests {
     #[test]
     fn counts_over_several_blobs() {
         let seen = Arc::new(Mutex::new(Vec::new()));
-        let told = seen.clone();
-        let progress = Progress::to(move |at| told.lock().expect("one thread").push(at.done));
+        let shared = seen.clone();
+        let progress = Progress::to(move |at| shared.lock().expect("one thread").push(at.done));
         let meter = Meter::new(&progress, 10);
         meter.add(3);
         meter.set(1);

@@ -1,4 +1,5 @@
-//! Putting an image under a tag: what is there already is adopted, other content is not replaced unasked.
+//! Pushes and copies images. Identical content is adopted, and different content is overwritten
+//! only if allowed.
 
 use std::sync::Arc;
 
@@ -14,40 +15,40 @@ use crate::{
     token::Access,
 };
 
-/// What came of putting an image under a tag.
+/// The result of a push.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pushed {
-    /// Digest that the tag holds now. Of an adopted image it may be another than ours, if another tool pushed the same
-    /// content with another manifest.
+    /// The digest that the tag now points to. For an adopted image it may differ from the local
+    /// digest, if another tool pushed the same content with a different manifest.
     pub digest: Digest,
-    /// What was done.
     pub outcome: Outcome,
 }
 
-/// What was done to a tag.
+/// The effect of a push on the tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was absent and is made.
-    Made,
-    /// It held the same content; nothing was sent.
+    /// The tag did not exist.
+    Created,
+    /// The tag already had the same content.
     Adopted,
-    /// It held this, and was moved.
+    /// The tag was moved away from this digest.
     Replaced(Digest),
 }
 
-/// What a tag holds in comparison with what is wanted there.
-enum Held {
+/// A tag's content compared with the image to push.
+enum TagContent {
     Nothing,
     Same(Digest),
     Other(Digest),
 }
 
 impl Registries {
-    /// Puts `image` under the tag `to`, or under its digest if `to` has no tag.
+    /// Pushes `image` to the tag of `to`, or by digest if `to` has no tag.
     ///
-    /// The tag is read before anything is sent, and again just before it is written, because a registry has no "only if
-    /// absent": of two runs pushing other content at the same time, the later sees the earlier unless both write in the
-    /// same moment. Blobs go first, so the tag never points to something incomplete.
+    /// Registries have no conditional write, so the tag is checked before the upload and again just
+    /// before it is written. Of two concurrent pushes with different content, the later one detects
+    /// the earlier unless both write at the same instant. Blobs are pushed first, so the tag never
+    /// points to an incomplete image.
     pub async fn push(
         &self,
         image: &Image,
@@ -60,25 +61,25 @@ impl Registries {
         }
         let repository = to.repository();
         let meter = Arc::new(Meter::new(progress, image.size_bytes()));
-        let near = image.near.as_ref();
+        let mount_from = image.mount_from.as_ref();
         for (descriptor, content) in &image.blobs {
-            self.push_blob(repository, descriptor, content, near, &meter)
+            self.push_blob(repository, descriptor, content, mount_from, &meter)
                 .await?;
         }
         for child in &image.children {
             self.put(&repository.at(child.digest()), child).await?;
         }
-        let held = self.held(image, to).await?;
-        let outcome = match held {
-            Held::Nothing => Outcome::Made,
-            Held::Same(digest) => {
+        let tag_content = self.tag_content(image, to).await?;
+        let outcome = match tag_content {
+            TagContent::Nothing => Outcome::Created,
+            TagContent::Same(digest) => {
                 return Ok(Pushed {
                     digest,
                     outcome: Outcome::Adopted,
                 });
             }
-            Held::Other(found) if overwrite => Outcome::Replaced(found),
-            Held::Other(found) => return Err(other(image, to, found)),
+            TagContent::Other(found) if overwrite => Outcome::Replaced(found),
+            TagContent::Other(found) => return Err(other(image, to, found)),
         };
         self.put(to, &image.root).await?;
         Ok(Pushed {
@@ -87,55 +88,55 @@ impl Registries {
         })
     }
 
-    /// The end, if the tag's present content decides already.
+    /// Returns the result early if the tag's current content already determines it.
     async fn check_tag(
         &self,
         image: &Image,
         to: &Reference,
         overwrite: bool,
     ) -> Result<Option<Pushed>, Error> {
-        match self.held(image, to).await? {
-            Held::Same(digest) => Ok(Some(Pushed {
+        match self.tag_content(image, to).await? {
+            TagContent::Same(digest) => Ok(Some(Pushed {
                 digest,
                 outcome: Outcome::Adopted,
             })),
-            Held::Other(found) if !overwrite => Err(other(image, to, found)),
-            Held::Other(_) | Held::Nothing => Ok(None),
+            TagContent::Other(found) if !overwrite => Err(other(image, to, found)),
+            TagContent::Other(_) | TagContent::Nothing => Ok(None),
         }
     }
 
-    async fn held(&self, image: &Image, to: &Reference) -> Result<Held, Error> {
-        let wanted = image.digest();
+    async fn tag_content(&self, image: &Image, to: &Reference) -> Result<TagContent, Error> {
+        let expected = image.digest();
         let place = match to.tag() {
-            // The tag counts, also if a digest is written beside it.
+            // The tag takes precedence over a digest in the same reference.
             Some(tag) => to.repository().tagged(tag)?,
-            None => to.repository().at(wanted),
+            None => to.repository().at(expected),
         };
         let Some(found) = self.find_with(&place, Access::Push).await? else {
-            return Ok(Held::Nothing);
+            return Ok(TagContent::Nothing);
         };
-        if found.digest == wanted {
-            return Ok(Held::Same(wanted));
+        if found.digest == expected {
+            return Ok(TagContent::Same(expected));
         }
         let Some(manifest) = self.read_with(&place, Access::Push).await? else {
-            return Ok(Held::Nothing);
+            return Ok(TagContent::Nothing);
         };
         let digest = manifest.digest();
         if self.is_same(image, &manifest, to.repository()).await? {
-            Ok(Held::Same(digest))
+            Ok(TagContent::Same(digest))
         } else {
-            Ok(Held::Other(digest))
+            Ok(TagContent::Other(digest))
         }
     }
 
-    /// Whether what is there has the same content under another manifest.
+    /// Whether the remote manifest describes the same content as `image`.
     async fn is_same(
         &self,
         image: &Image,
-        there: &Manifest,
+        remote: &Manifest,
         repository: &Repository,
     ) -> Result<bool, Error> {
-        match (&image.root.body, &there.body) {
+        match (&image.root.body, &remote.body) {
             (Body::Image(ours), Body::Image(theirs)) => Ok(is_same_image(ours, theirs)),
             (Body::Index(ours), Body::Index(theirs)) => {
                 if ours.manifests.len() != theirs.manifests.len() {
@@ -172,8 +173,8 @@ impl Registries {
         }
     }
 
-    /// Copies an image, or an index with all its platforms, from one repository to another, of the same registry or not.
-    /// The bytes of manifests do not change, so neither does the digest.
+    /// Copies an image, or an index with all its platforms, between repositories of the same or
+    /// different registries. Manifests are copied verbatim, so the digest does not change.
     pub async fn copy(
         &self,
         from: &Reference,
@@ -185,12 +186,12 @@ impl Registries {
         self.push(&image, to, overwrite, progress).await
     }
 
-    /// The image at `from`, with blobs that are read from there when they are needed.
+    /// The image at `from`. Its blobs are downloaded on demand.
     pub(crate) async fn remote(&self, from: &Reference) -> Result<Image, Error> {
         let repository = from.repository();
         let root = self.must_read(from).await?;
         let mut image = Image::new(root.clone());
-        image.near = Some(repository.clone());
+        image.mount_from = Some(repository.clone());
         let mut waiting = vec![root];
         while let Some(manifest) = waiting.pop() {
             match &manifest.body {
@@ -203,7 +204,8 @@ impl Registries {
                 Body::Index(index) => {
                     for descriptor in &index.manifests {
                         let child = self.must_read(&repository.at(descriptor.digest)).await?;
-                        // Before what points to it: an index of indexes is put from the bottom.
+                        // Children precede their parent, so that nested indexes are pushed
+                        // bottom-up.
                         image.children.insert(0, child.clone());
                         waiting.push(child);
                     }
@@ -229,6 +231,6 @@ fn other(image: &Image, to: &Reference, found: Digest) -> Error {
     Error::OtherContent {
         reference: Box::new(to.clone()),
         found,
-        wanted: image.digest(),
+        expected: image.digest(),
     }
 }

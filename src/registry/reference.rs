@@ -1,26 +1,26 @@
-//! Names of repositories and of images in them.
+//! Repository names and image references.
 //!
-//! Stricter than docker: the host is always written, because a name without one means another registry to another tool.
+//! Unlike Docker, this parser requires the host, because tools disagree about the default registry.
 
 use std::{fmt, str::FromStr};
 
-use crate::digest::{Digest, NoDigest};
+use crate::digest::{Digest, DigestError};
 
-/// Longest name of a repository that registries agree on, host included (`distribution/reference`).
-const LONGEST_NAME: usize = 255;
+/// The longest repository name, including the host, that all registries accept
+/// (`distribution/reference`).
+const MAX_NAME_BYTES: usize = 255;
 /// Longest tag (distribution-spec, "Pulling manifests").
-const LONGEST_TAG: usize = 128;
+const MAX_TAG_BYTES: usize = 128;
 
-/// A repository: a registry's host and a name there, as `ghcr.io/siderolabs/installer`.
+/// A registry host and a name, such as `ghcr.io/siderolabs/installer`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Repository {
     host: String,
     name: String,
 }
 
-/// An image or artifact: a repository and a tag, a digest, or both.
-///
-/// With both, reading goes by the digest and writing to the tag.
+/// A repository with a tag, a digest, or both. With both, reads use the digest and writes use the
+/// tag.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Reference {
     repository: Repository,
@@ -28,83 +28,61 @@ pub struct Reference {
     digest: Option<Digest>,
 }
 
-/// Why a text is no reference.
+/// The input is not a valid reference.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoReference {
-    /// It begins with a URL's scheme.
-    #[error("{text:?} begins with a scheme; write it without, as host/name:tag")]
-    Scheme {
-        /// The text.
-        text: String,
-    },
-    /// The first part is no host.
+pub enum ReferenceError {
+    #[error("{text:?} must not start with a scheme; use the form host/name:tag")]
+    Scheme { text: String },
     #[error(
-        "{text:?} names no registry: begin with its host, as ghcr.io/{text} or docker.io/library/{text}"
+        "{text:?} has no registry host; use a reference such as ghcr.io/{text} or \
+         docker.io/library/{text}"
     )]
-    NoHost {
-        /// The text.
-        text: String,
-    },
-    /// A character where it must not be.
+    NoHost { text: String },
     #[error(
-        "{character:?}, character {position} of the {part} {text:?}, is not allowed there: {rule}"
+        "{character:?}, character {position} of the {part} {text:?}, is invalid; expected {rule}"
     )]
     Character {
-        /// What is being read: "host", "name" or "tag".
+        /// "host", "name" or "tag".
         part: &'static str,
-        /// The part as written.
         text: String,
-        /// The character.
         character: char,
-        /// Where it stands in the part, from 1.
+        /// The 1-based position in the part.
         position: usize,
-        /// What is allowed.
         rule: &'static str,
     },
-    /// A part without characters.
     #[error("the {part} of {text:?} is empty")]
     Empty {
-        /// "name", "part of the name" or "tag".
+        /// "name", "path component" or "tag".
         part: &'static str,
-        /// The whole text.
         text: String,
     },
-    /// A part with too many characters.
     #[error("the {part} {text:?} has {length} characters; at most {limit} are allowed")]
     TooLong {
         /// "name" or "tag".
         part: &'static str,
-        /// The part as written.
         text: String,
-        /// Its length.
         length: usize,
-        /// The limit.
         limit: usize,
     },
-    /// What follows the `@`.
     #[error(transparent)]
-    Digest(#[from] NoDigest),
-    /// A repository was expected and more was written.
-    #[error("{text:?} has a tag or digest, where only host/name is expected")]
-    NotBare {
-        /// The text.
-        text: String,
-    },
+    Digest(#[from] DigestError),
+    /// A repository was expected, but the input has a tag or digest.
+    #[error("{text:?} must be only host/name, without a tag or digest")]
+    NotBare { text: String },
 }
 
 impl Repository {
-    /// The registry, with its port if one is written: `127.0.0.1:5000`.
+    /// The registry with its port, if any, such as `127.0.0.1:5000`.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// The name below the host: `siderolabs/installer`.
+    /// The path after the host, such as `siderolabs/installer`.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The reference to a tag here.
-    pub fn tagged(&self, tag: &str) -> Result<Reference, NoReference> {
+    pub fn tagged(&self, tag: &str) -> Result<Reference, ReferenceError> {
         check_tag(tag)?;
         Ok(Reference {
             repository: self.clone(),
@@ -113,7 +91,6 @@ impl Repository {
         })
     }
 
-    /// The reference to content here.
     pub fn at(&self, digest: Digest) -> Reference {
         Reference {
             repository: self.clone(),
@@ -124,22 +101,19 @@ impl Repository {
 }
 
 impl Reference {
-    /// Where it lies.
     pub fn repository(&self) -> &Repository {
         &self.repository
     }
 
-    /// The tag, if one is written.
     pub fn tag(&self) -> Option<&str> {
         self.tag.as_deref()
     }
 
-    /// The digest, if one is written.
     pub fn digest(&self) -> Option<Digest> {
         self.digest
     }
 
-    /// What a manifest is asked for by: the digest, else the tag, else `latest`.
+    /// The name by which the manifest is read: the digest, else the tag, else `latest`.
     pub(crate) fn reading(&self) -> String {
         match (&self.digest, &self.tag) {
             (Some(digest), _) => digest.to_string(),
@@ -150,12 +124,12 @@ impl Reference {
 }
 
 impl FromStr for Repository {
-    type Err = NoReference;
+    type Err = ReferenceError;
 
-    fn from_str(text: &str) -> Result<Self, NoReference> {
+    fn from_str(text: &str) -> Result<Self, ReferenceError> {
         let reference: Reference = text.parse()?;
         if reference.tag.is_some() || reference.digest.is_some() {
-            return Err(NoReference::NotBare {
+            return Err(ReferenceError::NotBare {
                 text: text.to_owned(),
             });
         }
@@ -164,11 +138,11 @@ impl FromStr for Repository {
 }
 
 impl FromStr for Reference {
-    type Err = NoReference;
+    type Err = ReferenceError;
 
-    fn from_str(text: &str) -> Result<Self, NoReference> {
+    fn from_str(text: &str) -> Result<Self, ReferenceError> {
         if text.contains("://") {
-            return Err(NoReference::Scheme {
+            return Err(ReferenceError::Scheme {
                 text: text.to_owned(),
             });
         }
@@ -179,7 +153,7 @@ impl FromStr for Reference {
         let (host, rest) = rest
             .split_once('/')
             .filter(|(host, _)| is_host(host))
-            .ok_or_else(|| NoReference::NoHost {
+            .ok_or_else(|| ReferenceError::NoHost {
                 text: text.to_owned(),
             })?;
         check_host(host)?;
@@ -190,7 +164,7 @@ impl FromStr for Reference {
         check_name(name, text, host.len() + 1)?;
         if let Some(tag) = tag {
             if tag.is_empty() {
-                return Err(NoReference::Empty {
+                return Err(ReferenceError::Empty {
                     part: "tag",
                     text: text.to_owned(),
                 });
@@ -227,12 +201,12 @@ impl fmt::Display for Reference {
     }
 }
 
-/// Docker's rule for telling a host from the first part of a name.
+/// Docker's rule for distinguishing a host from the first path component.
 fn is_host(text: &str) -> bool {
     text == "localhost" || text.contains(['.', ':'])
 }
 
-fn check_host(host: &str) -> Result<(), NoReference> {
+fn check_host(host: &str) -> Result<(), ReferenceError> {
     let allowed =
         |character: char| character.is_ascii_alphanumeric() || ".-:[]".contains(character);
     characters(
@@ -244,18 +218,18 @@ fn check_host(host: &str) -> Result<(), NoReference> {
 }
 
 /// Segments of `[a-z0-9]+` joined by one `.`, one or two `_`, or any number of `-` (distribution-spec, "Pulling manifests").
-fn check_name(name: &str, whole: &str, host_length: usize) -> Result<(), NoReference> {
+fn check_name(name: &str, whole: &str, host_length: usize) -> Result<(), ReferenceError> {
     const RULE: &str =
-        "lower-case letters and digits, and between them \".\", \"_\", \"__\", \"-\" or \"/\"";
+        "lowercase letters and digits, separated by \".\", \"_\", \"__\", \"-\" or \"/\"";
     if name.is_empty() {
-        return Err(NoReference::Empty {
+        return Err(ReferenceError::Empty {
             part: "name",
             text: whole.to_owned(),
         });
     }
     if name.split('/').any(str::is_empty) {
-        return Err(NoReference::Empty {
-            part: "part of the name between slashes",
+        return Err(ReferenceError::Empty {
+            part: "path component",
             text: whole.to_owned(),
         });
     }
@@ -287,7 +261,7 @@ fn check_name(name: &str, whole: &str, host_length: usize) -> Result<(), NoRefer
             is_plain(after) || (after == byte && (byte == b'-' || byte == b'_'))
         });
         if !(follows && is_followed) {
-            return Err(NoReference::Character {
+            return Err(ReferenceError::Character {
                 part: "name",
                 text: name.to_owned(),
                 character: char::from(byte),
@@ -297,21 +271,22 @@ fn check_name(name: &str, whole: &str, host_length: usize) -> Result<(), NoRefer
         }
     }
     let length = host_length + name.len();
-    if length > LONGEST_NAME {
-        return Err(NoReference::TooLong {
+    if length > MAX_NAME_BYTES {
+        return Err(ReferenceError::TooLong {
             part: "name",
             text: name.to_owned(),
             length,
-            limit: LONGEST_NAME,
+            limit: MAX_NAME_BYTES,
         });
     }
     Ok(())
 }
 
-fn check_tag(tag: &str) -> Result<(), NoReference> {
-    const RULE: &str = "letters, digits and \"_\", then also \".\" and \"-\"";
+fn check_tag(tag: &str) -> Result<(), ReferenceError> {
+    const RULE: &str =
+        "letters, digits and \"_\", and after the first character also \".\" and \"-\"";
     if tag.is_empty() {
-        return Err(NoReference::Empty {
+        return Err(ReferenceError::Empty {
             part: "tag",
             text: tag.to_owned(),
         });
@@ -323,7 +298,7 @@ fn check_tag(tag: &str) -> Result<(), NoReference> {
         RULE,
     )?;
     if tag.starts_with(['.', '-']) {
-        return Err(NoReference::Character {
+        return Err(ReferenceError::Character {
             part: "tag",
             text: tag.to_owned(),
             character: char::from(tag.as_bytes()[0]),
@@ -331,12 +306,12 @@ fn check_tag(tag: &str) -> Result<(), NoReference> {
             rule: RULE,
         });
     }
-    if tag.len() > LONGEST_TAG {
-        return Err(NoReference::TooLong {
+    if tag.len() > MAX_TAG_BYTES {
+        return Err(ReferenceError::TooLong {
             part: "tag",
             text: tag.to_owned(),
             length: tag.len(),
-            limit: LONGEST_TAG,
+            limit: MAX_TAG_BYTES,
         });
     }
     Ok(())
@@ -347,14 +322,14 @@ fn characters(
     text: &str,
     is_allowed: impl Fn(char) -> bool,
     rule: &'static str,
-) -> Result<(), NoReference> {
+) -> Result<(), ReferenceError> {
     match text
         .chars()
         .enumerate()
         .find(|(_, character)| !is_allowed(*character))
     {
         None => Ok(()),
-        Some((index, character)) => Err(NoReference::Character {
+        Some((index, character)) => Err(ReferenceError::Character {
             part,
             text: text.to_owned(),
             character,
@@ -384,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn takes_references_apart() {
+    fn parses_references() {
         let (host, name, tag, digest) = parsed("ghcr.io/x/talos-frr-installer:v1.11.5");
         assert_eq!(host, "ghcr.io");
         assert_eq!(name, "x/talos-frr-installer");
@@ -400,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn names_the_character_that_is_wrong() {
+    fn names_the_invalid_character() {
         let text = refusal("ghcr.io/x/y:v1.12.0+frr");
         assert!(
             text.starts_with("'+', character 8 of the tag \"v1.12.0+frr\""),
@@ -422,8 +397,8 @@ mod tests {
     }
 
     #[test]
-    fn says_what_is_missing() {
-        assert!(refusal("siderolabs/installer:v1").contains("names no registry"));
+    fn names_the_missing_part() {
+        assert!(refusal("siderolabs/installer:v1").contains("has no registry host"));
         assert!(refusal("https://ghcr.io/x").contains("scheme"));
         assert!(refusal("ghcr.io/x//y").contains("is empty"));
         assert!(refusal("ghcr.io/").contains("is empty"));
@@ -434,11 +409,11 @@ mod tests {
     }
 
     #[test]
-    fn wants_a_bare_repository_bare() {
+    fn a_repository_has_no_tag() {
         assert!("ghcr.io/x".parse::<Repository>().is_ok());
         assert!(matches!(
             "ghcr.io/x:v1".parse::<Repository>(),
-            Err(NoReference::NotBare { .. })
+            Err(ReferenceError::NotBare { .. })
         ));
     }
 }

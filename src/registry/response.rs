@@ -1,4 +1,4 @@
-//! What a registry's answer means.
+//! Converts a registry's error responses to [`Error`].
 
 use std::time::Duration;
 
@@ -11,17 +11,17 @@ use time::{OffsetDateTime, UtcDateTime, format_description::well_known::Rfc2822}
 
 use crate::error::{Error, RequestContext};
 
-/// Bytes of an answer's text that an error repeats.
-const SHOWN: usize = 300;
-/// Bytes of an error's text that are read at most.
-const READ: usize = 64 * 1024;
+/// How many characters of a response an error quotes.
+const MAX_QUOTED_CHARS: usize = 300;
+/// How many bytes of an error response are read.
+const MAX_ERROR_BYTES: usize = 64 * 1024;
 
-/// Why a registry refuses, as it says (distribution-spec, "Error Codes").
+/// The body of an error response (distribution-spec, "Error Codes").
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Refusal {
-    /// Codes, as `DENIED`.
+pub(crate) struct ErrorBody {
+    /// Error codes, such as `DENIED`.
     pub(crate) codes: Vec<String>,
-    /// Messages, joined.
+    /// All messages on one line.
     pub(crate) message: String,
 }
 
@@ -38,11 +38,11 @@ struct OneError {
     message: String,
 }
 
-impl Refusal {
-    /// Reads the body of an answer that is no success. Not every server behind the API answers in its form.
+impl ErrorBody {
+    /// Parses an error body. Not every server uses the specified JSON format.
     pub(crate) fn parse(body: &[u8]) -> Self {
         if let Ok(Errors { errors }) = serde_json::from_slice(body) {
-            let mut refusal = Self::default();
+            let mut error_body = Self::default();
             let mut messages: Vec<String> = Vec::new();
             for OneError { code, message } in errors {
                 let text = match (code.is_empty(), message.is_empty()) {
@@ -53,13 +53,13 @@ impl Refusal {
                 if !messages.contains(&text) {
                     messages.push(text);
                 }
-                refusal.codes.push(code);
+                error_body.codes.push(code);
             }
-            refusal.message = shown(&messages.join("; "));
-            return refusal;
+            error_body.message = one_line(&messages.join("; "));
+            return error_body;
         }
         let text = String::from_utf8_lossy(body);
-        // A page of a proxy is no help.
+        // An HTML error page from a proxy has no useful content.
         let text = if text.trim_start().starts_with('<') {
             ""
         } else {
@@ -67,7 +67,7 @@ impl Refusal {
         };
         Self {
             codes: Vec::new(),
-            message: shown(text),
+            message: one_line(text),
         }
     }
 
@@ -75,12 +75,14 @@ impl Refusal {
         self.codes.iter().any(|known| known == code)
     }
 
-    /// Whether a tag may not be moved. There is no code for it: Harbor says "configured as immutable" with 412, ECR
-    /// "already exists … cannot be overwritten because the tag is immutable" with 400, Artifact Registry and Zot the like.
+    /// Whether the registry rejected the write because the tag is immutable. There is no standard
+    /// code: Harbor returns 412 with "configured as immutable", ECR returns 400 with "already
+    /// exists … cannot be overwritten because the tag is immutable", and Artifact Registry and Zot
+    /// are similar.
     pub(crate) fn is_immutable(&self, status: StatusCode) -> bool {
         let message = self.message.to_ascii_lowercase();
-        let says = ["immutable", "cannot be overwritten", "already exists"];
-        says.iter().any(|words| message.contains(words))
+        let phrases = ["immutable", "cannot be overwritten", "already exists"];
+        phrases.iter().any(|words| message.contains(words))
             || matches!(
                 status,
                 StatusCode::CONFLICT | StatusCode::PRECONDITION_FAILED
@@ -88,8 +90,8 @@ impl Refusal {
     }
 }
 
-/// One line of printable text.
-fn shown(text: &str) -> String {
+/// Truncates `text` to one line of printable characters.
+fn one_line(text: &str) -> String {
     let mut line: String = text
         .chars()
         .map(|character| {
@@ -99,58 +101,58 @@ fn shown(text: &str) -> String {
                 character
             }
         })
-        .take(SHOWN)
+        .take(MAX_QUOTED_CHARS)
         .collect();
-    if text.chars().count() > SHOWN {
+    if text.chars().count() > MAX_QUOTED_CHARS {
         line.push('…');
     }
     line.trim().to_owned()
 }
 
-/// The body of an answer that is no success, as far as it is of use.
-pub(crate) async fn refusal(mut response: Response) -> Refusal {
+/// Reads and parses the start of an error response.
+pub(crate) async fn read_error_body(mut response: Response) -> ErrorBody {
     let mut body = Vec::new();
-    while let Ok(Some(piece)) = response.chunk().await {
-        body.extend_from_slice(&piece);
-        if body.len() > READ {
+    while let Ok(Some(chunk)) = response.chunk().await {
+        body.extend_from_slice(&chunk);
+        if body.len() > MAX_ERROR_BYTES {
             break;
         }
     }
-    Refusal::parse(&body)
+    ErrorBody::parse(&body)
 }
 
-/// Longest answer of a token service that is read, in bytes.
-const WHOLE: usize = 8 * 1024 * 1024;
+/// The size limit of a token service's response.
+const MAX_BODY_BYTES: usize = 8 * 1024 * 1024;
 
-/// A body in JSON; `None` if it is longer than that.
-pub(crate) async fn whole(mut response: Response) -> Result<Option<Vec<u8>>, reqwest::Error> {
+/// Reads a response body. Returns `None` if it exceeds the limit.
+pub(crate) async fn read_body(mut response: Response) -> Result<Option<Vec<u8>>, reqwest::Error> {
     let mut body = Vec::new();
-    while let Some(piece) = response.chunk().await? {
-        if body.len() + piece.len() > WHOLE {
+    while let Some(chunk) = response.chunk().await? {
+        if body.len() + chunk.len() > MAX_BODY_BYTES {
             return Ok(None);
         }
-        body.extend_from_slice(&piece);
+        body.extend_from_slice(&chunk);
     }
     Ok(Some(body))
 }
 
-/// The error of an answer that is no success. `who` asked.
+/// Converts an error response. `who` describes the credentials that were used.
 pub(crate) async fn error(response: Response, context: RequestContext, who: String) -> Error {
     let status = response.status();
     let retry_after = retry_after(response.headers());
-    let refusal = refusal(response).await;
-    of_refusal(status, retry_after, refusal, context, who)
+    let error_body = read_error_body(response).await;
+    from_body(status, retry_after, error_body, context, who)
 }
 
-/// The same of an answer that was read already.
-pub(crate) fn of_refusal(
+/// Like [`error`], for a response that has already been read.
+pub(crate) fn from_body(
     status: StatusCode,
     retry_after: Option<Duration>,
-    refusal: Refusal,
+    error_body: ErrorBody,
     context: RequestContext,
     who: String,
 ) -> Error {
-    let Refusal { codes, message } = refusal;
+    let ErrorBody { codes, message } = error_body;
     let is = |code: &str| codes.iter().any(|known| known == code);
     match status {
         StatusCode::UNAUTHORIZED => Error::Unauthorised {
@@ -177,7 +179,7 @@ pub(crate) fn of_refusal(
             who,
             message,
         },
-        status if status.is_server_error() => Error::Fault {
+        status if status.is_server_error() => Error::Server {
             context,
             status: status.as_u16(),
             message,
@@ -195,7 +197,7 @@ pub(crate) fn of_refusal(
     }
 }
 
-/// How long the server wants to be left alone: seconds, or a date (RFC 9110, 10.2.3).
+/// Parses `Retry-After`, which holds seconds or a date (RFC 9110, 10.2.3).
 pub(crate) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if let Ok(seconds) = text.parse() {
@@ -206,18 +208,17 @@ pub(crate) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     Some(Duration::try_from(then - now).unwrap_or_default())
 }
 
-/// The server's clock, as its answer says.
+/// The server's time, from the `Date` header.
 pub(crate) fn server_time(headers: &HeaderMap) -> Option<OffsetDateTime> {
     http_date(headers.get(DATE)?.to_str().ok()?)
 }
 
-/// This machine's clock.
 pub(crate) fn now() -> OffsetDateTime {
     UtcDateTime::now().into()
 }
 
 fn http_date(text: &str) -> Option<OffsetDateTime> {
-    // The form of HTTP is that of mail but for the zone's name.
+    // An HTTP date is an RFC 2822 date, except for the zone name.
     let text = text.trim().replace("GMT", "+0000");
     OffsetDateTime::parse(&text, &Rfc2822).ok()
 }
@@ -229,26 +230,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_the_protocols_errors_and_those_of_others() {
-        let refusal = Refusal::parse(
+    fn parses_standard_and_nonstandard_error_bodies() {
+        let error_body = ErrorBody::parse(
             br#"{"errors":[{"code":"DENIED","message":"requested access\nis denied","detail":null},{"code":"UNKNOWN"}]}"#,
         );
-        assert!(refusal.has("DENIED"));
+        assert!(error_body.has("DENIED"));
         assert_eq!(
-            refusal.message,
+            error_body.message,
             "DENIED (requested access is denied); UNKNOWN"
         );
-        let refusal = Refusal::parse(b"schematic not found\n");
-        assert_eq!(refusal.message, "schematic not found");
-        assert_eq!(Refusal::parse(b"<html>502</html>").message, "");
-        assert_eq!(Refusal::parse(b"").message, "");
-        let long = Refusal::parse("ä".repeat(1000).as_bytes());
-        assert_eq!(long.message.chars().count(), SHOWN + 1);
+        let error_body = ErrorBody::parse(b"schematic not found\n");
+        assert_eq!(error_body.message, "schematic not found");
+        assert_eq!(ErrorBody::parse(b"<html>502</html>").message, "");
+        assert_eq!(ErrorBody::parse(b"").message, "");
+        let long = ErrorBody::parse("ä".repeat(1000).as_bytes());
+        assert_eq!(long.message.chars().count(), MAX_QUOTED_CHARS + 1);
     }
 
     #[test]
-    fn recognises_that_a_tag_may_not_be_moved() {
-        let says = [
+    fn recognises_an_immutable_tag() {
+        let phrases = [
             (
                 412,
                 r#"{"errors":[{"code":"PRECONDITION","message":"Failed to process request due to 'x:v1' configured as immutable."}]}"#,
@@ -259,19 +260,19 @@ mod tests {
             ),
             (409, "{}"),
         ];
-        for (status, body) in says {
+        for (status, body) in phrases {
             let status = StatusCode::from_u16(status).expect("a status");
             assert!(
-                Refusal::parse(body.as_bytes()).is_immutable(status),
+                ErrorBody::parse(body.as_bytes()).is_immutable(status),
                 "{body}"
             );
         }
-        let other = Refusal::parse(br#"{"errors":[{"code":"MANIFEST_INVALID","message":"no"}]}"#);
+        let other = ErrorBody::parse(br#"{"errors":[{"code":"MANIFEST_INVALID","message":"no"}]}"#);
         assert!(!other.is_immutable(StatusCode::BAD_REQUEST));
     }
 
     #[test]
-    fn knows_how_long_to_wait() {
+    fn parses_retry_after() {
         let after = |value: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(RETRY_AFTER, HeaderValue::from_static(value));
@@ -289,25 +290,28 @@ mod tests {
     }
 
     #[test]
-    fn each_answer_has_its_kind() {
+    fn maps_each_status_to_an_error() {
         let kind = |status: u16, body: &str| {
             let context = RequestContext {
                 host: "a.example".into(),
                 what: "read".into(),
             };
             let status = StatusCode::from_u16(status).expect("a status");
-            let refusal = Refusal::parse(body.as_bytes());
-            of_refusal(status, None, refusal, context, "user \"u\"".into())
+            let error_body = ErrorBody::parse(body.as_bytes());
+            from_body(status, None, error_body, context, "user \"u\"".into())
         };
         assert!(matches!(kind(401, ""), Error::Unauthorised { .. }));
         assert!(matches!(kind(403, ""), Error::Denied { .. }));
         assert!(matches!(kind(404, ""), Error::NotFound { .. }));
         assert!(matches!(kind(429, ""), Error::RateLimited { .. }));
-        assert!(matches!(kind(502, ""), Error::Fault { .. }));
+        assert!(matches!(kind(502, ""), Error::Server { .. }));
         assert!(matches!(kind(405, ""), Error::Refused { .. }));
         assert!(matches!(kind(302, ""), Error::Protocol { .. }));
         let denied = r#"{"errors":[{"code":"DENIED","message":"no"}]}"#;
         let text = kind(400, denied).to_string();
-        assert_eq!(text, "read: a.example denies it to user \"u\": DENIED (no)");
+        assert_eq!(
+            text,
+            "failed to read: a.example denied access to user \"u\": DENIED (no)"
+        );
     }
 }

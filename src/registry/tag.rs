@@ -1,4 +1,4 @@
-//! Manifests by tag and by digest: looking, reading, putting.
+//! Resolves, reads and writes manifests by tag or digest.
 
 use reqwest::{
     Method, StatusCode,
@@ -15,22 +15,21 @@ use crate::{
     token::Access,
 };
 
-/// Largest manifest that is read; registries accept 4 MiB everywhere (distribution-spec, "Pushing Manifests").
-const LARGEST_MANIFEST: usize = 8 * 1024 * 1024;
+/// The size limit of a manifest. All registries accept at least 4 MiB (distribution-spec, "Pushing
+/// Manifests").
+const MAX_MANIFEST_BYTES: usize = 8 * 1024 * 1024;
 
-/// What a tag holds, as far as one read tells.
+/// The metadata of a manifest, from a HEAD request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// Digest of the manifest.
     pub digest: Digest,
-    /// Type of the manifest.
     pub media_type: Option<String>,
     /// Size of the manifest itself, not of the image.
     pub size_bytes: Option<u64>,
 }
 
 impl Registries {
-    /// What the reference holds; nothing if it is not there. Anything else than these two is an error.
+    /// Resolves a reference. Returns `None` only if the registry reports that it does not exist.
     pub async fn find(&self, reference: &Reference) -> Result<Option<Found>, Error> {
         self.find_with(reference, Access::Pull).await
     }
@@ -40,22 +39,22 @@ impl Registries {
         reference: &Reference,
         access: Access,
     ) -> Result<Option<Found>, Error> {
-        let call = self.manifest_call(Method::HEAD, reference, access, "look at")?;
+        let call = self.manifest_call(Method::HEAD, reference, access, "look up")?;
         let response = self.send(&call).await?;
         match response.status() {
             StatusCode::OK => {}
             StatusCode::NOT_FOUND => return Ok(None),
-            _ => return Err(self.unwanted(&call, response).await),
+            _ => return Err(self.unexpected_status(&call, response).await),
         }
         let text = |name: &reqwest::header::HeaderName| {
             let value = response.headers().get(name)?;
             value.to_str().ok().map(str::to_owned)
         };
         if let Some(digest) = digest_of(response.headers()) {
-            if let Some(wanted) = reference.digest().filter(|wanted| *wanted != digest) {
+            if let Some(expected) = reference.digest().filter(|expected| *expected != digest) {
                 return Err(Error::DigestMismatch {
                     context: call.context(),
-                    wanted,
+                    expected,
                     found: digest.to_string(),
                 });
             }
@@ -65,7 +64,7 @@ impl Registries {
                 size_bytes: text(&CONTENT_LENGTH).and_then(|size| size.parse().ok()),
             }));
         }
-        // Not every registry says the digest; then the manifest itself does.
+        // Not every registry sends the digest header, so fall back to hashing the manifest.
         let manifest = self.read_with(reference, access).await?;
         Ok(manifest.map(|manifest| Found {
             digest: manifest.digest(),
@@ -74,7 +73,7 @@ impl Registries {
         }))
     }
 
-    /// The manifest; nothing if it is not there.
+    /// Reads a manifest. Returns `None` if it does not exist.
     pub async fn read(&self, reference: &Reference) -> Result<Option<Manifest>, Error> {
         self.read_with(reference, Access::Pull).await
     }
@@ -91,22 +90,22 @@ impl Registries {
             match response.status() {
                 StatusCode::OK => {}
                 StatusCode::NOT_FOUND => return Ok(None),
-                _ => return Err(self.unwanted(&call, response).await),
+                _ => return Err(self.unexpected_status(&call, response).await),
             }
             let headers = response.headers().clone();
             let timeout = self.settings().timeout;
             let body = async {
                 let mut bytes = Vec::new();
-                while let Some(piece) = response.chunk().await? {
-                    bytes.extend_from_slice(&piece);
-                    if bytes.len() > LARGEST_MANIFEST {
+                while let Some(chunk) = response.chunk().await? {
+                    bytes.extend_from_slice(&chunk);
+                    if bytes.len() > MAX_MANIFEST_BYTES {
                         return Ok(None);
                     }
                 }
                 Ok(Some(bytes))
             };
             let bytes = match tokio::time::timeout(timeout, body).await {
-                Err(_) => Err(Error::Silent {
+                Err(_) => Err(Error::TimedOut {
                     context: call.context(),
                     seconds: timeout.as_secs(),
                 }),
@@ -116,7 +115,7 @@ impl Registries {
                 }),
                 Ok(Ok(None)) => Err(Error::Protocol {
                     context: call.context(),
-                    what: format!("the manifest has over {LARGEST_MANIFEST} bytes"),
+                    what: format!("the manifest is larger than {MAX_MANIFEST_BYTES} bytes"),
                 }),
                 Ok(Ok(Some(bytes))) => Ok(bytes),
             };
@@ -127,7 +126,7 @@ impl Registries {
         }
     }
 
-    /// Puts the manifest under the reference's tag, or under its digest if there is none. What the tag held is lost.
+    /// Writes the manifest to the reference's tag, overwriting it, or by digest if there is no tag.
     pub(crate) async fn put(
         &self,
         reference: &Reference,
@@ -145,7 +144,7 @@ impl Registries {
         let media_type =
             HeaderValue::from_str(&manifest.media_type).map_err(|_| Error::Protocol {
                 context: call.context(),
-                what: "the manifest's type does not fit a header".to_owned(),
+                what: "the manifest's media type is not a valid header value".to_owned(),
             })?;
         call.headers.insert(CONTENT_TYPE, media_type);
         call.body = manifest.bytes.clone().into();
@@ -154,7 +153,7 @@ impl Registries {
             return match digest_of(response.headers()) {
                 Some(found) if found != digest => Err(Error::DigestMismatch {
                     context: call.context(),
-                    wanted: digest,
+                    expected: digest,
                     found: found.to_string(),
                 }),
                 _ => Ok(()),
@@ -162,19 +161,20 @@ impl Registries {
         }
         let status = response.status();
         let retry_after = response::retry_after(response.headers());
-        let refusal = response::refusal(response).await;
-        if reference.tag().is_some() && status.is_client_error() && refusal.is_immutable(status) {
+        let error_body = response::read_error_body(response).await;
+        if reference.tag().is_some() && status.is_client_error() && error_body.is_immutable(status)
+        {
             return Err(Error::Immutable {
                 reference: Box::new(reference.clone()),
-                message: refusal.message,
+                message: error_body.message,
             });
         }
         let who = self.who(&call).await;
         let context = call.context();
-        Err(response::of_refusal(
+        Err(response::from_body(
             status,
             retry_after,
-            refusal,
+            error_body,
             context,
             who,
         ))
@@ -204,11 +204,11 @@ fn checked(
     bytes: Vec<u8>,
 ) -> Result<Manifest, Error> {
     let found = Digest::of(&bytes);
-    let wanted = reference.digest().or_else(|| digest_of(headers));
-    if let Some(wanted) = wanted.filter(|wanted| *wanted != found) {
+    let expected = reference.digest().or_else(|| digest_of(headers));
+    if let Some(expected) = expected.filter(|expected| *expected != found) {
         return Err(Error::DigestMismatch {
             context: call.context(),
-            wanted,
+            expected,
             found: found.to_string(),
         });
     }

@@ -1,4 +1,4 @@
-//! Whose certificates are trusted.
+//! The TLS trust configuration.
 
 use std::sync::Arc;
 
@@ -7,28 +7,22 @@ use rustls::{
     pki_types::{CertificateDer, pem::PemObject},
 };
 
-/// Why a given CA cannot be used.
+/// The configured CA file is invalid.
 #[derive(Debug, thiserror::Error)]
-pub enum NoAuthority {
-    /// It is not PEM.
-    #[error("the CA file is not PEM")]
+pub enum CaError {
+    #[error("the CA file is not valid PEM")]
     Pem {
-        /// Why.
         source: rustls::pki_types::pem::Error,
     },
-    /// It holds no certificate.
-    #[error("the CA file holds no certificate")]
+    #[error("the CA file contains no certificate")]
     Empty,
-    /// A certificate in it is none.
-    #[error("the CA file holds a certificate that cannot be used")]
-    Certificate {
-        /// Why.
-        source: rustls::Error,
-    },
+    #[error("the CA file contains an invalid certificate")]
+    Certificate { source: rustls::Error },
 }
 
-/// TLS that trusts the system's roots (Mozilla's where there are none, as in a minimal container image) and `ca_pem`.
-pub(crate) fn config(ca_pem: Option<&[u8]>) -> Result<ClientConfig, NoAuthority> {
+/// Trusts `ca_pem` and the system's roots, or Mozilla's if the system has none, as in a minimal
+/// container image.
+pub(crate) fn config(ca_pem: Option<&[u8]>) -> Result<ClientConfig, CaError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     if roots.is_empty() {
@@ -37,13 +31,13 @@ pub(crate) fn config(ca_pem: Option<&[u8]>) -> Result<ClientConfig, NoAuthority>
     if let Some(pem) = ca_pem {
         let before = roots.len();
         for certificate in CertificateDer::pem_slice_iter(pem) {
-            let certificate = certificate.map_err(|source| NoAuthority::Pem { source })?;
+            let certificate = certificate.map_err(|source| CaError::Pem { source })?;
             roots
                 .add(certificate)
-                .map_err(|source| NoAuthority::Certificate { source })?;
+                .map_err(|source| CaError::Certificate { source })?;
         }
         if roots.len() == before {
-            return Err(NoAuthority::Empty);
+            return Err(CaError::Empty);
         }
     }
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -59,10 +53,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refuses_a_file_without_a_certificate() {
-        assert!(matches!(config(Some(b"")), Err(NoAuthority::Empty)));
+    fn rejects_a_file_without_a_valid_certificate() {
+        assert!(matches!(config(Some(b"")), Err(CaError::Empty)));
         let broken = b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
         let error = config(Some(broken)).expect_err("no certificate");
-        assert!(matches!(error, NoAuthority::Certificate { .. }), "{error}");
+        assert!(matches!(error, CaError::Certificate { .. }), "{error}");
     }
 }

@@ -1,4 +1,4 @@
-//! Tokens: what a registry wants to see instead of a password (distribution, "Token Authentication Specification").
+//! Bearer tokens (distribution, "Token Authentication Specification").
 
 use std::{
     collections::HashMap,
@@ -21,14 +21,14 @@ use crate::{
     response,
 };
 
-/// Life of a token whose answer names none (specification, `expires_in`).
-const LIFE: Duration = Duration::from_mins(1);
-/// Taken off a token's life, so that it does not end on its way; of a short life, half.
+/// The lifetime of a token without `expires_in`, as the specification defines it.
+const DEFAULT_LIFETIME: Duration = Duration::from_mins(1);
+/// Subtracted from a token's lifetime, up to half of it, so that it does not expire in transit.
 const MARGIN: Duration = Duration::from_secs(10);
-/// Our name for a token service that wants to know the program.
+/// The OAuth `client_id`.
 const CLIENT: &str = "terraform-provider-etcd";
 
-/// What may be done with a repository.
+/// The access that a request needs to a repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Access {
     Pull,
@@ -36,7 +36,7 @@ pub(crate) enum Access {
 }
 
 impl Access {
-    /// The scope of a token for it.
+    /// The token scope for this access to the repository `name`.
     pub(crate) fn scope(self, name: &str) -> String {
         let actions = match self {
             Self::Pull => "pull",
@@ -46,18 +46,17 @@ impl Access {
     }
 }
 
-/// The header values to send, by host and scopes.
+/// A cache of `Authorization` values by host and scopes.
 #[derive(Default)]
 pub(crate) struct Tokens(Mutex<HashMap<(String, String), Token>>);
 
 struct Token {
     value: Secret,
-    /// When it ends, if it does.
     end: Option<Instant>,
 }
 
 impl Tokens {
-    /// The header value to send, if there is one that has not ended.
+    /// The cached `Authorization` value, unless it has expired.
     pub(crate) fn get(&self, host: &str, scopes: &[String]) -> Option<HeaderValue> {
         let known = self.0.lock().expect("no panic while it is locked");
         let Token { value, end } = known.get(&(host.to_owned(), scopes.join(" ")))?;
@@ -72,9 +71,10 @@ impl Tokens {
         host: &str,
         scopes: &[String],
         value: Secret,
-        life: Option<Duration>,
+        lifetime: Option<Duration>,
     ) {
-        let end = life.map(|life| Instant::now() + life.saturating_sub(MARGIN.min(life / 2)));
+        let end = lifetime
+            .map(|lifetime| Instant::now() + lifetime.saturating_sub(MARGIN.min(lifetime / 2)));
         let key = (host.to_owned(), scopes.join(" "));
         self.0
             .lock()
@@ -89,35 +89,35 @@ fn header(value: &Secret) -> Option<HeaderValue> {
     Some(header)
 }
 
-/// The header value of a name and password.
+/// The `Authorization` value for Basic authentication.
 pub(crate) fn basic(user: &str, password: &Secret) -> Secret {
     let pair = zeroize::Zeroizing::new(format!("{user}:{}", password.expose()));
     Secret::new(format!("Basic {}", STANDARD.encode(pair.as_bytes())))
 }
 
-/// The header value of a token.
+/// The `Authorization` value for a bearer token.
 pub(crate) fn bearer(token: &Secret) -> Secret {
     Secret::new(format!("Bearer {}", token.expose()))
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct TokenResponse {
     token: Option<Secret>,
     access_token: Option<Secret>,
     expires_in: Option<u64>,
 }
 
-/// Where tokens come from.
+/// A token service.
 pub(crate) struct Service<'a> {
     pub(crate) realm: &'a str,
-    /// What the realm calls the registry.
+    /// The registry's `service` name at the token service.
     pub(crate) name: Option<&'a str>,
-    /// Whether the registry itself is spoken to without encryption.
+    /// Whether the registry itself uses plain HTTP.
     pub(crate) is_insecure: bool,
 }
 
 impl Service<'_> {
-    /// Fetches a token for `scopes`, and how long it lives.
+    /// Fetches a token for `scopes`, and returns it with its lifetime.
     pub(crate) async fn token(
         &self,
         client: &reqwest::Client,
@@ -127,7 +127,7 @@ impl Service<'_> {
     ) -> Result<(Secret, Duration), Error> {
         let realm = Url::parse(self.realm).map_err(|_| Error::Protocol {
             context: context.clone(),
-            what: format!("{:?} is no address of a token service", self.realm),
+            what: format!("{:?} is not a valid token service URL", self.realm),
         })?;
         if realm.scheme() != "https" && !self.is_insecure {
             return Err(Error::Realm {
@@ -171,25 +171,27 @@ impl Service<'_> {
             let error = response::error(response, context.clone(), credentials.who()).await;
             return Err(error);
         }
-        let body = response::whole(response).await.map_err(unreachable)?;
+        let body = response::read_body(response).await.map_err(unreachable)?;
         let body = zeroize::Zeroizing::new(body.unwrap_or_default());
         let no_token = || Error::Protocol {
             context: context.clone(),
-            what: "its token service gives no token".to_owned(),
+            what: "the token service returned no token".to_owned(),
         };
-        let answer: Answer = serde_json::from_slice(&body).map_err(|_| no_token())?;
+        let answer: TokenResponse = serde_json::from_slice(&body).map_err(|_| no_token())?;
         let filled = |token: &Secret| !token.expose().is_empty();
         let token = answer
             .token
             .filter(filled)
             .or_else(|| answer.access_token.filter(filled))
             .ok_or_else(no_token)?;
-        let life = answer.expires_in.map_or(LIFE, Duration::from_secs);
-        Ok((token, life))
+        let lifetime = answer
+            .expires_in
+            .map_or(DEFAULT_LIFETIME, Duration::from_secs);
+        Ok((token, lifetime))
     }
 }
 
-/// A form's body, with a secret in it.
+/// A URL-encoded form body. It may contain a secret.
 #[derive(Default)]
 struct Form(String);
 
@@ -204,7 +206,7 @@ impl Form {
             if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
                 self.0.push(char::from(byte));
             } else {
-                write!(self.0, "%{byte:02X}").expect("a text takes text");
+                write!(self.0, "%{byte:02X}").expect("writing to a String cannot fail");
             }
         }
     }
@@ -215,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_ends_before_its_time() {
+    fn expired_tokens_are_not_used() {
         let tokens = Tokens::default();
         let scopes = [Access::Push.scope("x/y")];
         assert_eq!(scopes, ["repository:x/y:pull,push"]);
@@ -223,15 +225,17 @@ mod tests {
         let value = bearer(&Secret::new("t"));
         tokens.keep("a.example", &scopes, value.clone(), Some(Duration::ZERO));
         assert_eq!(tokens.get("a.example", &scopes), None);
-        tokens.keep("a.example", &scopes, value, Some(LIFE));
-        let kept = tokens.get("a.example", &scopes).expect("it lives");
+        tokens.keep("a.example", &scopes, value, Some(DEFAULT_LIFETIME));
+        let kept = tokens
+            .get("a.example", &scopes)
+            .expect("the token is valid");
         assert_eq!(kept, "Bearer t");
         assert!(kept.is_sensitive());
         assert_eq!(tokens.get("b.example", &scopes), None);
     }
 
     #[test]
-    fn a_form_keeps_what_is_in_it() {
+    fn percent_encodes_form_values() {
         let mut form = Form::default();
         form.field("a", "x y");
         form.field("b", "+/=&ä");
@@ -239,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_encoded_with_its_user() {
+    fn encodes_basic_credentials() {
         assert_eq!(basic("u", &Secret::new("p:w")).expose(), "Basic dTpwOnc=");
     }
 }

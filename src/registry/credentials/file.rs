@@ -1,4 +1,4 @@
-//! `config.json` of docker and `auth.json` of podman.
+//! Docker's `config.json` and Podman's `auth.json`.
 
 use std::{collections::BTreeMap, io, path::PathBuf};
 
@@ -9,39 +9,28 @@ use zeroize::Zeroizing;
 use super::Credentials;
 use crate::{Secret, reference::Repository};
 
-/// Docker Hub's key, from the times of the first protocol.
+/// The key for Docker Hub, which dates from the v1 protocol.
 const DOCKER_HUB: &str = "https://index.docker.io/v1/";
 
-/// A file of credentials cannot be used.
+/// A credentials file cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum NoFile {
-    /// It cannot be read.
-    #[error("read {}", path.display())]
-    Read {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-    /// It is not what docker writes.
-    #[error("{} is not a docker configuration: {why}", path.display())]
+pub enum CredentialsFileError {
+    #[error("failed to read {}", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    #[error("{} is not a valid Docker configuration: {reason}", path.display())]
     Parse {
-        /// The file.
         path: PathBuf,
-        /// Why, without the file's content.
-        why: String,
+        /// Never includes the file's content.
+        reason: String,
     },
-    /// The `auth` of an entry.
-    #[error("the entry {entry:?} of {} has an `auth` that is not base64 of user:password", path.display())]
+    #[error("the `auth` value of entry {entry:?} in {} is not user:password in base64", path.display())]
     Auth {
-        /// The file.
         path: PathBuf,
         /// The key below `auths`.
         entry: String,
     },
 }
 
-/// A file of credentials.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct File {
     #[serde(default, deserialize_with = "null_as_empty")]
@@ -52,7 +41,7 @@ pub(super) struct File {
     store: Option<String>,
 }
 
-/// Go writes an empty map as `null`, and docker reads that.
+/// Go writes an empty map as `null`, and Docker accepts that.
 fn null_as_empty<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
     deserializer: D,
 ) -> Result<T, D::Error> {
@@ -70,46 +59,50 @@ struct Entry {
     registry_token: Option<Secret>,
 }
 
-/// What a file says about a repository.
+/// Where a file says to get the credentials for a repository.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Answer {
-    /// A helper program `docker-credential-<name>` knows, under this key.
+pub(super) enum Source {
+    /// Ask the credential helper `docker-credential-<name>` for this key.
     Helper { name: String, key: String },
-    /// It stands in the file.
-    Known(Credentials),
+    /// The credentials are stored in the file.
+    Stored(Credentials),
 }
 
 impl File {
-    pub(super) fn parse(bytes: &[u8], path: &std::path::Path) -> Result<Self, NoFile> {
-        // An empty file is what `touch` and some CI templates leave.
+    pub(super) fn parse(
+        bytes: &[u8],
+        path: &std::path::Path,
+    ) -> Result<Self, CredentialsFileError> {
+        // `touch` and some CI templates create an empty file.
         if bytes.iter().all(u8::is_ascii_whitespace) {
             return Ok(Self::default());
         }
-        serde_json::from_slice(bytes).map_err(|error| NoFile::Parse {
+        serde_json::from_slice(bytes).map_err(|error| CredentialsFileError::Parse {
             path: path.to_owned(),
-            // serde's own text may repeat a value, which may be a password.
-            why: format!("error at line {}, column {}", error.line(), error.column()),
+            // serde's message may quote a value, which may be a password.
+            reason: format!("error at line {}, column {}", error.line(), error.column()),
         })
     }
 
-    /// What the file says, the likeliest first: a helper of this host, the common helper, an entry.
-    pub(super) fn answers(
+    /// The sources for a repository in order of precedence: the host's credential helper or else
+    /// the default one, then an `auths` entry.
+    pub(super) fn sources(
         &self,
         repository: &Repository,
         path: &std::path::Path,
-    ) -> Result<Vec<Answer>, NoFile> {
+    ) -> Result<Vec<Source>, CredentialsFileError> {
         let host = repository.host();
         let key = if is_docker_hub(host) {
             DOCKER_HUB
         } else {
             host
         };
-        let mut answers = Vec::new();
+        let mut sources = Vec::new();
         let own = self.helpers.iter().find(|(entry, _)| is_host(entry, host));
         if let Some(name) = own.map(|(_, name)| name).or(self.store.as_ref())
             && !name.is_empty()
         {
-            answers.push(Answer::Helper {
+            sources.push(Source::Helper {
                 name: name.clone(),
                 key: key.to_owned(),
             });
@@ -122,19 +115,19 @@ impl File {
         if let Some((name, entry)) = entry
             && let Some(credentials) = entry.credentials(name, path)?
         {
-            answers.push(Answer::Known(credentials));
+            sources.push(Source::Stored(credentials));
         }
-        Ok(answers)
+        Ok(sources)
     }
 }
 
 impl Entry {
-    /// Docker leaves an entry empty where a helper keeps the secret.
+    /// `None` for an empty entry, which Docker writes when a helper stores the secret.
     fn credentials(
         &self,
         name: &str,
         path: &std::path::Path,
-    ) -> Result<Option<Credentials>, NoFile> {
+    ) -> Result<Option<Credentials>, CredentialsFileError> {
         let filled = |secret: &&Secret| !secret.expose().is_empty();
         if let Some(token) = self.identity_token.as_ref().filter(filled) {
             return Ok(Some(Credentials::Identity(token.clone())));
@@ -143,7 +136,7 @@ impl Entry {
             return Ok(Some(Credentials::Bearer(token.clone())));
         }
         if let Some(auth) = self.auth.as_ref().filter(filled) {
-            let refused = || NoFile::Auth {
+            let refused = || CredentialsFileError::Auth {
                 path: path.to_owned(),
                 entry: name.to_owned(),
             };
@@ -154,7 +147,7 @@ impl Entry {
             let (user, password) = decoded.split_once(':').ok_or_else(refused)?;
             return Ok(Some(Credentials::Basic {
                 user: user.to_owned(),
-                // Some writers of these files end it with a NUL.
+                // Some tools append a NUL to the password.
                 password: Secret::new(password.trim_end_matches('\0')),
             }));
         }
@@ -172,9 +165,8 @@ fn is_docker_hub(host: &str) -> bool {
     ["docker.io", "index.docker.io", "registry-1.docker.io"].contains(&host)
 }
 
-/// An entry's host and the namespace that it is for.
-///
-/// Docker writes hosts, in old files as URLs with the protocol's version; podman also writes namespaces of a host.
+/// Splits an entry's key into host and namespace. Docker writes hosts, or URLs with an API version
+/// in old files. Podman also writes namespaces.
 fn parts(entry: &str) -> (&str, &str) {
     for scheme in ["https://", "http://"] {
         if let Some(rest) = entry.strip_prefix(scheme) {
@@ -207,15 +199,15 @@ mod tests {
 
     use super::*;
 
-    fn answers(json: &str, repository: &str) -> Vec<Answer> {
+    fn sources(json: &str, repository: &str) -> Vec<Source> {
         let file = File::parse(json.as_bytes(), Path::new("config.json")).expect("a file");
         let repository = repository.parse().expect("a repository");
-        file.answers(&repository, Path::new("config.json"))
+        file.sources(&repository, Path::new("config.json"))
             .expect("answers")
     }
 
-    fn basic(user: &str, password: &str) -> Answer {
-        Answer::Known(Credentials::Basic {
+    fn basic(user: &str, password: &str) -> Source {
+        Source::Stored(Credentials::Basic {
             user: user.into(),
             password: Secret::new(password),
         })
@@ -230,55 +222,55 @@ mod tests {
             "d.example": {"registrytoken": "r"},
             "e.example": {}
         }, "HttpHeaders": {"x": "y"}}"#;
-        assert_eq!(answers(json, "a.example/x"), [basic("u", "p:w")]);
-        assert_eq!(answers(json, "b.example/x"), [basic("u", "p")]);
+        assert_eq!(sources(json, "a.example/x"), [basic("u", "p:w")]);
+        assert_eq!(sources(json, "b.example/x"), [basic("u", "p")]);
         let identity = Credentials::Identity(Secret::new("i"));
-        assert_eq!(answers(json, "c.example/x"), [Answer::Known(identity)]);
+        assert_eq!(sources(json, "c.example/x"), [Source::Stored(identity)]);
         let bearer = Credentials::Bearer(Secret::new("r"));
-        assert_eq!(answers(json, "d.example/x"), [Answer::Known(bearer)]);
-        assert_eq!(answers(json, "e.example/x"), []);
-        assert_eq!(answers(json, "f.example/x"), []);
+        assert_eq!(sources(json, "d.example/x"), [Source::Stored(bearer)]);
+        assert_eq!(sources(json, "e.example/x"), []);
+        assert_eq!(sources(json, "f.example/x"), []);
     }
 
     #[test]
-    fn knows_hosts_by_their_old_names() {
+    fn matches_legacy_url_keys() {
         let json = r#"{"auths": {"https://index.docker.io/v1/": {"auth": "dTpw"}, "https://a.example/v2/": {"auth": "dTpx"}}}"#;
-        assert_eq!(answers(json, "docker.io/library/x"), [basic("u", "p")]);
-        assert_eq!(answers(json, "a.example/x"), [basic("u", "q")]);
-        assert_eq!(answers(json, "a.example:5000/x"), []);
+        assert_eq!(sources(json, "docker.io/library/x"), [basic("u", "p")]);
+        assert_eq!(sources(json, "a.example/x"), [basic("u", "q")]);
+        assert_eq!(sources(json, "a.example:5000/x"), []);
     }
 
     #[test]
-    fn the_nearest_namespace_counts() {
+    fn prefers_the_longest_namespace() {
         let json =
             r#"{"auths": {"a.example": {"auth": "dTpw"}, "a.example/team": {"auth": "dTpx"}}}"#;
-        assert_eq!(answers(json, "a.example/team/x"), [basic("u", "q")]);
-        assert_eq!(answers(json, "a.example/teams/x"), [basic("u", "p")]);
+        assert_eq!(sources(json, "a.example/team/x"), [basic("u", "q")]);
+        assert_eq!(sources(json, "a.example/teams/x"), [basic("u", "p")]);
     }
 
     #[test]
-    fn a_helper_of_the_host_comes_before_the_common_one() {
+    fn prefers_the_hosts_helper_to_the_default_one() {
         let json = r#"{"credHelpers": {"a.example": "own"}, "credsStore": "common", "auths": {"a.example": {"auth": "dTpw"}}}"#;
-        let helper = |name: &str, key: &str| Answer::Helper {
+        let helper = |name: &str, key: &str| Source::Helper {
             name: name.into(),
             key: key.into(),
         };
         assert_eq!(
-            answers(json, "a.example/x"),
+            sources(json, "a.example/x"),
             [helper("own", "a.example"), basic("u", "p")]
         );
-        assert_eq!(answers(json, "docker.io/x"), [helper("common", DOCKER_HUB)]);
+        assert_eq!(sources(json, "docker.io/x"), [helper("common", DOCKER_HUB)]);
     }
 
     #[test]
-    fn a_broken_file_is_refused_without_showing_it() {
+    fn errors_do_not_quote_the_file() {
         let path = Path::new("config.json");
         let error = File::parse(br#"{"auths": {"a.example": "hunter2"}}"#, path);
         let text = format!("{:?}", error.expect_err("a text is no entry"));
         assert!(!text.contains("hunter2"), "{text}");
         let file = File::parse(br#"{"auths": {"a.example": {"auth": "hunter2"}}}"#, path);
         let repository = "a.example/x".parse().expect("a repository");
-        let error = file.expect("JSON").answers(&repository, path);
+        let error = file.expect("JSON").sources(&repository, path);
         let text = format!("{:?}", error.expect_err("no base64"));
         assert!(!text.contains("hunter2"), "{text}");
         assert!(File::parse(b" \n", path).is_ok());

@@ -1,4 +1,4 @@
-//! Where credentials are looked for, and in which order.
+//! The lookup order of credentials.
 
 use std::{
     collections::BTreeMap,
@@ -7,41 +7,41 @@ use std::{
 };
 
 use super::{
-    Credentials, NoCredentials,
-    file::{Answer, File, NoFile},
+    Credentials, CredentialsError,
+    file::{CredentialsFileError, File, Source},
     helper,
 };
 use crate::reference::Repository;
 
-/// Where credentials are looked for: first those given here, then files, the first that knows the registry.
+/// Looks up credentials: explicit ones first, then the first file that has the registry.
 #[derive(Clone, Debug, Default)]
 pub struct Keychain {
-    given: BTreeMap<String, Credentials>,
+    explicit: BTreeMap<String, Credentials>,
     files: Vec<PathBuf>,
-    /// The files were named, so they must be there.
+    /// Whether the user named the files, in which case they must exist.
     is_named: bool,
 }
 
 impl Keychain {
-    /// Nowhere: all registries are used anonymously.
+    /// No credentials. All registries are accessed anonymously.
     pub fn anonymous() -> Self {
         Self::default()
     }
 
-    /// In this file of docker's or podman's form, which must exist.
+    /// Uses this Docker or Podman credentials file, which must exist.
     pub fn file(path: impl Into<PathBuf>) -> Self {
         Self {
-            given: BTreeMap::new(),
+            explicit: BTreeMap::new(),
             files: vec![path.into()],
             is_named: true,
         }
     }
 
-    /// Where docker and podman look, by this process's environment.
+    /// Uses the default files of Docker and Podman, located through the environment.
     pub fn usual() -> Self {
         Self {
-            given: BTreeMap::new(),
-            files: places(|name| {
+            explicit: BTreeMap::new(),
+            files: default_paths(|name| {
                 std::env::var_os(name)
                     .filter(|value| !value.is_empty())
                     .map(PathBuf::from)
@@ -50,26 +50,29 @@ impl Keychain {
         }
     }
 
-    /// The same with credentials for the registry `host`, which come first.
+    /// Adds credentials for the registry `host`, which take precedence over files.
     #[must_use]
     pub fn with(mut self, host: &str, credentials: Credentials) -> Self {
-        self.given.insert(host.to_owned(), credentials);
+        self.explicit.insert(host.to_owned(), credentials);
         self
     }
 
-    /// The login for the registry of `repository`. Reads files and runs helpers anew each time.
-    pub async fn credentials(&self, repository: &Repository) -> Result<Credentials, NoCredentials> {
-        if let Some(given) = self.given.get(repository.host()) {
-            return Ok(given.clone());
+    /// The credentials for `repository`. Every call rereads the files and reruns the helpers.
+    pub async fn credentials(
+        &self,
+        repository: &Repository,
+    ) -> Result<Credentials, CredentialsError> {
+        if let Some(explicit) = self.explicit.get(repository.host()) {
+            return Ok(explicit.clone());
         }
         for path in &self.files {
             let Some(file) = self.read(path).await? else {
                 continue;
             };
-            for answer in file.answers(repository, path)? {
-                match answer {
-                    Answer::Known(credentials) => return Ok(credentials),
-                    Answer::Helper { name, key } => {
+            for source in file.sources(repository, path)? {
+                match source {
+                    Source::Stored(credentials) => return Ok(credentials),
+                    Source::Helper { name, key } => {
                         if let Some(credentials) = helper::ask(&name, &key).await? {
                             return Ok(credentials);
                         }
@@ -80,14 +83,14 @@ impl Keychain {
         Ok(Credentials::Anonymous)
     }
 
-    async fn read(&self, path: &Path) -> Result<Option<File>, NoFile> {
+    async fn read(&self, path: &Path) -> Result<Option<File>, CredentialsFileError> {
         match tokio::fs::read(path).await {
             Ok(bytes) => {
                 let text = zeroize::Zeroizing::new(formats::text::decode(bytes));
                 File::parse(text.as_bytes(), path).map(Some)
             }
             Err(error) if !self.is_named && error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(source) => Err(NoFile::Read {
+            Err(source) => Err(CredentialsFileError::Read {
                 path: path.to_owned(),
                 source,
             }),
@@ -95,11 +98,10 @@ impl Keychain {
     }
 }
 
-/// Docker's file, then podman's (containers-auth.json(5)).
-///
-/// `DOCKER_CONFIG` takes the place of `~/.docker`, as in docker itself; the file that knows the registry wins, so a
-/// machine with both tools needs no choice.
-fn places(variable: impl Fn(&str) -> Option<PathBuf>) -> Vec<PathBuf> {
+/// Docker's file, then Podman's (containers-auth.json(5)). `DOCKER_CONFIG` replaces `~/.docker`, as
+/// it does in Docker. The first file that has the registry wins, so a machine with both tools needs
+/// no configuration.
+fn default_paths(variable: impl Fn(&str) -> Option<PathBuf>) -> Vec<PathBuf> {
     let home = variable("HOME");
     let below_home = |rest: &str| home.as_ref().map(|home| home.join(rest));
     let docker = variable("DOCKER_CONFIG").or_else(|| below_home(".docker"));
@@ -121,18 +123,18 @@ mod tests {
     use crate::Secret;
 
     fn found(variables: &[(&str, &str)]) -> Vec<String> {
-        let places = places(|name| {
+        let default_paths = default_paths(|name| {
             let (_, value) = variables.iter().find(|(known, _)| *known == name)?;
             Some(PathBuf::from(value))
         });
-        places
+        default_paths
             .into_iter()
             .map(|path| path.display().to_string())
             .collect()
     }
 
     #[test]
-    fn looks_where_docker_and_podman_look() {
+    fn searches_the_default_paths_of_docker_and_podman() {
         assert_eq!(
             found(&[("HOME", "/h")]),
             ["/h/.docker/config.json", "/h/.config/containers/auth.json"]
@@ -157,31 +159,31 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_given_comes_first_and_a_named_file_must_exist() {
+    async fn prefers_explicit_credentials_and_requires_a_named_file() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("config.json");
         let repository: Repository = "a.example/x".parse().expect("a repository");
         let error = Keychain::file(&path).credentials(&repository).await;
         assert!(matches!(
             error,
-            Err(NoCredentials::File(NoFile::Read { .. }))
+            Err(CredentialsError::File(CredentialsFileError::Read { .. }))
         ));
         std::fs::write(&path, r#"{"auths": {"a.example": {"auth": "dTpw"}}}"#).expect("written");
         let keychain = Keychain::file(&path);
         let from_file = keychain.credentials(&repository).await.expect("read");
         assert_eq!(from_file.who(), "user \"u\"");
-        let given = Credentials::Bearer(Secret::new("t"));
-        let keychain = keychain.with("a.example", given.clone());
+        let explicit = Credentials::Bearer(Secret::new("t"));
+        let keychain = keychain.with("a.example", explicit.clone());
         assert_eq!(
             keychain.credentials(&repository).await.expect("given"),
-            given
+            explicit
         );
-        let nobody = Keychain::anonymous().credentials(&repository).await;
-        assert_eq!(nobody.expect("nobody"), Credentials::Anonymous);
+        let anonymous = Keychain::anonymous().credentials(&repository).await;
+        assert_eq!(anonymous.expect("no credentials"), Credentials::Anonymous);
     }
 
     #[tokio::test]
-    async fn reads_the_file_as_editors_and_go_programs_save_it() {
+    async fn accepts_null_maps_and_a_byte_order_mark() {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let repository: Repository = "a.example/x".parse().expect("a repository");
         for text in [

@@ -1,54 +1,48 @@
-//! The login for a registry, as docker and its relatives remember it.
+//! Registry credentials, as Docker and Podman store them.
 
 mod file;
 mod helper;
 mod keychain;
 
-pub use file::NoFile;
-pub use helper::HelperFailed;
+pub use file::CredentialsFileError;
+pub use helper::HelperError;
 pub use keychain::Keychain;
 
 use crate::Secret;
 
-/// A client's login.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Credentials {
-    /// Nothing: anonymous access.
     Anonymous,
-    /// A name and a password or access token.
+    /// A username with a password or access token.
     Basic {
-        /// The name.
         user: String,
-        /// The password.
         password: Secret,
     },
-    /// A token that is exchanged for others (`identitytoken`).
+    /// A refresh token that is exchanged for access tokens (`identitytoken`).
     Identity(Secret),
-    /// A token that is sent as it is (`registrytoken`).
+    /// A token that is sent directly (`registrytoken`).
     Bearer(Secret),
 }
 
 impl Credentials {
-    /// Its name, for messages.
+    /// Describes the credentials without revealing a secret.
     pub(crate) fn who(&self) -> String {
         match self {
             Self::Anonymous => {
-                "an unknown caller (no credentials are configured for it)".to_owned()
+                "an anonymous client (no credentials are configured for this registry)".to_owned()
             }
             Self::Basic { user, .. } => format!("user {user:?}"),
-            Self::Identity(_) => "the holder of the identity token".to_owned(),
-            Self::Bearer(_) => "the holder of the registry token".to_owned(),
+            Self::Identity(_) => "the identity token".to_owned(),
+            Self::Bearer(_) => "the registry token".to_owned(),
         }
     }
 }
 
-/// Credentials could not be looked up.
+/// The lookup of credentials failed.
 #[derive(Debug, thiserror::Error)]
-pub enum NoCredentials {
-    /// A file of them.
+pub enum CredentialsError {
     #[error(transparent)]
-    File(#[from] NoFile),
-    /// A program that keeps them.
+    File(#[from] CredentialsFileError),
     #[error(transparent)]
-    Helper(#[from] HelperFailed),
+    Helper(#[from] HelperError),
 }

@@ -1,10 +1,10 @@
-//! Docker archives: a `manifest.json` that lists images by the names of their parts.
+//! Docker archives, whose `manifest.json` lists the files of each image.
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use super::{NoImage, store::Store};
+use super::{ImageError, store::Store};
 use crate::{
     content::Content,
     digest::Digest,
@@ -19,7 +19,7 @@ struct Listed {
     layers: Vec<String>,
 }
 
-/// What we need of an image's configuration.
+/// The fields of an image configuration that are needed here.
 #[derive(Deserialize)]
 struct Config {
     #[serde(default)]
@@ -37,10 +37,10 @@ struct RootFilesystem {
     diff_ids: Vec<String>,
 }
 
-pub(super) fn read(store: &Store) -> Result<Image, NoImage> {
+pub(super) fn read(store: &Store) -> Result<Image, ImageError> {
     const NAME: &str = "manifest.json";
-    let listed: Vec<Listed> =
-        serde_json::from_slice(&store.small(NAME)?).map_err(|error| store.part(NAME, &error))?;
+    let listed: Vec<Listed> = serde_json::from_slice(&store.read_small(NAME)?)
+        .map_err(|error| store.part(NAME, &error))?;
     let mut layers = BTreeMap::new();
     let mut images = Vec::new();
     for listed in &listed {
@@ -57,17 +57,17 @@ fn one(
     store: &Store,
     listed: &Listed,
     layers: &mut BTreeMap<String, (Descriptor, Content)>,
-) -> Result<(Image, Platform), NoImage> {
-    let bytes = store.small(&listed.config)?;
+) -> Result<(Image, Platform), ImageError> {
+    let bytes = store.read_small(&listed.config)?;
     let config: Config =
         serde_json::from_slice(&bytes).map_err(|error| store.part(&listed.config, &error))?;
     if config.rootfs.diff_ids.len() != listed.layers.len() {
-        let why = format!(
-            "it describes {} layers, the archive has {}",
+        let reason = format!(
+            "it describes {} layers, but the archive has {}",
             config.rootfs.diff_ids.len(),
             listed.layers.len()
         );
-        return Err(store.part(&listed.config, &why));
+        return Err(store.part(&listed.config, &reason));
     }
     let descriptor = Descriptor::of(media_type::CONFIG, &bytes);
     let mut found = Vec::new();
@@ -92,9 +92,10 @@ fn one(
     Ok((image, platform))
 }
 
-/// A layer as it is: `docker save` leaves them plain, others compress them.
-fn layer(store: &Store, name: &str) -> Result<(Descriptor, Content), NoImage> {
-    let place = store.place(name)?;
+/// Describes a layer without recompressing it. `docker save` writes uncompressed layers, and other
+/// tools compress them.
+fn layer(store: &Store, name: &str) -> Result<(Descriptor, Content), ImageError> {
+    let place = store.locate(name)?;
     let (digest, start) = store.digest(&place)?;
     let media_type = if start.starts_with(b"\x1f\x8b") {
         media_type::LAYER_GZIP
@@ -103,12 +104,13 @@ fn layer(store: &Store, name: &str) -> Result<(Descriptor, Content), NoImage> {
     } else {
         media_type::LAYER
     };
-    // Talos' imager, like all that use go-containerregistry, names a layer by the digest of its compressed bytes.
+    // Tools based on go-containerregistry, such as the Talos imager, name a layer by its compressed
+    // digest.
     let named = name
         .strip_suffix(".tar.gz")
         .and_then(|hex| format!("sha256:{hex}").parse::<Digest>().ok());
     if named.is_some_and(|named| named != digest) {
-        return Err(NoImage::Damaged {
+        return Err(ImageError::Corrupted {
             path: store.path.clone(),
             name: name.to_owned(),
             found: digest,

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::{NoImage, store::Store};
+use super::{ImageError, store::Store};
 use crate::{
     content::Content,
     digest::Digest,
@@ -10,7 +10,7 @@ use crate::{
     manifest::{Body, Descriptor, Index, Manifest},
 };
 
-/// The one version of the form.
+/// The only version of the layout format.
 const VERSION: &str = "1.0.0";
 
 #[derive(Deserialize)]
@@ -19,17 +19,17 @@ struct Layout {
     image_layout_version: String,
 }
 
-pub(super) fn read(store: &Store) -> Result<Image, NoImage> {
+pub(super) fn read(store: &Store) -> Result<Image, ImageError> {
     const INDEX: &str = "index.json";
     const LAYOUT: &str = "oci-layout";
-    let layout: Layout = serde_json::from_slice(&store.small(LAYOUT)?)
+    let layout: Layout = serde_json::from_slice(&store.read_small(LAYOUT)?)
         .map_err(|error| store.part(LAYOUT, &error))?;
     if layout.image_layout_version != VERSION {
-        let why = format!("version {:?} is not known", layout.image_layout_version);
-        return Err(store.part(LAYOUT, &why));
+        let reason = format!("version {:?} is not supported", layout.image_layout_version);
+        return Err(store.part(LAYOUT, &reason));
     }
-    let index: Index =
-        serde_json::from_slice(&store.small(INDEX)?).map_err(|error| store.part(INDEX, &error))?;
+    let index: Index = serde_json::from_slice(&store.read_small(INDEX)?)
+        .map_err(|error| store.part(INDEX, &error))?;
     let root = match index.manifests.as_slice() {
         [] => return Err(store.part(INDEX, &"it lists no image")),
         [only] => manifest(store, only)?,
@@ -61,33 +61,30 @@ fn name(digest: Digest) -> String {
     format!("blobs/sha256/{}", digest.hex())
 }
 
-fn manifest(store: &Store, descriptor: &Descriptor) -> Result<Manifest, NoImage> {
+fn manifest(store: &Store, descriptor: &Descriptor) -> Result<Manifest, ImageError> {
     let name = name(descriptor.digest);
-    let bytes = store.small(&name)?;
+    let bytes = store.read_small(&name)?;
     let found = Digest::of(&bytes);
     if found != descriptor.digest {
-        return Err(NoImage::Damaged {
+        return Err(ImageError::Corrupted {
             path: store.path.clone(),
             name,
             found,
         });
     }
-    Manifest::parse(bytes, Some(&descriptor.media_type)).map_err(|source| NoImage::Manifest {
+    Manifest::parse(bytes, Some(&descriptor.media_type)).map_err(|source| ImageError::Manifest {
         path: store.path.clone(),
         source,
     })
 }
 
-/// A blob as it lies there. Only its size is checked: the registry checks the rest when it gets it.
-fn blob(store: &Store, descriptor: &Descriptor) -> Result<Content, NoImage> {
+/// Locates a blob and checks its size. The registry verifies the digest on upload.
+fn blob(store: &Store, descriptor: &Descriptor) -> Result<Content, ImageError> {
     let name = name(descriptor.digest);
-    let place = store.place(&name)?;
+    let place = store.locate(&name)?;
     if place.size != descriptor.size {
-        let why = format!(
-            "{} bytes are expected, {} are there",
-            descriptor.size, place.size
-        );
-        return Err(store.part(&name, &why));
+        let reason = format!("expected {} bytes, found {}", descriptor.size, place.size);
+        return Err(store.part(&name, &reason));
     }
     Ok(place.content())
 }

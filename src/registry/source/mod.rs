@@ -10,83 +10,55 @@ use std::{
 };
 
 use crate::{
-    digest::{Digest, NoDigest},
+    digest::{Digest, DigestError},
     error::Error,
     image::Image,
-    manifest::NoManifest,
+    manifest::ManifestError,
 };
 use store::Store;
 
-/// What lies on this machine is no image.
+/// A local file or directory is not a valid image.
 #[derive(Debug, thiserror::Error)]
-pub enum NoImage {
-    /// It cannot be read.
-    #[error("read {}", path.display())]
-    Read {
-        /// The file or directory.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-    /// The whole archive is compressed.
-    #[error("{} is compressed as a whole; unpack it first", path.display())]
-    Compressed {
-        /// The archive.
-        path: PathBuf,
-    },
-    /// Neither form was found.
-    #[error("{} holds no image: neither the manifest.json of a docker archive nor the oci-layout of an OCI layout", path.display())]
-    Neither {
-        /// The file or directory.
-        path: PathBuf,
-    },
-    /// A part lacks.
-    #[error("{} lacks {name}", path.display())]
-    Missing {
-        /// The file or directory.
-        path: PathBuf,
-        /// The part.
-        name: String,
-    },
-    /// A part is not what it should be.
-    #[error("{name} in {} cannot be used: {why}", path.display())]
+pub enum ImageError {
+    #[error("failed to read {}", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    #[error("the archive {} is compressed; decompress it first", path.display())]
+    Compressed { path: PathBuf },
+    #[error("{} is not an image: it has neither the manifest.json of a Docker archive nor the \
+     oci-layout file of an OCI layout", path.display())]
+    UnknownFormat { path: PathBuf },
+    #[error("{} does not contain {name}", path.display())]
+    Missing { path: PathBuf, name: String },
+    #[error("{name} in {} is invalid: {reason}", path.display())]
     Part {
-        /// The file or directory.
         path: PathBuf,
-        /// The part.
         name: String,
-        /// Why.
-        why: String,
+        reason: String,
     },
-    /// A part is not what its name says.
-    #[error("{name} in {} is damaged: its content is {found}", path.display())]
-    Damaged {
-        /// The file or directory.
+    /// A file does not match the digest in its name.
+    #[error("{name} in {} is corrupted: its digest is {found}", path.display())]
+    Corrupted {
         path: PathBuf,
-        /// The part.
         name: String,
-        /// Digest of what it holds.
+        /// The actual digest.
         found: Digest,
     },
-    /// A digest that we cannot check.
     #[error(transparent)]
-    Digest(#[from] NoDigest),
-    /// A manifest that is none.
-    #[error("a manifest in {}", path.display())]
+    Digest(#[from] DigestError),
+    #[error("invalid manifest in {}", path.display())]
     Manifest {
-        /// The file or directory.
         path: PathBuf,
-        /// Why.
-        source: NoManifest,
+        source: ManifestError,
     },
 }
 
 impl Image {
-    /// Opens what lies at `path`: a docker archive (what `docker save` and Talos' imager write), or an OCI layout, as a
-    /// directory or as a tar file. Layers are read once for their digest, in pieces, and stay where they are.
+    /// Opens a Docker archive, as written by `docker save` and the Talos imager, or an OCI layout
+    /// in a directory or tar file. Layers are streamed once to compute their digests and are not
+    /// copied.
     ///
-    /// A docker archive has no manifest, so we make one, always the same for the same archive: OCI, layers as they are.
-    /// Several images become an index by platform.
+    /// A Docker archive has no registry manifest, so a deterministic OCI manifest is generated for
+    /// its unmodified layers. Several images become an index by platform.
     pub async fn open(path: impl Into<PathBuf>) -> Result<Self, Error> {
         let path = path.into();
         let work = move || read(&path);
@@ -97,15 +69,16 @@ impl Image {
     }
 }
 
-fn read(path: &Path) -> Result<Image, NoImage> {
+fn read(path: &Path) -> Result<Image, ImageError> {
     let store = Store::open(path)?;
-    // `docker save` writes both since version 25; the layout has the manifest that docker itself would push.
+    // Since version 25, `docker save` writes both formats. The layout has the manifest that Docker
+    // itself would push.
     if store.has("oci-layout") && store.has("index.json") {
         layout::read(&store)
     } else if store.has("manifest.json") {
         archive::read(&store)
     } else {
-        Err(NoImage::Neither {
+        Err(ImageError::UnknownFormat {
             path: path.to_owned(),
         })
     }

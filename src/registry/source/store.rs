@@ -1,4 +1,5 @@
-//! Parts by name: files of a directory, or entries of a tar file, which stay where they are.
+//! Uniform access by name to the files of a directory or the entries of a tar file, without
+//! extracting them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,26 +8,26 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::NoImage;
+use super::ImageError;
 use crate::{
-    content::{Content, PIECE},
+    content::{CHUNK_BYTES, Content},
     digest::{Digest, Hasher},
 };
 
-/// Largest part that is read into memory: a manifest or configuration.
-const LARGEST_SMALL: u64 = 8 * 1024 * 1024;
-/// First bytes of what gzip, zstd, xz and bzip2 compress.
+/// The size limit of a manifest or configuration, which is read into memory.
+const MAX_IN_MEMORY_BYTES: u64 = 8 * 1024 * 1024;
+/// The magic numbers of gzip, zstd, xz and bzip2.
 const MAGIC: [&[u8]; 4] = [b"\x1f\x8b", b"\x28\xb5\x2f\xfd", b"\xfd7zXZ", b"BZh"];
 
-/// Where a part lies.
+/// The byte range of an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub(super) path: PathBuf,
     pub(super) offset: u64,
     pub(super) size: u64,
 }
 
-impl Place {
+impl Location {
     pub(super) fn content(&self) -> Content {
         Content::File {
             path: self.path.clone(),
@@ -41,7 +42,7 @@ impl Place {
     }
 }
 
-/// Parts by name.
+/// A directory or a tar file.
 #[derive(Debug)]
 pub(super) struct Store {
     pub(super) path: PathBuf,
@@ -60,13 +61,13 @@ enum Entry {
         offset: u64,
         size: u64,
     },
-    /// Another part, by its name.
+    /// A link to the entry with this name.
     Link(String),
 }
 
 impl Store {
-    pub(super) fn open(path: &Path) -> Result<Self, NoImage> {
-        let failed = |source| NoImage::Read {
+    pub(super) fn open(path: &Path) -> Result<Self, ImageError> {
+        let failed = |source| ImageError::Read {
             path: path.to_owned(),
             source,
         };
@@ -81,7 +82,7 @@ impl Store {
                 .read_to_end(&mut start)
                 .map_err(failed)?;
             if MAGIC.iter().any(|magic| start.starts_with(magic)) {
-                return Err(NoImage::Compressed {
+                return Err(ImageError::Compressed {
                     path: path.to_owned(),
                 });
             }
@@ -95,23 +96,23 @@ impl Store {
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.place(name).is_ok()
+        self.locate(name).is_ok()
     }
 
-    /// Where the part `name` lies.
-    pub(super) fn place(&self, name: &str) -> Result<Place, NoImage> {
-        let missing = || NoImage::Missing {
+    /// Locates the entry `name`, following links.
+    pub(super) fn locate(&self, name: &str) -> Result<Location, ImageError> {
+        let missing = || ImageError::Missing {
             path: self.path.clone(),
             name: name.to_owned(),
         };
         match &self.parts {
             Parts::Directory => {
-                // The name comes from a file: it must not lead out.
+                // The name is untrusted and must not escape the directory.
                 let is_below = !name.split('/').any(|part| part == "..") && !name.starts_with('/');
                 let path = self.path.join(name);
                 let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file);
                 let size = metadata.filter(|_| is_below).ok_or_else(missing)?.len();
-                Ok(Place {
+                Ok(Location {
                     path,
                     offset: 0,
                     size,
@@ -123,7 +124,7 @@ impl Store {
                 loop {
                     match entries.get(&name).ok_or_else(missing)? {
                         Entry::File { offset, size } => {
-                            return Ok(Place {
+                            return Ok(Location {
                                 path: self.path.clone(),
                                 offset: *offset,
                                 size: *size,
@@ -141,11 +142,11 @@ impl Store {
         }
     }
 
-    /// The whole of a part that is small by nature.
-    pub(super) fn small(&self, name: &str) -> Result<Vec<u8>, NoImage> {
-        let place = self.place(name)?;
-        if place.size > LARGEST_SMALL {
-            return Err(self.part(name, &format!("{} bytes are too many", place.size)));
+    /// Reads a small entry into memory.
+    pub(super) fn read_small(&self, name: &str) -> Result<Vec<u8>, ImageError> {
+        let place = self.locate(name)?;
+        if place.size > MAX_IN_MEMORY_BYTES {
+            return Err(self.part(name, &format!("it is too large ({} bytes)", place.size)));
         }
         let mut bytes = Vec::new();
         place
@@ -155,25 +156,25 @@ impl Store {
         Ok(bytes)
     }
 
-    /// Digest of a part and its first bytes, read in pieces.
-    pub(super) fn digest(&self, place: &Place) -> Result<(Digest, Vec<u8>), NoImage> {
+    /// Streams an entry, and returns its digest and first bytes.
+    pub(super) fn digest(&self, place: &Location) -> Result<(Digest, Vec<u8>), ImageError> {
         let mut reader = place.reader().map_err(|source| self.failed(source))?;
         let mut hasher = Hasher::new();
-        let mut piece = vec![0; PIECE];
+        let mut chunk = vec![0; CHUNK_BYTES];
         let mut start = Vec::new();
         let mut left = place.size;
         loop {
             let read = reader
-                .read(&mut piece)
+                .read(&mut chunk)
                 .map_err(|source| self.failed(source))?;
             if read == 0 {
                 break;
             }
             left -= read as u64;
             if start.len() < 6 {
-                start.extend_from_slice(&piece[..read.min(6)]);
+                start.extend_from_slice(&chunk[..read.min(6)]);
             }
-            hasher.update(&piece[..read]);
+            hasher.update(&chunk[..read]);
         }
         if left > 0 {
             return Err(self.failed(io::ErrorKind::UnexpectedEof.into()));
@@ -181,23 +182,23 @@ impl Store {
         Ok((hasher.finish(), start))
     }
 
-    pub(super) fn part(&self, name: &str, why: &dyn std::fmt::Display) -> NoImage {
-        NoImage::Part {
+    pub(super) fn part(&self, name: &str, reason: &dyn std::fmt::Display) -> ImageError {
+        ImageError::Part {
             path: self.path.clone(),
             name: name.to_owned(),
-            why: why.to_string(),
+            reason: reason.to_string(),
         }
     }
 
-    fn failed(&self, source: io::Error) -> NoImage {
-        NoImage::Read {
+    fn failed(&self, source: io::Error) -> ImageError {
+        ImageError::Read {
             path: self.path.clone(),
             source,
         }
     }
 }
 
-/// Name and place of all files and links; what lies between is skipped, not read.
+/// Indexes the files and links of a tar file, seeking over their content.
 fn entries(file: File) -> io::Result<BTreeMap<String, Entry>> {
     let mut archive = tar::Archive::new(file);
     let mut entries = BTreeMap::new();
@@ -214,7 +215,7 @@ fn entries(file: File) -> io::Result<BTreeMap<String, Entry>> {
                 size: entry.size(),
             },
             (tar::EntryType::Link, Some(target)) => Entry::Link(plain(&target)),
-            (tar::EntryType::Symlink, Some(target)) => Entry::Link(beside(&name, &target)),
+            (tar::EntryType::Symlink, Some(target)) => Entry::Link(resolve_link(&name, &target)),
             _ => continue,
         };
         entries.insert(name, found);
@@ -222,13 +223,13 @@ fn entries(file: File) -> io::Result<BTreeMap<String, Entry>> {
     Ok(entries)
 }
 
-/// A name without `./` before it.
+/// Strips a leading `./`.
 fn plain(name: &str) -> String {
     name.trim_start_matches("./").to_owned()
 }
 
-/// What a symbolic link at `name` leads to, within the archive.
-fn beside(name: &str, target: &str) -> String {
+/// Resolves the target of the symbolic link `name` within the archive.
+fn resolve_link(name: &str, target: &str) -> String {
     let mut parts: Vec<&str> = name.split('/').collect();
     parts.pop();
     for part in target.split('/') {
@@ -245,12 +246,12 @@ fn beside(name: &str, target: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::beside;
+    use super::resolve_link;
 
     #[test]
-    fn links_lead_to_other_parts() {
-        assert_eq!(beside("a/layer.tar", "../b/layer.tar"), "b/layer.tar");
-        assert_eq!(beside("layer.tar", "./b/layer.tar"), "b/layer.tar");
-        assert_eq!(beside("a/b/c", "../../../../d"), "d");
+    fn resolves_links_within_the_archive() {
+        assert_eq!(resolve_link("a/layer.tar", "../b/layer.tar"), "b/layer.tar");
+        assert_eq!(resolve_link("layer.tar", "./b/layer.tar"), "b/layer.tar");
+        assert_eq!(resolve_link("a/b/c", "../../../../d"), "d");
     }
 }

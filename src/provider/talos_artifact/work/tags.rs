@@ -56,7 +56,7 @@ impl ArtifactWork<'_> {
         let registries = self.context.services.registries()?;
         let content = self.desired.installer_content().unwrap_or_default();
         let notes = publish::annotations(&content);
-        let image = Image::open(&path).await?.noted(notes);
+        let image = Image::open(&path).await?.with_annotations(notes);
         let progress = listener(Progress::new(format!("pushing {place}")));
         let overwrite = replaces || self.overwrites_tag();
         let to = reference(&place.to_string())?;

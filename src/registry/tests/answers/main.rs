@@ -1,4 +1,5 @@
-//! What no registry at hand answers on demand: limits, immutable tags, redirects, odd and hostile answers.
+//! Responses that a real registry does not produce on demand: rate limits, immutable tags,
+//! redirects, and malformed or hostile responses.
 
 mod server;
 
@@ -18,12 +19,12 @@ fn client(host: &str) -> Registries {
     Registries::new(Settings {
         keychain: Keychain::anonymous().with(host, credentials),
         retries: 2,
-        first_pause: Duration::from_millis(1),
-        longest_pause: Duration::from_secs(1),
+        initial_backoff: Duration::from_millis(1),
+        max_backoff: Duration::from_secs(1),
         timeout: Duration::from_secs(2),
         ..Settings::default()
     })
-    .expect("the settings are right")
+    .expect("valid settings")
 }
 
 fn tag(host: &str) -> Reference {
@@ -34,7 +35,7 @@ fn repository(host: &str) -> Repository {
     format!("{host}/x/y").parse().expect("a repository")
 }
 
-/// The answer to a read of a tag that is there.
+/// The response to a HEAD request for an existing tag.
 fn found(content: &str) -> Answer {
     Answer::status(200).header("docker-content-digest", &Digest::of(content.as_bytes()))
 }
@@ -54,7 +55,7 @@ async fn artifact(host: &str, path: &std::path::Path) -> Result<registry::Pushed
 }
 
 #[tokio::test]
-async fn waits_as_long_as_it_is_asked_to() {
+async fn honours_retry_after() {
     let busy = || Answer::status(429).header("retry-after", &0);
     let server = Server::of([busy(), busy(), found("a")]).await;
     let found = client(&server.host()).find(&tag(&server.host())).await;
@@ -66,7 +67,7 @@ async fn waits_as_long_as_it_is_asked_to() {
 }
 
 #[tokio::test]
-async fn does_not_wait_for_an_hour() {
+async fn fails_if_retry_after_is_too_long() {
     let server = Server::of([Answer::status(429).header("retry-after", &3600)]).await;
     let error = client(&server.host()).find(&tag(&server.host())).await;
     let error = error.expect_err("too long");
@@ -78,16 +79,19 @@ async fn does_not_wait_for_an_hour() {
 }
 
 #[tokio::test]
-async fn a_fault_that_stays_is_told() {
+async fn reports_a_persistent_server_error() {
     let server = Server::of([502, 503, 500].map(Answer::status)).await;
     let error = client(&server.host()).find(&tag(&server.host())).await;
     let error = error.expect_err("three faults");
-    assert!(matches!(error, Error::Fault { status: 500, .. }), "{error}");
+    assert!(
+        matches!(error, Error::Server { status: 500, .. }),
+        "{error}"
+    );
     assert!(error.is_unreachable() && error.is_transient());
 }
 
 #[tokio::test]
-async fn a_server_that_says_nothing_is_silent() {
+async fn times_out_on_a_stalled_server() {
     let server = Server::of([Answer::silence()]).await;
     let registries = Registries::new(Settings {
         keychain: Keychain::anonymous(),
@@ -95,14 +99,14 @@ async fn a_server_that_says_nothing_is_silent() {
         timeout: Duration::from_millis(200),
         ..Settings::default()
     });
-    let registries = registries.expect("the settings are right");
+    let registries = registries.expect("valid settings");
     let error = registries.find(&tag(&server.host())).await;
     let error = error.expect_err("nothing comes");
-    assert!(matches!(error, Error::Silent { .. }), "{error}");
+    assert!(matches!(error, Error::TimedOut { .. }), "{error}");
 }
 
 #[tokio::test]
-async fn a_tag_that_may_not_be_moved_is_told_apart_from_one_that_we_may_not_write() {
+async fn distinguishes_an_immutable_tag_from_a_denied_write() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("x");
     std::fs::write(&path, b"content").expect("written");
@@ -119,20 +123,20 @@ async fn a_tag_that_may_not_be_moved_is_told_apart_from_one_that_we_may_not_writ
     let immutable = r#"{"errors":[{"code":"PRECONDITION","message":"configured as immutable"}]}"#;
     let server = Server::of(before(Answer::status(412).body(immutable))).await;
     let error = artifact(&server.host(), &path).await;
-    let error = error.expect_err("it may not be moved");
+    let error = error.expect_err("the tag is immutable");
     assert!(matches!(error, Error::Immutable { .. }), "{error}");
     assert!(error.hint().expect("a hint").contains("another tag"));
     let denied = r#"{"errors":[{"code":"DENIED","message":"requested access is denied"}]}"#;
     let server = Server::of(before(Answer::status(403).body(denied))).await;
     let error = artifact(&server.host(), &path).await;
-    let error = error.expect_err("we may not");
+    let error = error.expect_err("the write is denied");
     assert!(matches!(error, Error::Denied { .. }), "{error}");
     let last = server.requests().pop().expect("five requests");
     assert!(last.starts_with("PUT /v2/x/y/manifests/v1 "), "{last}");
 }
 
 #[tokio::test]
-async fn a_second_writer_is_seen_before_the_tag_is_written() {
+async fn detects_a_concurrent_push_before_writing_the_tag() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("x");
     std::fs::write(&path, b"content").expect("written");
@@ -149,14 +153,14 @@ async fn a_second_writer_is_seen_before_the_tag_is_written() {
     ])
     .await;
     let error = artifact(&server.host(), &path).await;
-    let error = error.expect_err("somebody was quicker");
+    let error = error.expect_err("another push came first");
     assert!(matches!(error, Error::OtherContent { .. }), "{error}");
     let requests = server.requests();
     assert!(!requests.iter().any(|request| request.starts_with("PUT")));
 }
 
 #[tokio::test]
-async fn what_is_secret_to_the_registry_is_told_to_nobody_else() {
+async fn does_not_send_credentials_to_a_redirect_target() {
     let store = Server::of([Answer::status(200).body("content")]).await;
     let basic = Answer::status(401).header("www-authenticate", &"Basic realm=\"x\"");
     let place = format!("http://{}/stored", store.host());
@@ -182,7 +186,7 @@ async fn what_is_secret_to_the_registry_is_told_to_nobody_else() {
 }
 
 #[tokio::test]
-async fn an_upload_that_goes_elsewhere_goes_without_our_credentials() {
+async fn does_not_send_credentials_to_an_external_upload_location() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("x");
     std::fs::write(&path, b"content").expect("written");
@@ -195,19 +199,21 @@ async fn an_upload_that_goes_elsewhere_goes_without_our_credentials() {
         Answer::status(201),
     ]);
     let basic = Answer::status(401).header("www-authenticate", &"Basic realm=\"x\"");
-    let begun = || Answer::status(202).header("location", &place);
+    let accepted = || Answer::status(202).header("location", &place);
     let server = Server::of([
         basic,
         Answer::status(404),
         Answer::status(404),
-        begun(),
+        accepted(),
         Answer::status(404),
-        begun(),
+        accepted(),
         Answer::status(404),
         Answer::status(201),
     ])
     .await;
-    artifact(&server.host(), &path).await.expect("made");
+    artifact(&server.host(), &path)
+        .await
+        .expect("the push succeeds");
     let stored = store.requests();
     assert!(stored[0].starts_with("PATCH /upload?state=a%2Fb "));
     assert!(stored[1].starts_with("PUT /upload?state=a%2Fb&digest=sha256%3A"));
@@ -218,18 +224,18 @@ async fn an_upload_that_goes_elsewhere_goes_without_our_credentials() {
 }
 
 #[tokio::test]
-async fn a_stranger_that_we_are_sent_to_does_not_get_to_ask_who_we_are() {
-    let wants = "Bearer realm=\"http://127.0.0.1:1/token\"";
-    let stranger = Server::of([Answer::status(401).header("www-authenticate", &wants)]).await;
-    let place = format!("http://{}/x", stranger.host());
+async fn ignores_a_challenge_from_a_redirect_target() {
+    let challenge = "Bearer realm=\"http://127.0.0.1:1/token\"";
+    let outsider = Server::of([Answer::status(401).header("www-authenticate", &challenge)]).await;
+    let place = format!("http://{}/x", outsider.host());
     let server = Server::of([Answer::status(307).header("location", &place)]).await;
     let error = client(&server.host()).read(&tag(&server.host())).await;
-    let error = error.expect_err("not let in");
+    let error = error.expect_err("not authenticated");
     assert!(matches!(error, Error::Unauthorised { .. }), "{error}");
 }
 
 #[tokio::test]
-async fn content_that_is_not_what_was_asked_for_is_found() {
+async fn detects_digest_mismatches() {
     let wrong = || Answer::status(200).body("c0ntent");
     let server = Server::of([wrong()]).await;
     let registries = client(&server.host());
@@ -262,16 +268,16 @@ async fn content_that_is_not_what_was_asked_for_is_found() {
 }
 
 #[tokio::test]
-async fn a_registry_that_does_not_say_the_digest_is_read() {
+async fn reads_the_manifest_without_a_digest_header() {
     let text = r#"{"schemaVersion":2,"manifests":[]}"#;
     let server = Server::of([Answer::status(200), Answer::status(200).body(text)]).await;
     let found = client(&server.host()).find(&tag(&server.host())).await;
-    let found = found.expect("an answer").expect("it is there");
+    let found = found.expect("a response").expect("it exists");
     assert_eq!(found.digest, Digest::of(text.as_bytes()));
 }
 
 #[tokio::test]
-async fn what_is_no_registry_is_told() {
+async fn rejects_a_server_that_is_not_a_registry() {
     let page = || Answer::status(200).body("<html>welcome</html>");
     let server = Server::of([page()]).await;
     let error = client(&server.host()).read(&tag(&server.host())).await;

@@ -1,4 +1,4 @@
-//! A server that gives prepared answers, one after the other, and keeps what it was asked.
+//! A server that sends scripted responses in order and records the requests.
 
 use std::{
     collections::VecDeque,
@@ -13,7 +13,6 @@ use tokio::{
     task::JoinHandle,
 };
 
-/// An answer.
 #[derive(Debug)]
 pub(crate) struct Answer {
     status: u16,
@@ -32,7 +31,7 @@ impl Answer {
         }
     }
 
-    /// None at all; the connection stays.
+    /// Never responds, but keeps the connection open.
     pub(crate) fn silence() -> Self {
         Self {
             is_silent: true,
@@ -52,7 +51,8 @@ impl Answer {
     }
 }
 
-/// The server. A request beyond the prepared answers gets status 500 and spoils the test that counts requests.
+/// A request beyond the scripted responses gets status 500, and fails any test that counts
+/// requests.
 pub(crate) struct Server {
     address: SocketAddr,
     task: JoinHandle<()>,
@@ -93,18 +93,18 @@ impl Server {
         self.address.to_string()
     }
 
-    /// Prepares more answers.
+    /// Appends responses to the script.
     pub(crate) fn then(&self, answers: impl IntoIterator<Item = Answer>) {
         self.answers.lock().expect("no panic").extend(answers);
     }
 
-    /// Line and headers of each request so far.
+    /// The request line and headers of each request so far.
     pub(crate) fn requests(&self) -> Vec<String> {
         self.requests.lock().expect("no panic").clone()
     }
 }
 
-/// Answers one request and closes, so that each request comes on a connection of its own.
+/// Serves one request and closes the connection, so that connections are never reused.
 async fn answer(
     mut stream: TcpStream,
     answers: Arc<Mutex<VecDeque<Answer>>>,
@@ -146,7 +146,7 @@ async fn answer(
     if !is_head {
         text.push_str(&next.body);
     }
-    // A client may have heard enough.
+    // The client may have disconnected already.
     let _ = stream.write_all(text.as_bytes()).await;
     let _ = stream.shutdown().await;
 }

@@ -29,7 +29,7 @@ fn artifact(path: &Path, known: Option<(Digest, u64)>) -> Artifact {
 }
 
 #[tokio::test]
-async fn a_file_is_found_again_by_tag_and_by_digest() {
+async fn finds_an_artifact_by_tag_and_by_digest() {
     let server = open().await;
     let registries = anonymous();
     let directory = tempfile::tempdir().expect("a directory");
@@ -37,18 +37,18 @@ async fn a_file_is_found_again_by_tag_and_by_digest() {
     fs::write(&path, b"an image").expect("written");
     let to = tag(server.host(), "x/talos-images:v1");
     assert_eq!(
-        registries.find_artifact(&to).await.expect("an answer"),
+        registries.find_artifact(&to).await.expect("a response"),
         None
     );
     let silent = Progress::silent();
     let pushed = registries
         .push_artifact(&artifact(&path, None), &to, false, &silent)
         .await
-        .expect("made");
-    assert_eq!(pushed.outcome, Outcome::Made);
+        .expect("the push succeeds");
+    assert_eq!(pushed.outcome, Outcome::Created);
     for reference in [to.clone(), to.repository().at(pushed.digest)] {
         let found = registries.find_artifact(&reference).await;
-        let found = found.expect("an answer").expect("it is there");
+        let found = found.expect("a response").expect("it exists");
         assert_eq!(found.digest, pushed.digest);
         assert_eq!(found.artifact_type.as_deref(), Some(TYPE));
         assert_eq!(found.file.digest, Digest::of(b"an image"));
@@ -59,11 +59,11 @@ async fn a_file_is_found_again_by_tag_and_by_digest() {
     let again = registries
         .push_artifact(&artifact(&path, None), &to, false, &silent)
         .await;
-    assert_eq!(again.expect("there").outcome, Outcome::Adopted);
+    assert_eq!(again.expect("it exists").outcome, Outcome::Adopted);
 }
 
 #[tokio::test]
-async fn a_file_that_is_not_what_was_said_is_refused() {
+async fn rejects_a_file_that_does_not_match_its_digest_or_size() {
     let server = open().await;
     let registries = anonymous();
     let directory = tempfile::tempdir().expect("a directory");
@@ -74,20 +74,20 @@ async fn a_file_that_is_not_what_was_said_is_refused() {
     let error = registries
         .push_artifact(&wrong, &to, false, &Progress::silent())
         .await
-        .expect_err("other content than said");
+        .expect_err("the digest differs");
     assert!(matches!(error, Error::DigestMismatch { .. }), "{error}");
-    assert_eq!(registries.find(&to).await.expect("an answer"), None);
+    assert_eq!(registries.find(&to).await.expect("a response"), None);
     let short = artifact(&path, Some((Digest::of(b"an image"), 9)));
     let error = registries
         .push_artifact(&short, &to, false, &Progress::silent())
         .await
-        .expect_err("fewer bytes than said");
+        .expect_err("the file is too short");
     assert!(matches!(error, Error::File { .. }), "{error}");
 }
 
-/// Bytes of the large file. It has holes, so the disk keeps little of it here, but all of it in the registry.
+/// The size of the large file. It is sparse here, but takes its full size in the registry.
 const LARGE: u64 = 1 << 30;
-/// How much more memory this process may have for it.
+/// The allowed growth of this process's peak memory.
 const MORE_MEMORY: u64 = 32 << 20;
 
 #[tokio::test]
@@ -100,25 +100,25 @@ async fn a_large_file_takes_no_memory() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("large.raw");
     let file = fs::File::create(&path).expect("a file");
-    file.set_len(LARGE).expect("a hole");
+    file.set_len(LARGE).expect("a sparse file");
     let to = tag(server.host(), "x/talos-images:large");
     let silent = Progress::silent();
     let known = hash(&path, &silent).await.expect("read");
     assert_eq!(known.1, LARGE);
     let before = peak_memory();
     let furthest = Arc::new(AtomicU64::new(0));
-    let told = furthest.clone();
+    let shared = furthest.clone();
     let progress = Progress::to(move |at| {
         assert_eq!(at.total, LARGE + 2);
-        told.fetch_max(at.done, Ordering::Relaxed);
+        shared.fetch_max(at.done, Ordering::Relaxed);
     });
     registries
         .push_artifact(&artifact(&path, Some(known)), &to, false, &progress)
         .await
-        .expect("made");
+        .expect("the push succeeds");
     assert_eq!(furthest.load(Ordering::Relaxed), LARGE + 2);
-    let found = registries.find_artifact(&to).await.expect("an answer");
-    let found = found.expect("it is there");
+    let found = registries.find_artifact(&to).await.expect("a response");
+    let found = found.expect("it exists");
     assert_eq!((found.file.digest, found.file.size), known);
     let mut sink = Sink(Hasher::new());
     registries
@@ -130,17 +130,17 @@ async fn a_large_file_takes_no_memory() {
     assert!(more < MORE_MEMORY, "{more} bytes more");
 }
 
-/// Takes everything and keeps its digest.
+/// A writer that only hashes its input.
 struct Sink(Hasher);
 
 impl AsyncWrite for Sink {
     fn poll_write(
         mut self: std::pin::Pin<&mut Self>,
         _: &mut std::task::Context<'_>,
-        piece: &[u8],
+        chunk: &[u8],
     ) -> std::task::Poll<std::io::Result<usize>> {
-        self.0.update(piece);
-        std::task::Poll::Ready(Ok(piece.len()))
+        self.0.update(chunk);
+        std::task::Poll::Ready(Ok(chunk.len()))
     }
 
     fn poll_flush(

@@ -1,8 +1,8 @@
-//! What lies on this machine: read as it is, refused with words.
+//! Reading local archives and layouts.
 
 use std::fs;
 
-use registry::{Error, Image, NoImage, media_type};
+use registry::{Error, Image, ImageError, media_type};
 
 use crate::support::{Archive, layers};
 
@@ -35,7 +35,7 @@ async fn a_layout_is_the_same_as_a_directory_and_as_a_file() {
     assert_eq!(from_file.size_bytes(), from_directory.size_bytes());
 }
 
-async fn refusal(path: &std::path::Path) -> NoImage {
+async fn refusal(path: &std::path::Path) -> ImageError {
     match Image::open(path).await {
         Err(Error::Image(refusal)) => refusal,
         Err(error) => panic!("{error}"),
@@ -44,23 +44,26 @@ async fn refusal(path: &std::path::Path) -> NoImage {
 }
 
 #[tokio::test]
-async fn refuses_what_is_no_image() {
+async fn rejects_files_that_are_not_images() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("x.tar");
-    assert!(matches!(refusal(&path).await, NoImage::Read { .. }));
+    assert!(matches!(refusal(&path).await, ImageError::Read { .. }));
     fs::write(&path, b"\x1f\x8b\x08").expect("written");
-    assert!(matches!(refusal(&path).await, NoImage::Compressed { .. }));
+    assert!(matches!(
+        refusal(&path).await,
+        ImageError::Compressed { .. }
+    ));
     fs::write(&path, [0; 1024]).expect("written");
     let error = refusal(&path).await;
-    assert!(matches!(error, NoImage::Neither { .. }), "{error}");
+    assert!(matches!(error, ImageError::UnknownFormat { .. }), "{error}");
     let error = refusal(directory.path()).await;
-    assert!(matches!(error, NoImage::Neither { .. }), "{error}");
+    assert!(matches!(error, ImageError::UnknownFormat { .. }), "{error}");
 }
 
 #[tokio::test]
-async fn finds_a_damaged_layer() {
+async fn detects_a_corrupted_layer() {
     let archive = Archive::of("one");
-    let mut bytes = fs::read(archive.path()).expect("our own archive");
+    let mut bytes = fs::read(archive.path()).expect("a valid archive");
     let layer = &layers("one")[0].compressed;
     let start = bytes
         .windows(layer.len())
@@ -69,14 +72,17 @@ async fn finds_a_damaged_layer() {
     bytes[start + layer.len() - 1] ^= 1;
     fs::write(archive.path(), &bytes).expect("written");
     let error = refusal(&archive.path()).await;
-    assert!(matches!(error, NoImage::Damaged { .. }), "{error}");
+    assert!(matches!(error, ImageError::Corrupted { .. }), "{error}");
     let error = error.to_string();
     assert!(error.contains(".tar.gz"), "{error}");
     bytes.truncate(start + 10);
     fs::write(archive.path(), &bytes).expect("written");
     let error = refusal(&archive.path()).await;
     assert!(
-        matches!(error, NoImage::Read { .. } | NoImage::Neither { .. }),
+        matches!(
+            error,
+            ImageError::Read { .. } | ImageError::UnknownFormat { .. }
+        ),
         "{error}"
     );
 }

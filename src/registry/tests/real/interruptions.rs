@@ -1,4 +1,4 @@
-//! Connections that break.
+//! Interrupted connections.
 
 use std::fs;
 
@@ -7,7 +7,7 @@ use registry::{Artifact, Error, Progress, Registries, Settings, hash};
 
 use crate::support::{anonymous, open, pulled, settings, tag};
 
-/// Bytes of a file that does not fit into the buffers on its way.
+/// A file size that exceeds the socket buffers.
 const SIZE: u64 = 64 << 20;
 
 fn artifact(path: &std::path::Path) -> Artifact {
@@ -22,33 +22,33 @@ fn artifact(path: &std::path::Path) -> Artifact {
 }
 
 #[tokio::test]
-async fn an_upload_goes_on_where_it_broke() {
+async fn resumes_an_interrupted_upload() {
     let server = open().await;
     let cut = Cut::to(server.host()).await;
     let registries = anonymous();
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("x.raw");
     let file = fs::File::create(&path).expect("a file");
-    file.set_len(SIZE).expect("a hole");
+    file.set_len(SIZE).expect("a sparse file");
     let to = tag(&cut.host(), "x/images:v1");
     cut.after_sending(40 << 20);
     registries
         .push_artifact(&artifact(&path), &to, false, &Progress::silent())
         .await
-        .expect("taken up again");
+        .expect("the upload is resumed");
     assert_eq!(cut.breaks(), 1);
     assert!(
         cut.sent() < SIZE + SIZE / 2,
-        "{} bytes went over the way: it began anew",
+        "{} bytes were sent, so the upload was restarted",
         cut.sent()
     );
     let direct = tag(server.host(), "x/images:v1");
-    let found = registries.find_artifact(&direct).await.expect("an answer");
-    assert_eq!(found.expect("it is there").file.size, SIZE);
+    let found = registries.find_artifact(&direct).await.expect("a response");
+    assert_eq!(found.expect("it exists").file.size, SIZE);
 }
 
 #[tokio::test]
-async fn a_download_goes_on_where_it_broke() {
+async fn resumes_an_interrupted_download() {
     let server = open().await;
     let cut = Cut::to(server.host()).await;
     let registries = anonymous();
@@ -60,9 +60,9 @@ async fn a_download_goes_on_where_it_broke() {
     registries
         .push_artifact(&artifact(&path), &direct, false, &Progress::silent())
         .await
-        .expect("made");
-    let found = registries.find_artifact(&direct).await.expect("an answer");
-    let file = found.expect("it is there").file;
+        .expect("the push succeeds");
+    let found = registries.find_artifact(&direct).await.expect("a response");
+    let file = found.expect("it exists").file;
     cut.after_receiving(40 << 20);
     let by_cut = tag(&cut.host(), "x/images:v1");
     let bytes = pulled(&registries, by_cut.repository(), &file).await;
@@ -71,18 +71,18 @@ async fn a_download_goes_on_where_it_broke() {
 }
 
 #[tokio::test]
-async fn a_way_that_never_holds_is_an_error_and_leaves_no_tag() {
+async fn a_persistent_interruption_fails_and_leaves_no_tag() {
     let server = open().await;
     let cut = Cut::to(server.host()).await;
     let registries = Registries::new(Settings {
         retries: 1,
         ..settings()
     })
-    .expect("the settings are right");
+    .expect("valid settings");
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("x.raw");
     let file = fs::File::create(&path).expect("a file");
-    file.set_len(SIZE).expect("a hole");
+    file.set_len(SIZE).expect("a sparse file");
     let known = hash(&path, &Progress::silent()).await.expect("read");
     let artifact = Artifact {
         known: Some(known),
@@ -97,10 +97,10 @@ async fn a_way_that_never_holds_is_an_error_and_leaves_no_tag() {
     assert!(matches!(error, Error::Unreachable { .. }), "{error}");
     let direct = tag(server.host(), "x/images:v1");
     let found = anonymous().find(&direct).await;
-    assert_eq!(found.expect("an answer"), None);
+    assert_eq!(found.expect("a response"), None);
     // The next try completes.
     anonymous()
         .push_artifact(&artifact, &direct, false, &Progress::silent())
         .await
-        .expect("made");
+        .expect("the push succeeds");
 }

@@ -1,4 +1,4 @@
-//! Logins: by name and password, by token, by identity token, over TLS.
+//! Authentication with passwords, bearer tokens and identity tokens, and over TLS.
 
 use std::fs;
 
@@ -20,7 +20,7 @@ fn client(host: &str, credentials: Credentials) -> Registries {
         keychain,
         ..settings()
     };
-    Registries::new(settings).expect("the settings are right")
+    Registries::new(settings).expect("valid settings")
 }
 
 async fn wanting(login: Login) -> RegistryServer {
@@ -39,34 +39,34 @@ async fn lets_in(login: Login) {
     let silent = Progress::silent();
     let registries = client(server.host(), as_user(PASSWORD));
     let pushed = registries.push(&image, &to, false, &silent).await;
-    assert_eq!(pushed.expect("let in").outcome, Outcome::Made);
+    assert_eq!(pushed.expect("authenticated").outcome, Outcome::Created);
 
-    let stranger = client(server.host(), as_user("wrong"));
-    let error = stranger.find(&to).await.expect_err("a wrong password");
+    let outsider = client(server.host(), as_user("wrong"));
+    let error = outsider.find(&to).await.expect_err("a wrong password");
     assert!(matches!(error, Error::Unauthorised { .. }), "{error}");
     assert!(error.to_string().contains("user \"ops\""), "{error}");
     assert!(error.hint().expect("a hint").contains("docker login"));
     let shown = format!("{error:?} {error}");
     assert!(!shown.contains("wrong\""), "{shown}");
 
-    let nobody = client("another.example", as_user(PASSWORD));
-    let error = nobody.find(&to).await.expect_err("no credentials");
+    let unauthenticated = client("another.example", as_user(PASSWORD));
+    let error = unauthenticated.find(&to).await.expect_err("no credentials");
     assert!(matches!(error, Error::Unauthorised { .. }), "{error}");
     assert!(error.to_string().contains("no credentials"), "{error}");
 }
 
 #[tokio::test]
-async fn by_name_and_password() {
+async fn authenticates_with_basic() {
     lets_in(Login::Basic).await;
 }
 
 #[tokio::test]
-async fn by_a_token_for_name_and_password() {
+async fn exchanges_a_password_for_a_bearer_token() {
     lets_in(Login::Bearer).await;
 }
 
 #[tokio::test]
-async fn by_an_identity_token() {
+async fn exchanges_an_identity_token() {
     let server = wanting(Login::Bearer).await;
     let archive = Archive::of("one");
     let image = archive.image().await;
@@ -76,7 +76,7 @@ async fn by_an_identity_token() {
     registries
         .push(&image, &to, false, &Progress::silent())
         .await
-        .expect("let in");
+        .expect("authenticated");
     assert_eq!(server.tokens_given(), 1, "one token for all of it");
     let other = Credentials::Identity(Secret::new("another"));
     let error = client(server.host(), other).find(&to).await;
@@ -85,7 +85,7 @@ async fn by_an_identity_token() {
 }
 
 #[tokio::test]
-async fn by_the_file_that_docker_writes() {
+async fn reads_credentials_from_a_docker_configuration() {
     let server = wanting(Login::Basic).await;
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("config.json");
@@ -99,13 +99,13 @@ async fn by_the_file_that_docker_writes() {
         keychain: Keychain::file(&path),
         ..settings()
     };
-    let registries = Registries::new(settings).expect("the settings are right");
+    let registries = Registries::new(settings).expect("valid settings");
     let to = tag(server.host(), "x/installer:v1");
-    assert_eq!(registries.find(&to).await.expect("let in"), None);
+    assert_eq!(registries.find(&to).await.expect("authenticated"), None);
 }
 
 #[tokio::test]
-async fn over_tls_with_a_ca_of_ones_own() {
+async fn trusts_a_custom_ca() {
     let options = Options {
         has_tls: true,
         ..Options::default()
@@ -113,7 +113,7 @@ async fn over_tls_with_a_ca_of_ones_own() {
     let server = RegistryServer::start(options).await;
     let to = tag(server.host(), "x/installer:v1");
     let error = Registries::new(settings())
-        .expect("the settings are right")
+        .expect("valid settings")
         .find(&to)
         .await
         .expect_err("the CA is not trusted");
@@ -124,7 +124,7 @@ async fn over_tls_with_a_ca_of_ones_own() {
         ca_pem: Some(ca_pem),
         ..settings()
     };
-    let registries = Registries::new(trusting).expect("the settings are right");
+    let registries = Registries::new(trusting).expect("valid settings");
     let archive = Archive::of("one");
     let image = archive.image().await;
     registries

@@ -1,4 +1,4 @@
-//! Against the real registry: what it accepts, refuses and keeps.
+//! Tests against the real registry.
 
 mod artifacts;
 mod copies;

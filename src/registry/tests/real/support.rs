@@ -1,4 +1,4 @@
-//! What the tests share.
+//! Shared test fixtures.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -12,14 +12,14 @@ use tempfile::TempDir;
 pub(crate) fn settings() -> Settings {
     Settings {
         keychain: Keychain::anonymous(),
-        first_pause: Duration::from_millis(1),
+        initial_backoff: Duration::from_millis(1),
         ..Settings::default()
     }
 }
 
 /// An anonymous client.
 pub(crate) fn anonymous() -> Registries {
-    Registries::new(settings()).expect("the settings are right")
+    Registries::new(settings()).expect("valid settings")
 }
 
 pub(crate) fn repository(host: &str, name: &str) -> Repository {
@@ -30,7 +30,7 @@ pub(crate) fn tag(host: &str, text: &str) -> Reference {
     format!("{host}/{text}").parse().expect("a reference")
 }
 
-/// An archive as Talos' imager writes it, with this text in its second layer.
+/// An archive in the Talos imager's format, with the given text in its second layer.
 pub(crate) struct Archive {
     directory: TempDir,
 }
@@ -49,7 +49,7 @@ impl Archive {
     }
 
     pub(crate) async fn image(&self) -> Image {
-        Image::open(self.path()).await.expect("our own archive")
+        Image::open(self.path()).await.expect("a valid archive")
     }
 }
 
@@ -70,11 +70,11 @@ pub(crate) async fn pulled(
     registries
         .pull_blob(repository, descriptor, &mut bytes, &Progress::silent())
         .await
-        .expect("it is there");
+        .expect("it exists");
     bytes
 }
 
-/// A server without a login.
+/// A registry without authentication.
 pub(crate) async fn open() -> RegistryServer {
     RegistryServer::start(registries::Options::default()).await
 }

@@ -1,4 +1,4 @@
-//! Tags: made, adopted, refused, replaced.
+//! Creating, adopting and overwriting tags.
 
 use registry::{
     Body, Descriptor, Digest, Error, Image, Outcome, Platform, Progress, Pushed, media_type,
@@ -7,25 +7,25 @@ use registry::{
 use crate::support::{Archive, anonymous, layers, open, pulled, repository, tag};
 
 #[tokio::test]
-async fn puts_an_archive_as_it_is() {
+async fn pushes_an_archive_unmodified() {
     let server = open().await;
     let registries = anonymous();
     let image = Archive::of("one");
     let image = image.image().await;
     let to = tag(server.host(), "x/installer:v1.11.5");
-    assert_eq!(registries.find(&to).await.expect("an answer"), None);
+    assert_eq!(registries.find(&to).await.expect("a response"), None);
     let pushed = registries
         .push(&image, &to, false, &Progress::silent())
         .await
-        .expect("made");
-    assert_eq!(pushed.outcome, Outcome::Made);
+        .expect("the push succeeds");
+    assert_eq!(pushed.outcome, Outcome::Created);
     assert_eq!(pushed.digest, image.digest());
-    let found = registries.find(&to).await.expect("an answer");
-    let found = found.expect("it is there");
+    let found = registries.find(&to).await.expect("a response");
+    let found = found.expect("it exists");
     assert_eq!(found.digest, pushed.digest);
     assert_eq!(found.media_type.as_deref(), Some(media_type::MANIFEST));
-    let manifest = registries.read(&to).await.expect("an answer");
-    let manifest = manifest.expect("it is there");
+    let manifest = registries.read(&to).await.expect("a response");
+    let manifest = manifest.expect("it exists");
     assert_eq!(&manifest, image.manifest());
     let Body::Image(body) = &manifest.body else {
         panic!("it is one image");
@@ -37,7 +37,7 @@ async fn puts_an_archive_as_it_is() {
 }
 
 #[tokio::test]
-async fn adopts_the_same_and_refuses_the_other() {
+async fn adopts_identical_content_and_rejects_different_content() {
     let server = open().await;
     let registries = anonymous();
     let (one, other) = (Archive::of("one"), Archive::of("other"));
@@ -47,21 +47,24 @@ async fn adopts_the_same_and_refuses_the_other() {
     registries
         .push(&one, &to, false, &silent)
         .await
-        .expect("made");
+        .expect("the push succeeds");
     let again = registries
         .push(&one, &to, false, &silent)
         .await
-        .expect("there");
+        .expect("it exists");
     assert_eq!(again.outcome, Outcome::Adopted);
     let stored = server.stored_bytes();
     let error = registries
         .push(&other, &to, false, &silent)
         .await
         .expect_err("other content");
-    let Error::OtherContent { found, wanted, .. } = &error else {
+    let Error::OtherContent {
+        found, expected, ..
+    } = &error
+    else {
         panic!("{error}");
     };
-    assert_eq!((*found, *wanted), (one.digest(), other.digest()));
+    assert_eq!((*found, *expected), (one.digest(), other.digest()));
     assert!(error.hint().expect("a hint").contains("another tag"));
     assert_eq!(server.stored_bytes(), stored, "nothing was sent");
     let replaced = registries
@@ -76,7 +79,7 @@ async fn adopts_the_same_and_refuses_the_other() {
         }
     );
     let at = to.repository().at(one.digest());
-    let old = registries.find(&at).await.expect("an answer");
+    let old = registries.find(&at).await.expect("a response");
     assert!(old.is_some(), "by digest the old one is still there");
 }
 
@@ -92,7 +95,7 @@ async fn adopts_what_another_tool_pushed_from_the_same_archive() {
     registries
         .push(&image, &first, false, &silent)
         .await
-        .expect("made");
+        .expect("the push succeeds");
     // The same configuration and layers, with the types that docker's own tools write.
     let ours = String::from_utf8(image.manifest().bytes.clone()).expect("JSON is text");
     let theirs = ours
@@ -115,7 +118,7 @@ async fn adopts_what_another_tool_pushed_from_the_same_archive() {
         .body(theirs.clone())
         .send()
         .await
-        .expect("an answer");
+        .expect("a response");
     assert!(put.status().is_success());
     let adopted = registries
         .push(&image, &to, false, &silent)
@@ -131,20 +134,20 @@ async fn adopts_what_another_tool_pushed_from_the_same_archive() {
 }
 
 #[tokio::test]
-async fn puts_a_layout_of_several_platforms() {
+async fn pushes_a_multi_platform_layout() {
     let server = open().await;
     let registries = anonymous();
     let directory = tempfile::tempdir().expect("a directory");
     let (amd64, arm64) = (layers("amd64"), layers("arm64"));
     registries::layout(directory.path(), &[("amd64", &amd64), ("arm64", &arm64)]);
-    let image = Image::open(directory.path()).await.expect("our own layout");
+    let image = Image::open(directory.path()).await.expect("a valid layout");
     let to = tag(server.host(), "x/installer:v1");
     let pushed = registries
         .push(&image, &to, false, &Progress::silent())
         .await
-        .expect("made");
-    let index = registries.read(&to).await.expect("an answer");
-    let index = index.expect("it is there");
+        .expect("the push succeeds");
+    let index = registries.read(&to).await.expect("a response");
+    let index = index.expect("it exists");
     assert_eq!(index.digest(), pushed.digest);
     let Body::Index(index) = index.body else {
         panic!("it is an index");
@@ -165,16 +168,16 @@ async fn puts_a_layout_of_several_platforms() {
     let again = registries
         .push(&image, &to, false, &Progress::silent())
         .await;
-    assert_eq!(again.expect("there").outcome, Outcome::Adopted);
+    assert_eq!(again.expect("it exists").outcome, Outcome::Adopted);
 }
 
 #[tokio::test]
-async fn tells_absent_from_failed() {
+async fn distinguishes_not_found_from_unreachable() {
     let mut server = open().await;
     let registries = anonymous();
     let to = tag(server.host(), "x/installer:v1");
-    assert_eq!(registries.find(&to).await.expect("an answer"), None);
-    assert!(registries.read(&to).await.expect("an answer").is_none());
+    assert_eq!(registries.find(&to).await.expect("a response"), None);
+    assert!(registries.read(&to).await.expect("a response").is_none());
     let nothing = Descriptor::of("x", b"nothing");
     let error = registries
         .pull_blob(
@@ -187,7 +190,10 @@ async fn tells_absent_from_failed() {
         .expect_err("it is not there");
     assert!(matches!(error, Error::NotFound { .. }), "{error}");
     server.stop().await;
-    let error = registries.find(&to).await.expect_err("nobody answers");
+    let error = registries
+        .find(&to)
+        .await
+        .expect_err("the registry is stopped");
     assert!(error.is_unreachable() && error.is_transient(), "{error}");
     assert!(error.to_string().contains(server.host()), "{error}");
 }
