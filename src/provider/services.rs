@@ -237,14 +237,14 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
     settings.node_endpoints = text_map(block, "node_endpoints");
     // What can be known without a network is said before anything is planned.
     if let (false, Err(error)) = (block.is_null(), proxmox::Client::new(settings.clone()))
-        && let proxmox::Kind::Settings { setting, said } = error.kind()
+        && let proxmox::Kind::Settings { setting, message } = error.kind()
     {
         let name = match setting {
             proxmox::Setting::Endpoint => "endpoint",
             proxmox::Setting::Credentials => "api_token",
             proxmox::Setting::Trust => "ca_file",
         };
-        wrong(&place, name, sentence(said), diagnostics);
+        wrong(&place, name, sentence(message), diagnostics);
     }
     Some(settings)
 }

@@ -1,4 +1,4 @@
-//! What an answer says: data, or a refusal with reasons.
+//! Parses API responses into data or errors.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +8,14 @@ use serde_json::Value;
 
 use crate::{
     Kind,
-    refusal::{self, About},
+    refusal::{self, Subject},
 };
 
-/// A good answer.
+/// A successful response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     data: Value,
-    /// How many there are in all, where the answer is a part of a list.
+    /// The length of the whole list, if the response is one page of it.
     pub(crate) total: Option<u64>,
 }
 
@@ -30,50 +30,52 @@ struct Envelope {
 }
 
 impl Answer {
-    /// The data as what the API documents.
+    /// Deserializes the `data` field.
     pub(crate) fn read<T: DeserializeOwned>(self) -> Result<T, Kind> {
         serde_json::from_value(self.data).map_err(|error| Kind::Answer {
-            said: error.to_string(),
+            message: error.to_string(),
         })
     }
 }
 
-/// Longest answer that is read, in bytes: a list of ten thousand files has a fifth of it.
-const MOST: usize = 16 * 1024 * 1024;
+/// The size limit of a response. A listing of ten thousand files needs a fifth of it.
+const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 
-/// The whole of an answer; `None` if it is too long for one of Proxmox.
-async fn beginning(mut response: reqwest::Response) -> Result<Option<Vec<u8>>, reqwest::Error> {
+/// Reads a response body. Returns `None` if it exceeds the limit.
+async fn read_body(mut response: reqwest::Response) -> Result<Option<Vec<u8>>, reqwest::Error> {
     let mut read = Vec::new();
-    while let Some(piece) = response.chunk().await? {
-        if read.len() + piece.len() > MOST {
+    while let Some(chunk) = response.chunk().await? {
+        if read.len() + chunk.len() > MAX_RESPONSE_BYTES {
             return Ok(None);
         }
-        read.extend_from_slice(&piece);
+        read.extend_from_slice(&chunk);
     }
     Ok(Some(read))
 }
 
-/// Reads an answer to its end.
+/// Reads and parses a response.
 ///
 /// # Errors
-/// The outer one is the connection's, the inner one the server's.
+///
+/// The outer error is a connection error, and the inner one is an API error.
 pub(crate) async fn receive(
     response: reqwest::Response,
-    about: About<'_>,
+    subject: Subject<'_>,
 ) -> Result<Result<Answer, Kind>, reqwest::Error> {
     let status = response.status();
-    // hyper keeps the phrase only where it is not the usual one; then it is what Proxmox has to say.
+    // hyper keeps the reason phrase only if it is nonstandard, in which case it is Proxmox's error
+    // message.
     let reason = response
         .extensions()
         .get::<ReasonPhrase>()
         .map(|phrase| String::from_utf8_lossy(phrase.as_bytes()).into_owned());
-    let bytes = match beginning(response).await {
+    let bytes = match read_body(response).await {
         Ok(Some(bytes)) => bytes,
-        // The status line has said it already.
+        // The status line already has the error message.
         Ok(None) | Err(_) if !status.is_success() => Vec::new(),
         Ok(None) => {
-            let said = format!("it is longer than {MOST} bytes");
-            return Ok(Err(Kind::Answer { said }));
+            let message = format!("it is longer than {MAX_RESPONSE_BYTES} bytes");
+            return Ok(Err(Kind::Answer { message }));
         }
         Err(error) => return Err(error),
     };
@@ -85,16 +87,17 @@ pub(crate) async fn receive(
                 total: envelope.total,
             })
             .map_err(|error| Kind::Answer {
-                said: format!("{} bytes that are not JSON: {error}", bytes.len()),
+                message: format!("{} bytes that are not JSON: {error}", bytes.len()),
             }));
     }
     let envelope = envelope.unwrap_or_default();
     let canonical = status.canonical_reason().unwrap_or("no reason given");
-    // The line holds the first line of the message; newer versions repeat the whole of it below.
-    let said = envelope
+    // The status line has only the first line of the message. Newer versions repeat all of it in
+    // the body.
+    let message = envelope
         .message
-        .map(|message| message.trim().to_owned())
-        .filter(|message| !message.is_empty())
+        .map(|body_message| body_message.trim().to_owned())
+        .filter(|body_message| !body_message.is_empty())
         .or(reason)
         .unwrap_or_else(|| canonical.to_owned());
     let errors = envelope
@@ -105,5 +108,10 @@ pub(crate) async fn receive(
             other => (name, other.to_string()),
         })
         .collect();
-    Ok(Err(refusal::kind(status.as_u16(), &said, errors, about)))
+    Ok(Err(refusal::kind(
+        status.as_u16(),
+        &message,
+        errors,
+        subject,
+    )))
 }

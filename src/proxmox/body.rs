@@ -1,8 +1,8 @@
-//! The form of an upload, in the one order that Proxmox reads.
+//! The multipart body of an upload, in the only order that Proxmox accepts.
 //!
-//! pveproxy does not parse multipart: it looks for `content`, `checksum-algorithm` and `checksum`
-//! in this order, then for a part that begins with its Content-Disposition line and is named
-//! `filename`, and takes everything from there to the closing boundary as the file
+//! pveproxy does not fully parse multipart. It looks for `content`, `checksum-algorithm` and
+//! `checksum` in this order, then for a part named `filename` that starts with its
+//! Content-Disposition line, and takes everything from there to the closing boundary as the file
 //! (pve-http-server, `src/PVE/APIServer/AnyEvent.pm`, `file_upload_multipart`).
 
 use std::{
@@ -21,11 +21,11 @@ use tokio::io::ReadBuf;
 
 use crate::{ContentKind, source::Reader};
 
-/// Bytes read from the source and given to the connection at once: with what TLS and the socket
-/// hold, the whole of an upload's memory.
-const PIECE: usize = 256 * 1024;
+/// The size of the read buffer. Apart from TLS and socket buffers, this is all the memory that an
+/// upload uses.
+const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Bytes of the file that are on their way, and why it cannot be read on.
+/// Counts the bytes sent, and holds a read error of the source.
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     pub(crate) sent_bytes: AtomicU64,
@@ -37,7 +37,7 @@ impl Meter {
         self.sent_bytes.load(Ordering::Relaxed)
     }
 
-    /// Why the source could not be read on; the HTTP library tells only that the body failed.
+    /// Takes the source's read error. The HTTP client reports only that the body failed.
     pub(crate) fn fault(&self) -> Option<io::Error> {
         self.fault
             .lock()
@@ -46,15 +46,15 @@ impl Meter {
     }
 }
 
-/// The form as a stream of known length.
+/// The multipart form as a stream of known length.
 pub(crate) struct FileBody {
     boundary: String,
     head: Option<Bytes>,
     reader: Reader,
-    /// Bytes of the file that are still to be read.
+    /// The remaining bytes of the file.
     rest: u64,
     tail: Option<Bytes>,
-    /// Bytes of the whole form that are still to be sent.
+    /// The remaining bytes of the whole form.
     length: u64,
     meter: Arc<Meter>,
 }
@@ -68,9 +68,9 @@ impl FileBody {
         reader: Reader,
         meter: Arc<Meter>,
     ) -> Self {
-        // Fixed: Content-Length stands before the content, and a boundary that occurs in the file
-        // would have to be looked for. Half of the SHA-256 of the content does not
-        // occur in it; a boundary has 70 characters at most (RFC 2046, 5.1.1).
+        // The boundary must be chosen before the file is read, and must not occur in it. A prefix
+        // of the file's own SHA-256 satisfies that. A boundary has at most 70 characters (RFC 2046,
+        // 5.1.1).
         let boundary = format!("upload-{}", sha256.get(..40).unwrap_or(sha256));
         let field = |(name, value): (&str, &str)| {
             format!(
@@ -78,7 +78,7 @@ impl FileBody {
             )
         };
         let fields = [
-            ("content", content.word()),
+            ("content", content.as_str()),
             ("checksum-algorithm", "sha256"),
             ("checksum", sha256),
         ];
@@ -128,12 +128,13 @@ impl Body for FileBody {
             return Poll::Ready(Some(Ok(Frame::data(head))));
         }
         if this.rest > 0 {
-            let wanted = usize::try_from(this.rest).map_or(PIECE, |rest| rest.min(PIECE));
-            let mut piece = BytesMut::zeroed(wanted);
+            let expected =
+                usize::try_from(this.rest).map_or(CHUNK_BYTES, |rest| rest.min(CHUNK_BYTES));
+            let mut chunk = BytesMut::zeroed(expected);
             let mut filled = 0;
-            // Small reads of a pipe are gathered, so that each piece pays for its way through TLS.
-            while filled < wanted {
-                let mut buffer = ReadBuf::new(&mut piece[filled..]);
+            // Combine small reads from a pipe, to amortise the cost of each TLS write.
+            while filled < expected {
+                let mut buffer = ReadBuf::new(&mut chunk[filled..]);
                 match this.reader.as_mut().poll_read(cx, &mut buffer) {
                     Poll::Pending if filled > 0 => break,
                     poll => match ready!(poll) {
@@ -149,12 +150,12 @@ impl Body for FileBody {
                     },
                 }
             }
-            piece.truncate(filled);
+            chunk.truncate(filled);
             let count = filled as u64;
             this.rest -= count;
             this.length -= count;
             this.meter.sent_bytes.fetch_add(count, Ordering::Relaxed);
-            return Poll::Ready(Some(Ok(Frame::data(piece.freeze()))));
+            return Poll::Ready(Some(Ok(Frame::data(chunk.freeze()))));
         }
         Poll::Ready(this.tail.take().map(|tail| {
             this.length -= tail.len() as u64;

@@ -1,38 +1,38 @@
-//! One call: its request and target, and what it is for.
+//! Describes one API request.
 
 use reqwest::Method;
 
-use crate::{encode, refusal::About};
+use crate::{encode, refusal::Subject};
 
-/// A call without a streamed body.
+/// A request without a streamed body.
 #[derive(Debug)]
 pub(crate) struct Call<'a> {
-    /// For errors: "list storage local of node pve01".
-    pub(crate) doing: String,
-    /// Whose endpoint is asked; any will do for `None`.
+    /// The operation as a verb phrase for errors, such as "list storage local on node pve01".
+    pub(crate) operation: String,
+    /// The node whose endpoint is preferred. `None` uses the cluster's endpoint.
     pub(crate) node: Option<&'a str>,
     pub(crate) method: Method,
-    /// Below `/api2/json`, encoded, with a slash first.
+    /// The encoded path below `/api2/json`, with a leading slash.
     pub(crate) path: String,
     /// Body of a POST.
     pub(crate) form: Option<String>,
-    pub(crate) about: About<'a>,
+    pub(crate) subject: Subject<'a>,
 }
 
 impl<'a> Call<'a> {
-    /// A GET; `segments` are encoded here.
-    pub(crate) fn get(doing: impl Into<String>, segments: &[&str]) -> Self {
-        Self::new(Method::GET, doing, segments)
+    /// A GET request. `segments` must not be encoded yet.
+    pub(crate) fn get(operation: impl Into<String>, segments: &[&str]) -> Self {
+        Self::new(Method::GET, operation, segments)
     }
 
-    pub(crate) fn new(method: Method, doing: impl Into<String>, segments: &[&str]) -> Self {
+    pub(crate) fn new(method: Method, operation: impl Into<String>, segments: &[&str]) -> Self {
         Self {
-            doing: doing.into(),
+            operation: operation.into(),
             node: None,
             method,
             path: path(segments),
             form: None,
-            about: About::default(),
+            subject: Subject::default(),
         }
     }
 
@@ -41,9 +41,9 @@ impl<'a> Call<'a> {
         self
     }
 
-    pub(crate) fn about(mut self, about: About<'a>) -> Self {
-        self.about = about;
-        self.of_node(about.node)
+    pub(crate) fn subject(mut self, subject: Subject<'a>) -> Self {
+        self.subject = subject;
+        self.of_node(subject.node)
     }
 
     pub(crate) fn query(mut self, fields: &[(&str, &str)]) -> Self {
@@ -57,8 +57,8 @@ impl<'a> Call<'a> {
     }
 }
 
-/// Path of encoded segments; never with an empty one, since Proxmox takes a double slash for
-/// another path.
+/// Encodes and joins path segments. Empty ones are skipped, because Proxmox treats a double slash
+/// as a different path.
 pub(crate) fn path(segments: &[&str]) -> String {
     let mut path = String::new();
     for segment in segments.iter().filter(|segment| !segment.is_empty()) {

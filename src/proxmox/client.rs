@@ -1,4 +1,4 @@
-//! The connection to a cluster: endpoints, login, retries.
+//! The connection to a cluster: endpoints, authentication and retries.
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
@@ -12,12 +12,12 @@ use crate::{
     answer::{self, Answer},
     body::FileBody,
     call::Call,
-    login::{Login, Pass, TicketAnswer},
-    refusal::About,
+    login::{Auth, Login, TicketAnswer},
+    refusal::Subject,
     trust,
 };
 
-/// Client of one cluster. Cheap to clone; clones share login and connections.
+/// A client for one cluster. Clones are cheap and share the login and connections.
 #[derive(Clone, Debug)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -34,11 +34,11 @@ struct Shared {
 /// One address of the API.
 #[derive(Debug)]
 pub(crate) struct Endpoint {
-    /// `https://HOST:PORT`, without a slash at the end.
+    /// `https://HOST:PORT`, without a trailing slash.
     pub(crate) base: String,
     calls: reqwest::Client,
-    /// Each upload has a connection of its own: an idle one may be closed by the server at the very
-    /// moment, and a streamed body cannot be sent again.
+    /// Opens a new connection for each upload. The server may close an idle connection at any
+    /// moment, and a streamed body cannot be resent.
     uploads: reqwest::Client,
 }
 
@@ -46,12 +46,13 @@ pub(crate) struct Endpoint {
 const IDLE: Duration = Duration::from_secs(3);
 
 impl Client {
-    /// Makes a client; nothing is sent yet.
+    /// Creates a client without connecting.
     ///
     /// # Errors
-    /// [`Kind::Settings`].
+    ///
+    /// [`Kind::Settings`] for an invalid endpoint, CA or token.
     pub fn new(settings: Settings) -> Result<Self, Error> {
-        let failed = |endpoint: &str, kind| Error::new("set up the client", endpoint, kind);
+        let failed = |endpoint: &str, kind| Error::new("create the client", endpoint, kind);
         let open =
             |address: &str| Endpoint::new(address, &settings).map_err(|kind| failed(address, kind));
         let endpoint = open(&settings.endpoint)?;
@@ -76,7 +77,7 @@ impl Client {
         &self.shared.settings
     }
 
-    /// Where a node is reached: directly if that is configured, else through the cluster's endpoint.
+    /// The node's own endpoint if one is configured, and otherwise the cluster's.
     pub(crate) fn endpoint(&self, node: Option<&str>) -> &Endpoint {
         node.and_then(|node| self.shared.nodes.get(node))
             .unwrap_or(&self.shared.endpoint)
@@ -87,12 +88,17 @@ impl Client {
         self.shared.nodes.contains_key(node)
     }
 
-    /// A failure of something that is asked of `node`.
-    pub(crate) fn error(&self, doing: impl Into<String>, node: Option<&str>, kind: Kind) -> Error {
-        Error::new(doing, &self.endpoint(node).base, kind)
+    /// Builds the error of a request to `node`.
+    pub(crate) fn error(
+        &self,
+        operation: impl Into<String>,
+        node: Option<&str>,
+        kind: Kind,
+    ) -> Error {
+        Error::new(operation, &self.endpoint(node).base, kind)
     }
 
-    /// A call that changes nothing: repeated with growing delays while the fault may go away.
+    /// Sends a read-only request, and retries transient errors with backoff.
     pub(crate) async fn read(&self, call: &Call<'_>) -> Result<Answer, Error> {
         let pace = self.settings().pace;
         let mut delays = pace.delays();
@@ -100,7 +106,7 @@ impl Client {
         loop {
             match self.send(call).await {
                 Err(error) if error.is_transient() && attempt < pace.attempts => {
-                    debug!(attempt, error = %error.kind(), path = %call.path, "call is repeated");
+                    debug!(attempt, error = %error.kind(), path = %call.path, "retrying the request");
                     attempt += 1;
                     delays.wait().await;
                 }
@@ -109,13 +115,13 @@ impl Client {
         }
     }
 
-    /// The same, with the data of its answer.
+    /// Like [`Self::read`], and deserializes the response.
     pub(crate) async fn get<T: DeserializeOwned>(&self, call: &Call<'_>) -> Result<T, Error> {
         let data = self.read(call).await?.read();
-        data.map_err(|kind| self.error(&call.doing, call.node, kind))
+        data.map_err(|kind| self.error(&call.operation, call.node, kind))
     }
 
-    /// A call that changes something: repeated only if no connection came about.
+    /// Sends a mutating request. It is retried only if no connection was established.
     pub(crate) async fn write(&self, call: &Call<'_>) -> Result<Answer, Error> {
         let pace = self.settings().pace;
         let mut delays = pace.delays();
@@ -142,11 +148,11 @@ impl Client {
 
     async fn send(&self, call: &Call<'_>) -> Result<Answer, Error> {
         let endpoint = self.endpoint(call.node);
-        let failed = |kind| Error::new(&call.doing, &endpoint.base, kind);
-        let mut refused: Option<Pass> = None;
+        let failed = |kind| Error::new(&call.operation, &endpoint.base, kind);
+        let mut refused: Option<Auth> = None;
         loop {
-            let pass = self.pass(call.node, refused.as_ref()).await?;
-            let headers = pass.headers();
+            let auth = self.auth(call.node, refused.as_ref()).await?;
+            let headers = auth.headers();
             let form = call.form.clone();
             let result = self
                 .exchange(
@@ -155,28 +161,28 @@ impl Client {
                     &call.path,
                     headers,
                     form,
-                    call.about,
+                    call.subject,
                 )
                 .await
                 .map_err(failed)?;
             match result {
-                Err(Kind::Unauthorized { .. }) if refused.is_none() && pass.is_renewable() => {
-                    refused = Some(pass);
+                Err(Kind::Unauthorized { .. }) if refused.is_none() && auth.is_renewable() => {
+                    refused = Some(auth);
                 }
-                Err(Kind::Unauthorized { said }) if refused.is_some() => {
-                    return Err(failed(Kind::Expired { said }));
+                Err(Kind::Unauthorized { message }) if refused.is_some() => {
+                    return Err(failed(Kind::Expired { message }));
                 }
                 result => return result.map_err(failed),
             }
         }
     }
 
-    /// What authenticates the next request to `node`, other than `refused`.
-    pub(crate) async fn pass(
+    /// The authentication for the next request to `node`. A ticket equal to `refused` is renewed.
+    pub(crate) async fn auth(
         &self,
         node: Option<&str>,
-        refused: Option<&Pass>,
-    ) -> Result<Pass, Error> {
+        refused: Option<&Auth>,
+    ) -> Result<Auth, Error> {
         let endpoint = self.endpoint(node);
         let login = async |form: String| {
             let answer = self
@@ -186,19 +192,19 @@ impl Client {
                     "/access/ticket",
                     header::HeaderMap::new(),
                     Some(form),
-                    About::default(),
+                    Subject::default(),
                 )
                 .await??;
             answer.read::<TicketAnswer>()
         };
         self.shared
             .login
-            .pass(refused, login)
+            .auth(refused, login)
             .await
             .map_err(|kind: Kind| Error::new("log in", &endpoint.base, kind))
     }
 
-    /// One request and its answer. The outer error is the connection's.
+    /// Sends one request. The outer error is a connection error.
     async fn exchange(
         &self,
         endpoint: &Endpoint,
@@ -206,9 +212,9 @@ impl Client {
         path: &str,
         headers: header::HeaderMap,
         form: Option<String>,
-        about: About<'_>,
+        subject: Subject<'_>,
     ) -> Result<Result<Answer, Kind>, Kind> {
-        let begun = Instant::now();
+        let started = Instant::now();
         let timeout = self.settings().answer_timeout;
         let mut request = endpoint
             .calls
@@ -223,7 +229,7 @@ impl Client {
         let unreachable = |error: reqwest::Error| connection_kind(&error, timeout);
         let response = request.send().await.map_err(unreachable)?;
         let status = response.status().as_u16();
-        let result = answer::receive(response, about)
+        let result = answer::receive(response, subject)
             .await
             .map_err(unreachable)?;
         debug!(
@@ -231,33 +237,33 @@ impl Client {
             path,
             status,
             endpoint = %endpoint.base,
-            elapsed_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX),
+            elapsed_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
             "call"
         );
         Ok(result)
     }
 
-    /// Sends a form with a file. The outer error is the connection's.
+    /// Sends a multipart upload. The outer error is a connection error.
     pub(crate) async fn send_file(
         &self,
         node: &str,
         path: &str,
-        pass: &Pass,
+        auth: &Auth,
         body: FileBody,
-        about: About<'_>,
+        subject: Subject<'_>,
     ) -> Result<Result<Answer, Kind>, Kind> {
         let endpoint = self.endpoint(Some(node));
         let never = Duration::MAX;
         let response = endpoint
             .uploads
             .post(endpoint.url(path))
-            .headers(pass.headers())
+            .headers(auth.headers())
             .header(header::CONTENT_TYPE, body.content_type())
             .body(reqwest::Body::wrap(body))
             .send()
             .await
             .map_err(|error| connection_kind(&error, never))?;
-        answer::receive(response, about)
+        answer::receive(response, subject)
             .await
             .map_err(|error| connection_kind(&error, never))
     }
@@ -265,15 +271,15 @@ impl Client {
 
 impl Endpoint {
     fn new(address: &str, settings: &Settings) -> Result<Self, Kind> {
-        let unusable = |said: String| Kind::Settings {
+        let unusable = |message: String| Kind::Settings {
             setting: Setting::Endpoint,
-            said,
+            message,
         };
         let url = Url::parse(address)
-            .map_err(|error| unusable(format!("{address:?} is not an endpoint: {error}")))?;
+            .map_err(|error| unusable(format!("{address:?} is not a valid endpoint: {error}")))?;
         if url.scheme() != "https" {
             return Err(unusable(format!(
-                "{address:?} is not an endpoint: it has the form https://HOST:8006"
+                "{address:?} is not a valid endpoint: expected https://HOST:8006"
             )));
         }
         let base = url.origin().ascii_serialization();
@@ -303,7 +309,7 @@ impl Endpoint {
     }
 }
 
-/// What comes over the loopback never goes through a proxy, as with other clients.
+/// Loopback addresses bypass proxies, as they do in other clients.
 fn is_loopback(url: &Url) -> bool {
     let Some(host) = url.host_str() else {
         return false;
@@ -316,19 +322,19 @@ fn is_loopback(url: &Url) -> bool {
 }
 
 fn connection_kind(error: &reqwest::Error, timeout: Duration) -> Kind {
-    if let Some(untrusted) = trust::verdict(error) {
+    if let Some(untrusted) = trust::find_untrusted(error) {
         return untrusted.into();
     }
     let connected = !error.is_connect();
-    let said = if connected && error.is_timeout() {
-        format!("nothing within {} s", timeout.as_secs())
+    let message = if connected && error.is_timeout() {
+        format!("timed out after {} s", timeout.as_secs())
     } else {
         chain(error)
     };
-    Kind::Unreachable { said, connected }
+    Kind::Unreachable { message, connected }
 }
 
-/// The innermost reasons, without the URL and the library's own frames.
+/// Joins the error's sources, omitting the URL and duplicate messages.
 fn chain(error: &(dyn std::error::Error + 'static)) -> String {
     let mut parts: Vec<String> = Vec::new();
     let mut next = error.source().or(Some(error));

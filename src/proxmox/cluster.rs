@@ -1,29 +1,26 @@
-//! Which cluster it is.
+//! Identifies a cluster.
 
 use serde::Deserialize;
 
 use crate::{Client, Error, call::Call};
 
-/// The CA that a cluster makes for itself, by the name of its file.
+/// The file name of a cluster's self-signed CA.
 const CLUSTER_CA: &str = "pve-root-ca.pem";
 
 impl Client {
-    /// SHA-256 fingerprint of the CA that the cluster made for itself, as the API writes it: the same on
-    /// all of its nodes and at all of its addresses, and another one on each other cluster, also where
-    /// names of nodes and storages are alike. Any login may ask (pve-manager,
-    /// `PVE/API2/Certificates.pm`). `None` if the node does not show it.
-    ///
-    /// # Errors
-    /// It cannot be told.
+    /// The SHA-256 fingerprint of the cluster's self-signed CA, in the API's format. It is the same
+    /// on all nodes and addresses of a cluster, and differs between clusters even if their node and
+    /// storage names match. The request needs no privilege (pve-manager,
+    /// `PVE/API2/Certificates.pm`). Returns `None` if the node does not list the CA.
     pub async fn cluster_ca(&self) -> Result<Option<String>, Error> {
         #[derive(Deserialize)]
         struct Certificate {
             filename: Option<String>,
             fingerprint: Option<String>,
         }
-        // The node that is asked answers itself.
+        // `localhost` selects the node that receives the request.
         let call = Call::get(
-            "tell which cluster it is",
+            "identify the cluster",
             &["nodes", "localhost", "certificates", "info"],
         );
         let certificates: Vec<Certificate> = self.get(&call).await?;

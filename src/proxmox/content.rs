@@ -1,17 +1,15 @@
-//! What lies on a storage.
+//! Lists the files on a storage.
 
 use serde::Deserialize;
 
-use crate::{Client, ContentKind, Error, Kind, call::Call, refusal::About, storage};
+use crate::{Client, ContentKind, Error, Kind, call::Call, refusal::Subject, storage};
 
 /// A file on a storage.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Volume {
-    /// `STORAGE:KIND/NAME`; has no node in it, so that it is the same on all nodes of a shared
-    /// storage.
+    /// `STORAGE:KIND/NAME`. It names no node, so it is the same on all nodes of a shared storage.
     #[serde(rename = "volid")]
     pub volume_id: String,
-    /// Its size.
     #[serde(default, rename = "size", deserialize_with = "storage::size")]
     pub size_bytes: u64,
     /// `iso`, `qcow2`, `raw`, …
@@ -20,10 +18,12 @@ pub struct Volume {
 }
 
 impl Client {
-    /// Files on the storage as this node sees them; of one kind, if one is given.
+    /// Lists the files that `node` sees on the storage, optionally only those of one content type.
     ///
     /// # Errors
-    /// [`Kind::NotFound`] for an unknown storage or node, others if it cannot be told.
+    ///
+    /// [`Kind::NotFound`] for an unknown storage or node. Any other error leaves the content
+    /// unknown.
     pub async fn list(
         &self,
         node: &str,
@@ -31,24 +31,22 @@ impl Client {
         content: Option<ContentKind>,
     ) -> Result<Vec<Volume>, Error> {
         let mut call = Call::get(
-            format!("list storage {storage} of node {node}"),
+            format!("list storage {storage} on node {node}"),
             &["nodes", node, "storage", storage, "content"],
         )
-        .about(About {
+        .subject(Subject {
             node,
             storage,
             content: None,
         });
         if let Some(content) = content {
-            call = call.query(&[("content", content.word())]);
+            call = call.query(&[("content", content.as_str())]);
         }
         self.get(&call).await
     }
 
-    /// The file, or `None` if the storage answers and does not list it.
-    ///
-    /// # Errors
-    /// It cannot be told.
+    /// Looks up a file. Returns `None` only if the storage was listed successfully and does not
+    /// have it.
     pub async fn find(
         &self,
         node: &str,
@@ -56,17 +54,19 @@ impl Client {
         content: ContentKind,
         file_name: &str,
     ) -> Result<Option<Volume>, Error> {
-        let wanted = content.volume_id(storage, file_name);
+        let expected = content.volume_id(storage, file_name);
         let listed = self.list(node, storage, Some(content)).await?;
-        Ok(listed.into_iter().find(|volume| volume.volume_id == wanted))
+        Ok(listed
+            .into_iter()
+            .find(|volume| volume.volume_id == expected))
     }
 
-    /// Waits until the storage lists the file with this size; any size for `None`.
-    ///
-    /// A shared storage may list a file late, also on the node that wrote it.
+    /// Waits until the storage lists the file with this size, or with any size for `None`. A shared
+    /// storage may list a new file late, even on the node that wrote it.
     ///
     /// # Errors
-    /// [`Kind::NotListed`] or [`Kind::Size`] after a number of polls.
+    ///
+    /// [`Kind::NotListed`] or [`Kind::Size`] when the polls are exhausted.
     pub async fn read_back(
         &self,
         node: &str,
@@ -77,7 +77,7 @@ impl Client {
     ) -> Result<Volume, Error> {
         let pace = self.settings().pace;
         let mut delays = pace.delays();
-        let mut looks = 1;
+        let mut polls = 1;
         loop {
             let found = self.find(node, storage, content, file_name).await?;
             if let Some(volume) = &found
@@ -85,20 +85,20 @@ impl Client {
             {
                 return Ok(volume.clone());
             }
-            if looks >= pace.read_back_looks {
+            if polls >= pace.read_back_polls {
                 let volume_id = content.volume_id(storage, file_name);
                 let kind = match found {
                     None => Kind::NotListed { volume_id },
                     Some(volume) => Kind::Size {
                         volume_id,
                         found_bytes: volume.size_bytes,
-                        wanted_bytes: size_bytes.unwrap_or_default(),
+                        expected_bytes: size_bytes.unwrap_or_default(),
                     },
                 };
-                let doing = format!("read back {file_name} of storage {storage} on node {node}");
-                return Err(self.error(doing, Some(node), kind));
+                let operation = format!("verify {file_name} on storage {storage} of node {node}");
+                return Err(self.error(operation, Some(node), kind));
             }
-            looks += 1;
+            polls += 1;
             delays.wait().await;
         }
     }

@@ -1,17 +1,18 @@
-//! Removal of a file from a storage.
+//! Deletes a file from a storage.
 
 use reqwest::Method;
 use tokio::time::Instant;
 
-use crate::{Client, ContentKind, Error, Upid, call::Call, refusal::About};
+use crate::{Client, ContentKind, Error, Upid, call::Call, refusal::Subject};
 
 impl Client {
-    /// Removes a file; whether there was one. Proxmox removes an image too that a machine has in
-    /// its drive.
+    /// Deletes a file and returns whether it existed. Proxmox deletes an image even if a VM has it
+    /// mounted.
     ///
     /// # Errors
-    /// [`Kind::Forbidden`](crate::Kind::Forbidden) without `Datastore.Allocate`; others if it cannot
-    /// be told whether the file is there, or its removal failed.
+    ///
+    /// [`Kind::Forbidden`](crate::Kind::Forbidden) without `Datastore.Allocate`. Other errors if
+    /// the listing or the delete task fails.
     pub async fn delete(
         &self,
         node: &str,
@@ -20,7 +21,7 @@ impl Client {
         file_name: &str,
         deadline: Instant,
     ) -> Result<bool, Error> {
-        // Proxmox removes what is not there as well: only the listing tells.
+        // Deleting a missing file succeeds too, so only the listing shows whether it existed.
         if self
             .find(node, storage, content, file_name)
             .await?
@@ -29,13 +30,13 @@ impl Client {
             return Ok(false);
         }
         let volume_id = content.volume_id(storage, file_name);
-        let doing = format!("remove {volume_id} of node {node}");
+        let operation = format!("delete {volume_id} on node {node}");
         let call = Call::new(
             Method::DELETE,
-            doing.as_str(),
+            operation.as_str(),
             &["nodes", node, "storage", storage, "content", &volume_id],
         )
-        .about(About {
+        .subject(Subject {
             node,
             storage,
             content: Some(content),
@@ -44,11 +45,11 @@ impl Client {
             .write(&call)
             .await?
             .read()
-            .map_err(|kind| self.error(call.doing, Some(node), kind))?;
+            .map_err(|kind| self.error(call.operation, Some(node), kind))?;
         if let Some(upid) = upid {
             self.follow(&upid, deadline)
                 .await
-                .map_err(|error| error.doing(&doing))?;
+                .map_err(|error| error.operation(&operation))?;
         }
         Ok(true)
     }

@@ -1,5 +1,5 @@
-//! One file to several storages, side by side: once for each storage that all nodes share, once for
-//! each node otherwise.
+//! Transfers one file to several storages concurrently: once per shared storage, and once per node
+//! for local storages.
 
 use std::collections::BTreeMap;
 
@@ -9,84 +9,74 @@ use tracing::debug;
 
 use crate::{Client, ContentKind, Download, Error, Kind, Source, Upload, Volume, Watch};
 
-/// A storage as a node sees it.
+/// A storage on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Target {
-    /// The node.
     pub node: String,
-    /// The storage.
     pub storage: String,
 }
 
-/// How the bytes come to a node.
+/// How a file reaches a node.
 #[derive(Clone, Debug)]
 pub enum Transfer {
-    /// From here.
+    /// The client uploads it.
     Upload(Source),
-    /// The node fetches them.
+    /// The node downloads it.
     Download {
-        /// From where.
         url: String,
-        /// SHA-256 (hex) of what the URL gives.
+        /// The expected SHA-256 of the download, in hexadecimal.
         sha256: Option<String>,
-        /// Size of the file in the end, where it is known.
+        /// The expected size, if known.
         size_bytes: Option<u64>,
     },
 }
 
-/// One file for several targets.
+/// A file to transfer to several targets.
 #[derive(Clone, Debug)]
 pub struct Distribution {
-    /// Where to.
     pub targets: Vec<Target>,
-    /// As what.
     pub content: ContentKind,
-    /// Under which name.
     pub file_name: String,
-    /// How.
     pub transfer: Transfer,
-    /// Whether a file of this name may be replaced.
+    /// Whether an existing file may be overwritten.
     pub is_replacing: bool,
-    /// How often a transfer that broke off is begun anew.
+    /// How often an interrupted transfer is restarted.
     pub restarts: u32,
-    /// When to give up.
     pub deadline: Instant,
 }
 
-/// What came of one target.
+/// The result for one target.
 #[derive(Debug)]
 pub struct Outcome {
-    /// The target.
     pub target: Target,
-    /// The file as this node sees it.
     pub result: Result<Placed, Error>,
 }
 
-/// A file that is in place.
+/// A successfully stored file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placed {
-    /// The file.
     pub volume: Volume,
-    /// The node whose transfer brought it: another one where the storage is shared.
+    /// The node that received the transfer. On a shared storage, it may differ from the target's
+    /// node.
     pub through: String,
 }
 
-/// Brings a file to all targets. One that fails does not stop the others; outcomes come in the
+/// Transfers a file to all targets. A failed target does not stop the others. Outcomes are in the
 /// order of the targets.
 pub async fn distribute(
     client: &Client,
     distribution: &Distribution,
     watch: Option<Watch>,
 ) -> Vec<Outcome> {
-    let looks = distribution.targets.iter().map(async |target| {
+    let statuses = distribution.targets.iter().map(async |target| {
         let status = client.storage_status(&target.node, &target.storage).await;
         (target.clone(), status)
     });
-    // Nodes of a shared storage stand together; those that are reached directly come first.
+    // Group the nodes of each shared storage. Nodes with their own endpoint are tried first.
     let mut shared: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut alone: Vec<Target> = Vec::new();
     let mut outcomes: Vec<Outcome> = Vec::new();
-    for (target, status) in join_all(looks).await {
+    for (target, status) in join_all(statuses).await {
         match status {
             Ok(status) if status.is_shared => {
                 shared.entry(target.storage).or_default().push(target.node);
@@ -118,7 +108,8 @@ pub async fn distribute(
     outcomes
 }
 
-/// One transfer through the first node that can do it; the others see the file by themselves.
+/// Transfers the file through the first node that succeeds, then waits until the other nodes list
+/// it.
 async fn group(
     client: &Client,
     distribution: &Distribution,
@@ -144,9 +135,9 @@ async fn group(
         let result = send(client, distribution, &target, watch.clone()).await;
         match &result {
             Ok(placed) => through = Some(placed.clone()),
-            // Another node may do what this one cannot.
-            Err(error) if is_of_the_node(error) => {
-                debug!(node, storage, error = %error.kind(), "another node is tried");
+            // The error is specific to this node.
+            Err(error) if is_node_specific(error) => {
+                debug!(node, storage, error = %error.kind(), "trying another node");
                 outcomes.push(outcome(&node, result));
                 continue;
             }
@@ -180,12 +171,12 @@ async fn group(
     outcomes
 }
 
-/// Whether another node that has the same storage may fare better.
-fn is_of_the_node(error: &Error) -> bool {
+/// Whether another node with the same storage might succeed.
+fn is_node_specific(error: &Error) -> bool {
     error.is_transient()
         || matches!(
             error.kind(),
-            Kind::NotFound { .. } | Kind::StorageOff { .. } | Kind::Server { .. }
+            Kind::NotFound { .. } | Kind::StorageUnavailable { .. } | Kind::Server { .. }
         )
 }
 
@@ -232,7 +223,7 @@ async fn send(
                 deadline,
             };
             match client.download_url(&download, watch.clone()).await {
-                // Proxmox never replaces here, and keeps a file with the right checksum.
+                // A download never overwrites a file, and keeps one that has the right checksum.
                 Err(error)
                     if distribution.is_replacing && matches!(error.kind(), Kind::Exists { .. }) =>
                 {

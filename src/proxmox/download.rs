@@ -1,4 +1,4 @@
-//! A node fetches a file by itself.
+//! Has a node download a file from a URL.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -7,64 +7,61 @@ use tokio::time::{Instant, timeout_at};
 use tracing::info;
 
 use crate::{
-    Client, ContentKind, Error, Kind, Left, Progress, Upid, Volume, Watch,
+    Client, ContentKind, Error, Kind, Leftover, Progress, Upid, Volume, Watch,
     call::Call,
     name,
-    refusal::{self, About},
+    refusal::{self, Subject},
 };
 
-/// What a node is to fetch, and where it puts it.
+/// A file for a node to download.
 #[derive(Clone, Debug)]
 pub struct Download {
-    /// The node that fetches.
     pub node: String,
-    /// Where it puts the file.
     pub storage: String,
-    /// As what.
     pub content: ContentKind,
-    /// Under which name.
     pub file_name: String,
-    /// `http` or `https`; seen from the node, and through the datacenter's proxy.
+    /// An HTTP or HTTPS URL that the node can reach, through the datacenter's proxy if there is
+    /// one.
     pub url: String,
-    /// SHA-256 (hex) of what the URL gives. With it, a file that is there already is checked and
-    /// kept; without it, it is an error.
+    /// The expected SHA-256 in hexadecimal. With it, an existing file is verified and kept. Without
+    /// it, an existing file is an error.
     pub sha256: Option<String>,
-    /// Size of the file in the end, where it is known: for the progress and the read-back.
+    /// The expected size, if known. Used for progress and to verify the result.
     pub size_bytes: Option<u64>,
-    /// When to give up.
     pub deadline: Instant,
 }
 
 impl Client {
-    /// Has a node fetch a file, and waits until the storage lists it.
+    /// Has a node download a file, and waits until the storage lists it.
     ///
-    /// Proxmox fetches into a temporary file and renames it: nothing half stays. A file of the same
-    /// name and SHA-256 is kept as it is.
+    /// Proxmox downloads to a temporary file and renames it, so no partial file remains. An
+    /// existing file with the same name and SHA-256 is kept.
     ///
     /// # Errors
-    /// [`Kind::Exists`] for a file of the same name with other content, [`Kind::Checksum`] if the
-    /// URL gives something else, [`Kind::Task`] for everything else that goes wrong on the node.
+    ///
+    /// [`Kind::Exists`] for an existing file with different content, [`Kind::Checksum`] if the
+    /// download does not match, and [`Kind::Task`] for any other failure on the node.
     pub async fn download_url(
         &self,
         download: &Download,
         watch: Option<Watch>,
     ) -> Result<Volume, Error> {
         let Download { node, storage, .. } = download;
-        let doing = format!(
-            "have node {node} fetch {} to storage {storage}",
+        let operation = format!(
+            "download {} to storage {storage} on node {node}",
             download.file_name
         );
-        let begun = AtomicBool::new(false);
-        let work = self.run_download(download, &doing, watch, &begun);
+        let is_started = AtomicBool::new(false);
+        let work = self.run_download(download, &operation, watch, &is_started);
         timeout_at(download.deadline, work)
             .await
             .unwrap_or_else(|_| {
                 let kind = Kind::Deadline {
                     waiting_for: "the download".to_owned(),
                 };
-                let error = self.error(&doing, Some(node), kind);
-                Err(if begun.load(Ordering::Relaxed) {
-                    error.leaving(Left::Unknown(download.volume_id()))
+                let error = self.error(&operation, Some(node), kind);
+                Err(if is_started.load(Ordering::Relaxed) {
+                    error.with_leftover(Leftover::Unknown(download.volume_id()))
                 } else {
                     error
                 })
@@ -74,9 +71,9 @@ impl Client {
     async fn run_download(
         &self,
         download: &Download,
-        doing: &str,
+        operation: &str,
         watch: Option<Watch>,
-        begun: &AtomicBool,
+        is_started: &AtomicBool,
     ) -> Result<Volume, Error> {
         let Download {
             node,
@@ -85,21 +82,21 @@ impl Client {
             file_name,
             ..
         } = download;
-        let failed = |kind| self.error(doing, Some(node), kind);
+        let failed = |kind| self.error(operation, Some(node), kind);
         name::check_file_name(*content, file_name).map_err(|source| {
             failed(Kind::Name {
                 name: file_name.clone(),
                 source,
             })
         })?;
-        let about = About {
+        let subject = Subject {
             node,
             storage,
             content: Some(*content),
         };
         let name = name::normalise_file_name(file_name);
         let mut fields = vec![
-            ("content", content.word()),
+            ("content", content.as_str()),
             ("filename", name.as_str()),
             ("url", download.url.as_str()),
             ("verify-certificates", "1"),
@@ -109,11 +106,11 @@ impl Client {
             fields.push(("checksum-algorithm", "sha256"));
         }
         let segments = ["nodes", node, "storage", storage, "download-url"];
-        let call = Call::new(Method::POST, doing, &segments)
-            .about(about)
+        let call = Call::new(Method::POST, operation, &segments)
+            .subject(subject)
             .form(&fields);
         let upid: Upid = self.write(&call).await?.read().map_err(failed)?;
-        begun.store(true, Ordering::Relaxed);
+        is_started.store(true, Ordering::Relaxed);
         let percent = |percent: u8| {
             if let (Some(watch), Some(total_bytes)) = (&watch, download.size_bytes) {
                 watch(Progress {
@@ -126,7 +123,7 @@ impl Client {
         };
         self.follow_with(&upid, download.deadline, percent)
             .await
-            .map_err(|error| self.meaning(error, download, about).doing(doing))?;
+            .map_err(|error| self.classify(error, download, subject).operation(operation))?;
         let volume = self
             .read_back(node, storage, *content, file_name, download.size_bytes)
             .await?;
@@ -134,22 +131,22 @@ impl Client {
         Ok(volume)
     }
 
-    /// What the end of a download's task is known to mean.
-    fn meaning(&self, error: Error, download: &Download, about: About<'_>) -> Error {
+    /// Converts a failed download task to a more specific error, if possible.
+    fn classify(&self, error: Error, download: &Download, subject: Subject<'_>) -> Error {
         let Kind::Task { status, log, .. } = error.kind() else {
             return error;
         };
-        // With a checksum, a file that is there and differs is told by the word at the end.
+        // For an existing file with a different checksum, the message ends with "aborting".
         let kind = if refusal::is_refusal_to_override(status) {
             Some(Kind::Exists {
                 volume_id: download.volume_id(),
                 size_bytes: None,
             })
         } else {
-            refusal::of_task(status, log, about)
+            refusal::of_task(status, log, subject)
         };
         match kind {
-            Some(kind) => self.error("", Some(about.node), kind),
+            Some(kind) => self.error("", Some(subject.node), kind),
             None => error,
         }
     }

@@ -1,7 +1,7 @@
 //! Percent-encoding of path segments and forms.
 
-/// Text in which only unreserved characters (RFC 3986, 2.3) stand for themselves: right for a path
-/// segment, a query and a form alike. Volume ids hold `:` and `/`, task ids `@` and `!`.
+/// Encodes everything except unreserved characters (RFC 3986, 2.3), which is valid in path
+/// segments, queries and forms. Volume IDs contain `:` and `/`, and task IDs contain `@` and `!`.
 pub(crate) fn percent(text: &str) -> String {
     use std::fmt::Write as _;
 
@@ -10,7 +10,7 @@ pub(crate) fn percent(text: &str) -> String {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
             encoded.push(char::from(byte));
         } else {
-            write!(encoded, "%{byte:02X}").expect("a String takes everything");
+            write!(encoded, "%{byte:02X}").expect("writing to a String cannot fail");
         }
     }
     encoded
@@ -30,12 +30,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_of_a_volume_id_cuts_the_path() {
+    fn encodes_a_volume_id_as_one_segment() {
         assert_eq!(percent("s:iso/a b.iso"), "s%3Aiso%2Fa%20b.iso");
     }
 
     #[test]
-    fn a_form_keeps_what_urls_hold() {
+    fn encodes_a_url_in_a_form() {
         assert_eq!(
             form(&[("url", "https://h/x?a=1&b=+"), ("content", "iso")]),
             "url=https%3A%2F%2Fh%2Fx%3Fa%3D1%26b%3D%2B&content=iso"

@@ -1,16 +1,19 @@
-//! SHA-256 of a certificate, as the web interface of Proxmox shows it.
+//! Certificate fingerprints, as the Proxmox web interface shows them.
 
 use std::{fmt, str::FromStr};
 
 use sha2::{Digest, Sha256};
 
-/// SHA-256 of a certificate's DER bytes. Shown as upper-case hex pairs with colons.
+/// The SHA-256 of a DER certificate, displayed as uppercase hexadecimal pairs with colons.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fingerprint([u8; 32]);
 
-/// The text is no fingerprint.
+/// The input is not a valid fingerprint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a fingerprint is the SHA-256 of a certificate: 32 bytes as hex, with or without colons")]
+#[error(
+    "a fingerprint must be the SHA-256 of a certificate: 64 hexadecimal digits, with or without \
+ colons"
+)]
 pub struct ParseFingerprintError;
 
 impl Fingerprint {
@@ -23,7 +26,7 @@ impl Fingerprint {
 impl FromStr for Fingerprint {
     type Err = ParseFingerprintError;
 
-    /// Reads hex with or without colons, in either case, as browsers, openssl and Proxmox write it.
+    /// Accepts either case, with or without colons, as browsers, OpenSSL and Proxmox print it.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let bare: String = text
             .trim()
@@ -59,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_it_writes_and_what_openssl_writes() {
+    fn parses_fingerprints_with_and_without_colons() {
         let seen = Fingerprint::of(b"certificate");
         let text = seen.to_string();
         assert_eq!(text.len(), 95);

@@ -4,32 +4,29 @@ use std::fmt;
 
 /// What a failed transfer has left on the storage.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub enum Left {
-    /// Nothing: what was there before is there now.
+pub enum Leftover {
+    /// The storage is unchanged.
     #[default]
     Nothing,
-    /// It had left a part of the file, which is removed again.
+    /// A partial file was written and has been deleted.
     Removed(String),
-    /// Part of the file stays under this volume id, or the file that stood there before is spoilt.
+    /// A partial file remains at this volume ID, or the previous file is corrupted.
     Remains(String),
-    /// The file that stood there before is gone.
+    /// The previous file was lost.
     Lost(String),
-    /// It could not be told whether something stays under this volume id.
+    /// It is unknown whether a partial file remains at this volume ID.
     Unknown(String),
 }
 
-impl fmt::Display for Left {
+impl fmt::Display for Leftover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Nothing => Ok(()),
-            Self::Removed(volume) => write!(f, "; the partial file at {volume} is removed"),
-            Self::Remains(volume) => write!(f, "; an incomplete file stays at {volume}"),
-            Self::Lost(volume) => write!(f, "; the file that was at {volume} before is gone"),
+            Self::Removed(volume) => write!(f, "; the partial file at {volume} was deleted"),
+            Self::Remains(volume) => write!(f, "; an incomplete file remains at {volume}"),
+            Self::Lost(volume) => write!(f, "; the previous file at {volume} was lost"),
             Self::Unknown(volume) => {
-                write!(
-                    f,
-                    "; whether an incomplete file stays at {volume} is unknown"
-                )
+                write!(f, "; an incomplete file may remain at {volume}")
             }
         }
     }

@@ -1,12 +1,15 @@
-//! Client of the storage API of Proxmox VE: what a storage is and holds, uploads, downloads by the
-//! node itself, deletion, the tasks behind them, and what the login may do.
+//! A client for the storage API of Proxmox VE: storage status and content, uploads, downloads by a
+//! node, deletion, tasks and privileges.
 //!
-//! A [`Client`] reads with retries and tells "not there" from "cannot be told" everywhere: the
-//! former is `None` or [`Kind::NotFound`], the latter any other [`Kind`]. An upload is streamed in
-//! constant memory and leaves nothing half there without saying so ([`Error::left`]).
-//! [`distribute()`] brings one file to several storages side by side.
+//! A [`Client`] retries reads, and always distinguishes "does not exist" (`None` or
+//! [`Kind::NotFound`]) from "unknown" (any other [`Kind`]). Uploads are streamed in constant memory
+//! and report any partial file that they leave ([`Error::left`]). [`distribute()`] transfers one
+//! file to several storages concurrently.
 //!
-//! Absent: virtual machines, networks, users, and everything that is not a file on a storage.
+//! Out of scope: virtual machines, networks, users, and anything else that is not a file on a
+//! storage.
+
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 
 mod answer;
 mod body;
@@ -40,7 +43,7 @@ pub use distribute::{Distribution, Outcome, Placed, Target, Transfer, distribute
 pub use download::Download;
 pub use error::{Error, Kind, Setting};
 pub use fingerprint::{Fingerprint, ParseFingerprintError};
-pub use leftover::Left;
+pub use leftover::Leftover;
 pub use name::{ContentKind, NameError, check_file_name, normalise_file_name};
 pub use pace::Pace;
 pub use permission::{Action, Missing};

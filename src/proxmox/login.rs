@@ -1,4 +1,4 @@
-//! The login: an API token on every request, or a ticket that is renewed.
+//! Authentication with an API token, or with a ticket that is renewed as needed.
 
 use std::time::{Duration, Instant};
 
@@ -8,17 +8,17 @@ use tokio::sync::Mutex;
 
 use crate::{Credentials, Kind, Secret, Setting};
 
-/// A ticket lives for two hours (`pveum.adoc`); nothing that is begun within this time meets its end.
+/// When a ticket is renewed. Tickets are valid for two hours (`pveum.adoc`), which leaves a margin
+/// for long requests.
 const TICKET_AGE: Duration = Duration::from_mins(90);
 
 const CSRF: HeaderName = HeaderName::from_static("csrfpreventiontoken");
 
-/// What authenticates a request.
+/// The headers that authenticate a request.
 #[derive(Clone, Debug)]
-pub(crate) enum Pass {
-    /// Never changes.
+pub(crate) enum Auth {
     Token(HeaderValue),
-    /// One of many: `serial` tells which.
+    /// `serial` increases with each renewal.
     Ticket {
         serial: u64,
         cookie: HeaderValue,
@@ -26,7 +26,7 @@ pub(crate) enum Pass {
     },
 }
 
-impl Pass {
+impl Auth {
     pub(crate) fn headers(&self) -> HeaderMap {
         let mut headers = HeaderMap::new();
         match self {
@@ -41,18 +41,18 @@ impl Pass {
         headers
     }
 
-    /// Whether it is the very same one.
+    /// Whether both are the same token or ticket.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         serial(self) == serial(other)
     }
 
-    /// Whether a new one can be had when this one is refused.
+    /// Whether a rejection can be fixed by logging in again.
     pub(crate) fn is_renewable(&self) -> bool {
         matches!(self, Self::Ticket { .. })
     }
 }
 
-/// Answer of `POST /access/ticket`.
+/// The response of `POST /access/ticket`.
 #[derive(Deserialize)]
 pub(crate) struct TicketAnswer {
     ticket: String,
@@ -72,7 +72,7 @@ pub(crate) struct Login {
 #[derive(Debug, Default)]
 struct Held {
     serial: u64,
-    pass: Option<(Pass, Instant)>,
+    auth: Option<(Auth, Instant)>,
 }
 
 impl Login {
@@ -86,13 +86,13 @@ impl Login {
         })
     }
 
-    /// A pass other than `refused`. `obtain` asks for a ticket with user and password; concurrent
-    /// callers wait for one call.
-    pub(crate) async fn pass<F, E>(
+    /// Returns valid authentication other than `refused`. `obtain` requests a ticket with the
+    /// user's password. Concurrent callers share one request.
+    pub(crate) async fn auth<F, E>(
         &self,
-        refused: Option<&Pass>,
+        refused: Option<&Auth>,
         obtain: impl FnOnce(String) -> F,
-    ) -> Result<Pass, E>
+    ) -> Result<Auth, E>
     where
         F: Future<Output = Result<TicketAnswer, E>>,
         E: From<Kind>,
@@ -100,17 +100,17 @@ impl Login {
         let (user, password) = match &self.credentials {
             Credentials::Token(token) => {
                 let text = format!("PVEAPIToken={}", token.expose());
-                return Ok(Pass::Token(sensitive(&text)?));
+                return Ok(Auth::Token(sensitive(&text)?));
             }
             Credentials::UserPassword { user, password } => (user, password),
         };
         let mut held = self.held.lock().await;
         let refused = refused.and_then(serial);
-        if let Some((pass, obtained)) = &held.pass
+        if let Some((auth, obtained)) = &held.auth
             && obtained.elapsed() < TICKET_AGE
-            && serial(pass) != refused
+            && serial(auth) != refused
         {
-            return Ok(pass.clone());
+            return Ok(auth.clone());
         }
         let form = crate::encode::form(&[("username", user), ("password", password.expose())]);
         let answer = obtain(form).await?;
@@ -119,20 +119,20 @@ impl Login {
         }
         held.serial += 1;
         let ticket = Secret::new(crate::encode::percent(&answer.ticket));
-        let pass = Pass::Ticket {
+        let auth = Auth::Ticket {
             serial: held.serial,
             cookie: sensitive(&format!("PVEAuthCookie={}", ticket.expose()))?,
             csrf: sensitive(answer.csrf.as_deref().unwrap_or(""))?,
         };
-        held.pass = Some((pass.clone(), Instant::now()));
-        Ok(pass)
+        held.auth = Some((auth.clone(), Instant::now()));
+        Ok(auth)
     }
 }
 
-fn serial(pass: &Pass) -> Option<u64> {
-    match pass {
-        Pass::Token(_) => None,
-        Pass::Ticket { serial, .. } => Some(*serial),
+fn serial(auth: &Auth) -> Option<u64> {
+    match auth {
+        Auth::Token(_) => None,
+        Auth::Ticket { serial, .. } => Some(*serial),
     }
 }
 
@@ -149,7 +149,7 @@ fn check_token(token: &Secret) -> Result<(), Kind> {
     } else {
         Err(Kind::Settings {
             setting: Setting::Credentials,
-            said: "an API token has the form USER@REALM!TOKENID=UUID".to_owned(),
+            message: "an API token has the form USER@REALM!TOKENID=UUID".to_owned(),
         })
     }
 }
@@ -157,7 +157,8 @@ fn check_token(token: &Secret) -> Result<(), Kind> {
 fn sensitive(text: &str) -> Result<HeaderValue, Kind> {
     let mut value = HeaderValue::from_str(text).map_err(|_| Kind::Settings {
         setting: Setting::Credentials,
-        said: "the credentials hold characters that no header can hold".to_owned(),
+        message: "the credentials contain characters that are not allowed in an HTTP header"
+            .to_owned(),
     })?;
     value.set_sensitive(true);
     Ok(value)
@@ -168,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_of_another_shape_is_refused_and_not_shown() {
+    fn rejects_a_malformed_token_without_quoting_it() {
         for text in [
             "",
             "secret",
@@ -183,8 +184,8 @@ mod tests {
     }
 
     #[test]
-    fn a_header_does_not_show_what_it_holds() {
-        let pass = Pass::Token(sensitive("PVEAPIToken=hunter2").expect("a header"));
-        assert!(!format!("{pass:?} {:?}", pass.headers()).contains("hunter2"));
+    fn debug_output_hides_the_token() {
+        let auth = Auth::Token(sensitive("PVEAPIToken=hunter2").expect("a header"));
+        assert!(!format!("{auth:?} {:?}", auth.headers()).contains("hunter2"));
     }
 }

@@ -1,9 +1,9 @@
-//! Names of files on a storage, as the server changes and checks them
-//! (`normalize_content_filename` and the extension patterns of pve-storage, `src/PVE/Storage.pm`).
+//! Normalises and validates file names as the server does (`normalize_content_filename` and the
+//! extension patterns of pve-storage, `src/PVE/Storage.pm`).
 
 use std::{fmt, str::FromStr};
 
-/// What a file on a storage is.
+/// A content type of a storage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ContentKind {
     /// Boot images for a CD drive: `.iso`, `.img`.
@@ -13,15 +13,15 @@ pub enum ContentKind {
 }
 
 impl ContentKind {
-    /// The word of the API, which is also the folder in a volume id.
-    pub fn word(self) -> &'static str {
+    /// The API's name for the type, which is also the directory in a volume ID.
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Iso => "iso",
             Self::Import => "import",
         }
     }
 
-    /// Extensions that the server takes.
+    /// The file extensions that the server accepts.
     pub fn extensions(self) -> &'static [&'static str] {
         match self {
             Self::Iso => &[".iso", ".img"],
@@ -29,11 +29,11 @@ impl ContentKind {
         }
     }
 
-    /// `STORAGE:KIND/NAME`, with the name as the server keeps it.
+    /// `STORAGE:KIND/NAME`, with the name normalised.
     pub fn volume_id(self, storage: &str, file_name: &str) -> String {
         format!(
             "{storage}:{}/{}",
-            self.word(),
+            self.as_str(),
             normalise_file_name(file_name)
         )
     }
@@ -41,7 +41,7 @@ impl ContentKind {
 
 impl fmt::Display for ContentKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.word())
+        f.write_str(self.as_str())
     }
 }
 
@@ -51,30 +51,23 @@ impl FromStr for ContentKind {
     fn from_str(text: &str) -> Result<Self, ()> {
         [Self::Iso, Self::Import]
             .into_iter()
-            .find(|kind| kind.word() == text)
+            .find(|kind| kind.as_str() == text)
             .ok_or(())
     }
 }
 
-/// The server would not take the name.
+/// The server would reject the file name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
-    /// Longer than 255 characters.
-    #[error("the name has {length} characters, and a storage takes 255")]
-    TooLong {
-        /// How many it has.
-        length: usize,
-    },
-    /// Nothing before the extension, or another extension.
-    #[error("a file of kind {kind} is named *{}", kind.extensions().join(", *"))]
-    Extension {
-        /// What the file is.
-        kind: ContentKind,
-    },
+    #[error("the name has {length} characters, but the limit is 255")]
+    TooLong { length: usize },
+    /// The extension is wrong, or nothing precedes it.
+    #[error("a file of content type {kind} must be named *{}", kind.extensions().join(", *"))]
+    Extension { kind: ContentKind },
 }
 
-/// The name that the server makes of a name: no path, and `_` for every character but letters,
-/// digits, `_`, `.` and `-` of ASCII.
+/// The name under which the server stores a file: without a directory, and with `_` for every
+/// character except ASCII letters, digits, `_`, `.` and `-`.
 pub fn normalise_file_name(name: &str) -> String {
     let name = name.strip_suffix('\n').unwrap_or(name);
     let name = name.rsplit(['/', '\\']).next().unwrap_or(name);
@@ -89,17 +82,14 @@ pub fn normalise_file_name(name: &str) -> String {
         .collect()
 }
 
-/// Whether the server would take a file of this name and kind.
-///
-/// # Errors
-/// [`NameError`].
+/// Checks that the server would accept this name for this content type.
 pub fn check_file_name(kind: ContentKind, name: &str) -> Result<(), NameError> {
     let length = name.chars().count();
     if length > 255 {
         return Err(NameError::TooLong { length });
     }
     let name = normalise_file_name(name);
-    // Only disk images are told by their case.
+    // Extensions are case-sensitive only for disk images.
     let compared = match kind {
         ContentKind::Import => name.clone(),
         ContentKind::Iso => name.to_ascii_lowercase(),
@@ -120,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_become_what_the_server_makes_of_them() {
+    fn normalises_names_as_the_server_does() {
         for (given, kept) in [
             ("talos-v1.11.5.iso", "talos-v1.11.5.iso"),
             ("a b+c.iso", "a_b_c.iso"),
@@ -138,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_the_server_would_refuse() {
+    fn rejects_names_that_the_server_rejects() {
         assert_eq!(check_file_name(ContentKind::Iso, "x.ISO"), Ok(()));
         assert_eq!(check_file_name(ContentKind::Import, "x.qcow2"), Ok(()));
         let extension = |kind| Err(NameError::Extension { kind });

@@ -1,4 +1,4 @@
-//! What the login may do, to be told before anything is tried.
+//! Checks privileges before an operation is attempted.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -6,25 +6,23 @@ use serde_json::Value;
 
 use crate::{Client, Error, call::Call};
 
-/// Something that a login may or may not do with a storage.
+/// An operation on a storage that needs privileges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Action {
-    /// See the storage and its files; needed for everything else.
+    /// Reads the storage's status and files. All other actions need this too.
     List,
-    /// Send a file.
     Upload,
-    /// Have the node fetch a file.
+    /// Has the node download a file.
     Download,
-    /// Remove a file.
     Delete,
 }
 
-/// A privilege that the login lacks: `Datastore.Audit or Datastore.AllocateSpace on /storage/resources`.
+/// A missing privilege, such as `Datastore.Audit or Datastore.AllocateSpace on /storage/resources`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Missing {
-    /// Any of these would do; the server's words where it names none.
+    /// Any one of these suffices. Holds the server's message if that names no privilege.
     pub privileges: Vec<String>,
-    /// The object in the tree of permissions: `/storage/resources`.
+    /// The ACL path, such as `/storage/resources`.
     pub path: String,
 }
 
@@ -34,11 +32,11 @@ impl fmt::Display for Missing {
     }
 }
 
-/// Path and privileges, any of which is enough.
+/// An ACL path and privileges, any one of which suffices.
 type Need = (String, &'static [&'static str]);
 
 impl Action {
-    /// What is needed, all of it (the `permissions` of the calls in pve-storage,
+    /// The requirements, all of which must be met (`permissions` in pve-storage,
     /// `src/PVE/API2/Storage/{Status,Content}.pm`).
     fn needs(self, node: &str, storage: &str) -> Vec<Need> {
         let storage = format!("/storage/{storage}");
@@ -55,25 +53,19 @@ impl Action {
 }
 
 impl Client {
-    /// The privileges that the login has on an object of the tree of permissions.
-    ///
-    /// # Errors
-    /// It cannot be told.
+    /// The caller's privileges on an ACL path.
     pub async fn privileges(&self, path: &str) -> Result<Vec<String>, Error> {
         let call = Call::get(
-            format!("read the login's permissions on {path}"),
+            format!("read the permissions on {path}"),
             &["access", "permissions"],
         )
         .query(&[("path", path)]);
-        // The value says whether a privilege is inherited further down, not whether it is there.
+        // The value says whether the privilege propagates, not whether it is granted.
         let mut found: BTreeMap<String, BTreeMap<String, Value>> = self.get(&call).await?;
         Ok(found.remove(path).unwrap_or_default().into_keys().collect())
     }
 
-    /// What the login lacks for these actions.
-    ///
-    /// # Errors
-    /// It cannot be told.
+    /// The privileges that the caller lacks for these actions.
     pub async fn missing(
         &self,
         node: &str,
@@ -88,16 +80,16 @@ impl Client {
                     let found = self.privileges(&path).await?;
                     known.insert(path.clone(), found);
                 }
-                let has = |wanted: &str| known[&path].iter().any(|found| found == wanted);
-                if privileges.iter().any(|wanted| has(wanted)) {
+                let has = |expected: &str| known[&path].iter().any(|found| found == expected);
+                if privileges.iter().any(|expected| has(expected)) {
                     continue;
                 }
-                // Before Sys.AccessNetwork there was (Proxmox VE 8.2), this pair did.
+                // Before Proxmox VE 8.2 added Sys.AccessNetwork, this pair was required instead.
                 if privileges.contains(&"Sys.AccessNetwork") {
                     let root = self.privileges("/").await?;
                     if ["Sys.Audit", "Sys.Modify"]
                         .iter()
-                        .all(|wanted| root.iter().any(|found| found == wanted))
+                        .all(|expected| root.iter().any(|found| found == expected))
                     {
                         continue;
                     }

@@ -1,38 +1,37 @@
-//! What an error answer of Proxmox means.
-//!
-//! The only place that matches on texts of Proxmox: it tells most things by a sentence in the
-//! status line, and thrown exceptions all have the status 500.
+//! Classifies Proxmox's error responses. This is the only module that matches on Proxmox's
+//! messages. Most errors can be identified only by the text in the status line, because every
+//! exception has status 500.
 
 use std::collections::BTreeMap;
 
 use crate::{ContentKind, Kind, Missing};
 
-/// What the call was about, for the error.
+/// The objects that a request refers to, for its errors.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct About<'a> {
+pub(crate) struct Subject<'a> {
     pub(crate) node: &'a str,
     pub(crate) storage: &'a str,
     pub(crate) content: Option<ContentKind>,
 }
 
-/// The meaning of an answer with an error status.
+/// Classifies a response with an error status.
 pub(crate) fn kind(
     status: u16,
-    said: &str,
+    message: &str,
     errors: BTreeMap<String, String>,
-    about: About<'_>,
+    subject: Subject<'_>,
 ) -> Kind {
-    let said = said.trim().to_owned();
+    let message = message.trim().to_owned();
     match status {
-        401 if said.contains("expired") => Kind::Expired { said },
-        401 => Kind::Unauthorized { said },
-        403 => forbidden(&said),
+        401 if message.contains("expired") => Kind::Expired { message },
+        401 => Kind::Unauthorized { message },
+        403 => forbidden(&message),
         400 if errors
             .get("storage")
             .is_some_and(|text| text.contains("No such storage")) =>
         {
             Kind::NotFound {
-                said: format!("there is no storage {}", about.storage),
+                message: format!("storage {} does not exist", subject.storage),
             }
         }
         400 => Kind::Parameter {
@@ -40,42 +39,43 @@ pub(crate) fn kind(
                 .into_iter()
                 .map(|(name, text)| (name, text.trim().to_owned()))
                 .collect(),
-            said,
+            message,
         },
-        404 => Kind::NotFound { said },
-        _ => thrown(&said, about).unwrap_or(Kind::Server { status, said }),
+        404 => Kind::NotFound { message },
+        _ => classify_exception(&message, subject).unwrap_or(Kind::Server { status, message }),
     }
 }
 
-/// The meaning of a thrown message, in a status line or at the end of a task.
-pub(crate) fn thrown(said: &str, about: About<'_>) -> Option<Kind> {
-    let said = said.trim();
-    let owned = || said.to_owned();
-    if is_no_space(said) {
-        return Some(Kind::NoSpace { said: owned() });
+/// Classifies an exception message from a status line or a task.
+pub(crate) fn classify_exception(message: &str, subject: Subject<'_>) -> Option<Kind> {
+    let message = message.trim();
+    let owned = || message.to_owned();
+    if is_no_space(message) {
+        return Some(Kind::NoSpace { message: owned() });
     }
-    if let Some((got, wanted)) = checksum(said) {
-        return Some(Kind::Checksum { got, wanted });
+    if let Some((got, expected)) = checksum(message) {
+        return Some(Kind::Checksum { got, expected });
     }
-    if said.starts_with("hostname lookup") {
+    if message.starts_with("hostname lookup") {
         return Some(Kind::NotFound {
-            said: format!("there is no node {}", about.node),
+            message: format!("node {} does not exist", subject.node),
         });
     }
-    if said.starts_with("storage '") {
-        if said.ends_with("does not exist") {
-            return Some(Kind::NotFound { said: owned() });
+    if message.starts_with("storage '") {
+        if message.ends_with("does not exist") {
+            return Some(Kind::NotFound { message: owned() });
         }
         let off = ["is disabled", "is not available on node", "is not online"];
-        if off.iter().any(|words| said.contains(words)) {
-            return Some(off_kind(said, about));
+        if off.iter().any(|words| message.contains(words)) {
+            return Some(off_kind(message, subject));
         }
     }
-    if said.starts_with("can't activate storage") || said.starts_with("unable to activate storage")
+    if message.starts_with("can't activate storage")
+        || message.starts_with("unable to activate storage")
     {
-        return Some(off_kind(said, about));
+        return Some(off_kind(message, subject));
     }
-    let content = about.content?;
+    let content = subject.content?;
     let wrong = [
         "can't upload to storage type",
         "does not support",
@@ -83,64 +83,64 @@ pub(crate) fn thrown(said: &str, about: About<'_>) -> Option<Kind> {
     ];
     wrong
         .iter()
-        .any(|words| said.contains(words))
+        .any(|words| message.contains(words))
         .then(|| Kind::ContentType {
-            storage: about.storage.to_owned(),
+            storage: subject.storage.to_owned(),
             content,
-            said: owned(),
+            message: owned(),
         })
 }
 
-/// The meaning of a task's end: of its status, or of what its log says just before.
-pub(crate) fn of_task(status: &str, log: &[String], about: About<'_>) -> Option<Kind> {
+/// Classifies a failed task by its status, or else by the last lines of its log.
+pub(crate) fn of_task(status: &str, log: &[String], subject: Subject<'_>) -> Option<Kind> {
     std::iter::once(status)
         .chain(log.iter().rev().map(String::as_str))
-        .find_map(|said| thrown(said, about))
+        .find_map(|message| classify_exception(message, subject))
 }
 
-/// Whether a 400 says that a task is not known (yet).
+/// Whether a 400 response reports an unknown task.
 pub(crate) fn is_unknown_task(fields: &BTreeMap<String, String>) -> bool {
     fields
         .get("upid")
         .is_some_and(|text| text.contains("no such task"))
 }
 
-/// The end of a task that found another file under the name.
+/// Whether a download task failed because a different file has the name.
 pub(crate) fn is_refusal_to_override(status: &str) -> bool {
     status.contains("refusing to override existing file")
         || status.contains("checksum mismatch") && status.trim_end().ends_with("aborting")
 }
 
-fn is_no_space(said: &str) -> bool {
-    let said = said.to_ascii_lowercase();
+fn is_no_space(message: &str) -> bool {
+    let message = message.to_ascii_lowercase();
     [
         "no space left on device",
         "disk quota exceeded",
         "out of space",
     ]
     .iter()
-    .any(|words| said.contains(words))
+    .any(|words| message.contains(words))
 }
 
 /// `checksum mismatch: got 'A' != expect 'B'`.
-fn checksum(said: &str) -> Option<(String, String)> {
-    let rest = said.split_once("checksum mismatch: got '")?.1;
+fn checksum(message: &str) -> Option<(String, String)> {
+    let rest = message.split_once("checksum mismatch: got '")?.1;
     let (got, rest) = rest.split_once("' != expect '")?;
-    let wanted = rest.split_once('\'')?.0;
-    Some((got.to_owned(), wanted.to_owned()))
+    let expected = rest.split_once('\'')?.0;
+    Some((got.to_owned(), expected.to_owned()))
 }
 
-fn off_kind(said: &str, about: About<'_>) -> Kind {
-    Kind::StorageOff {
-        storage: about.storage.to_owned(),
-        node: about.node.to_owned(),
-        said: said.to_owned(),
+fn off_kind(message: &str, subject: Subject<'_>) -> Kind {
+    Kind::StorageUnavailable {
+        storage: subject.storage.to_owned(),
+        node: subject.node.to_owned(),
+        message: message.to_owned(),
     }
 }
 
 /// `Permission check failed (/storage/x, Datastore.Audit|Datastore.AllocateSpace)`.
-fn forbidden(said: &str) -> Kind {
-    let named = said
+fn forbidden(message: &str) -> Kind {
+    let named = message
         .split_once('(')
         .and_then(|(_, rest)| rest.strip_suffix(')'))
         .and_then(|inner| inner.split_once(", "));
@@ -153,7 +153,7 @@ fn forbidden(said: &str) -> Kind {
             path: path.to_owned(),
         },
         None => Missing {
-            privileges: vec![format!("a privilege ({said})")],
+            privileges: vec![format!("a privilege ({message})")],
             path: "the object".to_owned(),
         },
     })
@@ -163,18 +163,18 @@ fn forbidden(said: &str) -> Kind {
 mod tests {
     use super::*;
 
-    const ABOUT: About<'_> = About {
+    const SUBJECT: Subject<'_> = Subject {
         node: "pve01",
         storage: "resources",
         content: Some(ContentKind::Iso),
     };
 
-    fn meaning(status: u16, said: &str) -> String {
-        format!("{:?}", kind(status, said, BTreeMap::new(), ABOUT))
+    fn classify(status: u16, message: &str) -> String {
+        format!("{:?}", kind(status, message, BTreeMap::new(), SUBJECT))
     }
 
     #[test]
-    fn a_refusal_names_privilege_and_path() {
+    fn a_403_names_privilege_and_path() {
         let Kind::Forbidden(Missing { privileges, path }) = forbidden(
             "Permission check failed (/storage/x, Datastore.Audit|Datastore.AllocateSpace)",
         ) else {
@@ -182,12 +182,12 @@ mod tests {
         };
         assert_eq!(privileges, ["Datastore.Audit", "Datastore.AllocateSpace"]);
         assert_eq!(path, "/storage/x");
-        assert!(meaning(403, "Permission check failed").contains("Permission check failed"));
+        assert!(classify(403, "Permission check failed").contains("Permission check failed"));
     }
 
     #[test]
-    fn thrown_messages_have_a_meaning() {
-        for (said, wanted) in [
+    fn classifies_exception_messages() {
+        for (message, expected) in [
             ("storage 'x' does not exist", "NotFound"),
             ("storage 'x' is disabled", "StorageOff"),
             ("storage 'x' is not available on node 'pve01'", "StorageOff"),
@@ -210,16 +210,16 @@ mod tests {
             ("something else", "Server"),
         ] {
             assert!(
-                meaning(500, said).starts_with(wanted),
-                "{said}: {}",
-                meaning(500, said)
+                classify(500, message).starts_with(expected),
+                "{message}: {}",
+                classify(500, message)
             );
         }
     }
 
     #[test]
-    fn an_expired_token_is_not_a_wrong_one() {
-        assert!(meaning(401, "token 'ci' access expired").starts_with("Expired"));
-        assert!(meaning(401, "invalid token value!").starts_with("Unauthorized"));
+    fn distinguishes_expired_from_invalid_tokens() {
+        assert!(classify(401, "token 'ci' access expired").starts_with("Expired"));
+        assert!(classify(401, "invalid token value!").starts_with("Unauthorized"));
     }
 }

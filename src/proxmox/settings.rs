@@ -1,31 +1,28 @@
-//! How a cluster is reached, the login, and what to trust.
+//! Endpoints, credentials and TLS trust.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{Fingerprint, Pace, Secret};
 
-/// Everything that a [`Client`](crate::Client) needs to know.
+/// The settings of a [`Client`](crate::Client).
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// `https://HOST:8006`; a path, as some people copy it from the browser, is cut off.
+    /// `https://HOST:8006`. A path, as in a URL copied from the browser, is ignored.
     pub endpoint: String,
-    /// Endpoint by node name, where a node is reached directly. An upload through another node is
-    /// stored there and copied once more, and needs space on both.
+    /// Endpoints of nodes that are reached directly, by node name. An upload through another node
+    /// is stored there first and then copied, so it needs space on both.
     pub node_endpoints: BTreeMap<String, String>,
-    /// The login.
     pub credentials: Credentials,
-    /// Which certificates are taken.
     pub trust: Trust,
     /// Sent as `User-Agent`.
     pub user_agent: String,
-    /// Limit for a TCP connection and its handshake.
+    /// The timeout of the TCP and TLS handshakes.
     pub connect_timeout: Duration,
-    /// Limit for the answer to a call without a body. Proxmox gives up on another node after 30 s,
-    /// and on a storage that does not answer after some seconds.
+    /// The timeout of a request without a streamed body. Proxmox itself times out after 30 s on
+    /// another node, and after a few seconds on an unresponsive storage.
     pub answer_timeout: Duration,
-    /// An upload of which not a single byte is taken for so long is given up.
+    /// An upload fails if the server accepts no data for this long.
     pub stall_timeout: Duration,
-    /// How often things are asked for again.
     pub pace: Pace,
 }
 
@@ -46,30 +43,27 @@ impl Settings {
     }
 }
 
-/// A login.
 #[derive(Clone, Debug)]
 pub enum Credentials {
-    /// An API token: `USER@REALM!TOKENID=UUID`, as Proxmox shows it once.
+    /// An API token: `USER@REALM!TOKENID=UUID`.
     Token(Secret),
     /// A user with a password, for obtaining and renewing tickets.
     UserPassword {
         /// `USER@REALM`.
         user: String,
-        /// The password.
         password: Secret,
     },
 }
 
-/// Which certificates are taken.
+/// Which server certificates are trusted.
 #[derive(Clone, Debug)]
 pub enum Trust {
-    /// Those that the system's roots vouch for; Mozilla's roots where the system has none.
+    /// The system's roots, or Mozilla's if the system has none.
     SystemRoots,
-    /// Those that one of these certificates (PEM) vouches for, and no others: the cluster's own CA
-    /// is `/etc/pve/pve-root-ca.pem`.
+    /// Only these CA certificates, in PEM. A cluster's own CA is `/etc/pve/pve-root-ca.pem`.
     CaPem(String),
-    /// Exactly these. Each node has a certificate of its own, so there is one for each endpoint.
+    /// Only these certificates. Each node has its own, so each endpoint needs a fingerprint.
     Fingerprints(Vec<Fingerprint>),
-    /// Any: an interceptor reads and changes everything.
+    /// Any certificate. This allows man-in-the-middle attacks.
     Insecure,
 }

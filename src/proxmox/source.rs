@@ -1,16 +1,15 @@
-//! Where the bytes of an upload come from; opened anew for every attempt.
+//! The data of an upload, which is reopened for every attempt.
 
 use std::{fmt, io, path::Path, pin::Pin, sync::Arc};
 
 use futures::future::BoxFuture;
 use tokio::{fs::File, io::AsyncRead};
 
-/// A readable stream of bytes.
 pub(crate) type Reader = Pin<Box<dyn AsyncRead + Send + Sync>>;
 
 type Open = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Reader>> + Send + Sync>;
 
-/// What is to be uploaded: its size, its SHA-256, and how it is opened. Cheap to clone.
+/// The data to upload, with its size and SHA-256. Cheap to clone.
 #[derive(Clone)]
 pub struct Source {
     size_bytes: u64,
@@ -19,7 +18,8 @@ pub struct Source {
 }
 
 impl Source {
-    /// A stream that `open` begins anew each time: exactly `size_bytes` long, with this SHA-256 (hex).
+    /// `open` must return a new stream each time, with exactly `size_bytes` bytes and this
+    /// hexadecimal SHA-256.
     pub fn new<F, R>(
         size_bytes: u64,
         sha256: impl Into<String>,
@@ -40,10 +40,7 @@ impl Source {
         }
     }
 
-    /// A local file whose SHA-256 (hex) is known.
-    ///
-    /// # Errors
-    /// The file cannot be looked at.
+    /// A local file with a known hexadecimal SHA-256. Fails if the file's size cannot be read.
     pub async fn file(path: &Path, sha256: impl Into<String>) -> io::Result<Self> {
         let size_bytes = tokio::fs::metadata(path).await?.len();
         let path = path.to_owned();
@@ -52,12 +49,11 @@ impl Source {
         }))
     }
 
-    /// How many bytes there are.
     pub fn size_bytes(&self) -> u64 {
         self.size_bytes
     }
 
-    /// Lower-case hex.
+    /// Lowercase hexadecimal.
     pub fn sha256(&self) -> &str {
         &self.sha256
     }

@@ -1,11 +1,11 @@
-//! What a storage is, as one node sees it.
+//! Storage status and the node list.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
-use crate::{Client, ContentKind, Error, Kind, call::Call, refusal::About};
+use crate::{Client, ContentKind, Error, Kind, call::Call, refusal::Subject};
 
 /// A storage as one node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -13,36 +13,38 @@ pub struct StorageStatus {
     /// `dir`, `nfs`, `cephfs`, `rbd`, `lvmthin`, …
     #[serde(rename = "type")]
     pub kind: String,
-    /// What it may hold, in the words of the API: `iso`, `import`, `images`, …
+    /// The allowed content types: `iso`, `import`, `images`, …
     #[serde(default, rename = "content", deserialize_with = "words")]
     pub contents: BTreeSet<String>,
-    /// The node reaches it now.
+    /// Whether the node can currently access the storage.
     #[serde(default, rename = "active", deserialize_with = "flag")]
     pub is_active: bool,
-    /// It is not switched off, and meant for this node.
+    /// Whether the storage is enabled and not restricted to other nodes.
     #[serde(default, rename = "enabled", deserialize_with = "flag")]
     pub is_enabled: bool,
     /// All nodes see the same files.
     #[serde(default, rename = "shared", deserialize_with = "flag")]
     pub is_shared: bool,
-    /// Free bytes; 0 while it is not active.
+    /// 0 while the storage is inactive.
     #[serde(default, rename = "avail", deserialize_with = "size")]
     pub available_bytes: u64,
-    /// All bytes; 0 while it is not active.
+    /// 0 while the storage is inactive.
     #[serde(default, rename = "total", deserialize_with = "size")]
     pub total_bytes: u64,
 }
 
 impl StorageStatus {
-    /// Whether the storage takes files of this kind.
+    /// Whether the storage allows this content type.
     pub fn holds(&self, content: ContentKind) -> bool {
-        self.contents.contains(content.word())
+        self.contents.contains(content.as_str())
     }
 
-    /// Whether a file of this kind and size can be put here; `replaced_bytes` are given back first.
+    /// Checks that the storage can take a file of this type and size, after freeing
+    /// `replaced_bytes`.
     ///
     /// # Errors
-    /// [`Kind::StorageOff`], [`Kind::ContentType`] or [`Kind::NoSpace`].
+    ///
+    /// [`Kind::StorageUnavailable`], [`Kind::ContentType`] or [`Kind::NoSpace`].
     pub fn check(
         &self,
         node: &str,
@@ -51,20 +53,24 @@ impl StorageStatus {
         size_bytes: u64,
         replaced_bytes: u64,
     ) -> Result<(), Kind> {
-        let off = |said: &str| Kind::StorageOff {
+        let off = |message: &str| Kind::StorageUnavailable {
             storage: storage.to_owned(),
             node: node.to_owned(),
-            said: said.to_owned(),
+            message: message.to_owned(),
         };
         if !self.is_enabled {
-            return Err(off("it is disabled, or not meant for this node"));
+            return Err(off("it is disabled or restricted to other nodes"));
         }
         if !self.holds(content) {
             let contents: Vec<_> = self.contents.iter().map(String::as_str).collect();
             return Err(Kind::ContentType {
                 storage: storage.to_owned(),
                 content,
-                said: format!("it is of type {} for {}", self.kind, contents.join(", ")),
+                message: format!(
+                    "it has type {} and allows {}",
+                    self.kind,
+                    contents.join(", ")
+                ),
             });
         }
         if !self.is_active {
@@ -72,8 +78,8 @@ impl StorageStatus {
         }
         if self.total_bytes > 0 && self.available_bytes + replaced_bytes < size_bytes {
             return Err(Kind::NoSpace {
-                said: format!(
-                    "{size_bytes} bytes are needed on storage {storage} of node {node}, {} are free",
+                message: format!(
+                    "{size_bytes} bytes are needed on storage {storage} of node {node}, but {} are free",
                     self.available_bytes
                 ),
             });
@@ -83,16 +89,18 @@ impl StorageStatus {
 }
 
 impl Client {
-    /// The storage as this node sees it.
+    /// The storage's status on this node.
     ///
     /// # Errors
-    /// [`Kind::NotFound`] for an unknown storage or node, others if it cannot be told.
+    ///
+    /// [`Kind::NotFound`] for an unknown storage or node. Any other error leaves the status
+    /// unknown.
     pub async fn storage_status(&self, node: &str, storage: &str) -> Result<StorageStatus, Error> {
         let call = Call::get(
-            format!("look at storage {storage} of node {node}"),
+            format!("read the status of storage {storage} on node {node}"),
             &["nodes", node, "storage", storage, "status"],
         )
-        .about(About {
+        .subject(Subject {
             node,
             storage,
             content: None,
@@ -100,10 +108,7 @@ impl Client {
         self.get(&call).await
     }
 
-    /// Names of the cluster's nodes.
-    ///
-    /// # Errors
-    /// It cannot be told.
+    /// The names of the cluster's nodes.
     pub async fn nodes(&self) -> Result<BTreeSet<String>, Error> {
         #[derive(Deserialize)]
         struct Node {
@@ -115,7 +120,7 @@ impl Client {
     }
 }
 
-/// Perl writes a truth as 1, "1" or true.
+/// Perl serializes true as 1, "1" or true.
 pub(crate) fn flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
     Ok(match Value::deserialize(deserializer)? {
         Value::Bool(truth) => truth,
@@ -125,7 +130,7 @@ pub(crate) fn flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D
     })
 }
 
-/// Perl writes a number as 1 or "1", and sizes computed from blocks with a fraction.
+/// Perl serializes a number as 1 or "1", and a size computed from blocks may have a fraction.
 pub(crate) fn size<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
     Ok(match Value::deserialize(deserializer)? {
         Value::Null => 0,
@@ -165,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_truths_and_numbers_as_perl_writes_them() {
+    fn parses_perl_booleans_and_numbers() {
         let status = status(
             r#"{"type":"cephfs","content":"iso,vztmpl","active":1,"enabled":"1","shared":1,
                 "avail":"1000","total":2000.5,"used":1}"#,
@@ -176,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn says_why_a_file_cannot_be_put_there() {
+    fn explains_why_a_file_does_not_fit() {
         let check = |text: &str, replaced| match status(text).check(
             "n",
             "s",
@@ -192,7 +197,7 @@ mod tests {
         assert!(check(full, 0).contains("100 bytes are needed"));
         assert_eq!(check(full, 40), "fits");
         let rbd = r#"{"type":"rbd","content":"images","active":1,"enabled":1}"#;
-        assert!(check(rbd, 0).contains("type rbd for images"));
+        assert!(check(rbd, 0).contains("type rbd and allows images"));
         let off = r#"{"type":"dir","content":"iso","active":0,"enabled":1}"#;
         assert!(check(off, 0).contains("not active"));
         let disabled = r#"{"type":"dir","content":"iso","active":0,"enabled":0}"#;

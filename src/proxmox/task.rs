@@ -1,4 +1,4 @@
-//! Tasks: Proxmox answers most changes with the name of a task, and tells how it went only there.
+//! Follows tasks. For most changes Proxmox returns a task ID, and only the task reports the result.
 
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
@@ -9,14 +9,13 @@ use crate::{Client, Error, Kind, Upid, call::Call, refusal};
 /// Lines of a task's log that an error shows.
 const LOG_LINES: u64 = 15;
 
-/// How often in a row a running task may fail to be asked for, each time after all the attempts of
-/// a reading call: a node that restarts its API daemon takes some seconds.
-const BLIND_POLLS: u32 = 5;
+/// How many consecutive polls of a task may fail, each after all its retries. A restart of a node's
+/// API daemon takes a few seconds.
+const MAX_FAILED_POLLS: u32 = 5;
 
-/// A task that ended well.
+/// A task that succeeded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finished {
-    /// Its name.
     pub upid: Upid,
     /// The end of its log if it ended with warnings.
     pub warnings: Vec<String>,
@@ -42,16 +41,17 @@ struct Listed {
 }
 
 impl Client {
-    /// Waits until the task has ended. Dropping the future stops the waiting, not the task.
+    /// Waits for a task to finish. Dropping the future does not stop the task.
     ///
     /// # Errors
-    /// [`Kind::Task`] with the end of the log, or what that log is known to mean;
-    /// [`Kind::Deadline`]; [`Kind::NotFound`] if Proxmox lost the task.
+    ///
+    /// [`Kind::Task`] with the end of the log, [`Kind::Deadline`], or [`Kind::NotFound`] if Proxmox
+    /// lost the task.
     pub async fn follow(&self, upid: &Upid, deadline: Instant) -> Result<Finished, Error> {
         self.follow_with(upid, deadline, |_| {}).await
     }
 
-    /// The same; `percent` hears how far a download by the node is.
+    /// Like [`Self::follow`], and reports a download's progress to `percent`.
     pub(crate) async fn follow_with(
         &self,
         upid: &Upid,
@@ -63,23 +63,23 @@ impl Client {
             let kind = Kind::Deadline {
                 waiting_for: format!("task {upid}"),
             };
-            Err(self.error(doing(upid), Some(upid.node()), kind))
+            Err(self.error(operation(upid), Some(upid.node()), kind))
         })
     }
 
     async fn poll(&self, upid: &Upid, percent: impl Fn(u8) + Send) -> Result<Finished, Error> {
         let pace = self.settings().pace;
-        let failed = |kind| self.error(doing(upid), Some(upid.node()), kind);
+        let failed = |kind| self.error(operation(upid), Some(upid.node()), kind);
         let mut delays = pace.delays();
         let mut unknown = 0;
-        let mut blind = 0;
+        let mut failed_polls = 0;
         loop {
             match self.task_status(upid).await {
                 Ok(status) if status.status != "running" => {
                     return self.ended(upid, status.exitstatus).await;
                 }
                 Ok(_) => {
-                    blind = 0;
+                    failed_polls = 0;
                     if upid.kind() == "download"
                         && let Some(value) = self.task_percent(upid).await
                     {
@@ -87,7 +87,7 @@ impl Client {
                     }
                 }
                 Err(error) => match error.kind() {
-                    // The log file of a task appears a moment after its name was given out.
+                    // A task's log file appears shortly after its ID is returned.
                     Kind::Parameter { fields, .. }
                         if refusal::is_unknown_task(fields)
                             && unknown < pace.unknown_task_polls =>
@@ -95,12 +95,12 @@ impl Client {
                         unknown += 1;
                     }
                     Kind::Parameter { fields, .. } if refusal::is_unknown_task(fields) => {
-                        let said = format!("the node does not know the task {upid}");
-                        return Err(failed(Kind::NotFound { said }));
+                        let message = format!("the node has no task {upid}");
+                        return Err(failed(Kind::NotFound { message }));
                     }
-                    _ if error.is_transient() && blind < BLIND_POLLS => {
-                        blind += 1;
-                        debug!(upid = %upid, error = %error.kind(), "task cannot be looked at");
+                    _ if error.is_transient() && failed_polls < MAX_FAILED_POLLS => {
+                        failed_polls += 1;
+                        debug!(upid = %upid, error = %error.kind(), "cannot poll the task");
                     }
                     _ => return Err(error),
                 },
@@ -111,7 +111,7 @@ impl Client {
 
     async fn task_status(&self, upid: &Upid) -> Result<Status, Error> {
         let call = Call::get(
-            doing(upid),
+            operation(upid),
             &["nodes", upid.node(), "tasks", upid.as_str(), "status"],
         )
         .of_node(upid.node());
@@ -141,12 +141,12 @@ impl Client {
             status,
             log,
         };
-        Err(self.error(doing(upid), Some(upid.node()), kind))
+        Err(self.error(operation(upid), Some(upid.node()), kind))
     }
 
     /// The last lines of a task's log.
     pub(crate) async fn task_log_end(&self, upid: &Upid, lines: u64) -> Result<Vec<String>, Error> {
-        // The number of lines comes with any part of the log; without a start, one gets the first.
+        // Any page of the log includes the total line count, which is needed to find the last page.
         let (_, total) = self.task_log(upid, 0, 1).await?;
         let start = total.unwrap_or(0).saturating_sub(lines);
         let (log, _) = self.task_log(upid, start, lines).await?;
@@ -169,7 +169,7 @@ impl Client {
         let total = answer.total;
         let lines: Vec<Line> = answer
             .read()
-            .map_err(|kind| self.error(call.doing, Some(upid.node()), kind))?;
+            .map_err(|kind| self.error(call.operation, Some(upid.node()), kind))?;
         Ok((lines.into_iter().map(|line| line.t).collect(), total))
     }
 
@@ -178,7 +178,7 @@ impl Client {
         log.iter().rev().find_map(|line| percent_of(line))
     }
 
-    /// Tasks of this kind that the login may see and that still run, on any node.
+    /// The running tasks of this type on all nodes, as far as the caller may see them.
     pub(crate) async fn running_tasks(&self, kind: &str) -> Result<Vec<Upid>, Error> {
         let call = Call::get("list the tasks", &["cluster", "tasks"]);
         let tasks: Vec<Listed> = self.get(&call).await?;
@@ -190,11 +190,11 @@ impl Client {
     }
 }
 
-fn doing(upid: &Upid) -> String {
-    format!("follow task {upid}")
+fn operation(upid: &Upid) -> String {
+    format!("wait for task {upid}")
 }
 
-/// The percentage in a line of wget's dots: `  32768K ........ ........  12%  110M 3s`.
+/// Parses the percentage from a line of wget's dot progress, such as `32768K ........ 12% 110M 3s`.
 fn percent_of(line: &str) -> Option<u8> {
     line.split_whitespace()
         .find_map(|word| word.strip_suffix('%')?.parse().ok())
@@ -206,7 +206,7 @@ mod tests {
     use super::percent_of;
 
     #[test]
-    fn a_download_tells_how_far_it_is() {
+    fn parses_download_progress() {
         let line = " 32768K ........ ........ ........ ........  12%  110M 3s";
         assert_eq!(percent_of(line), Some(12));
         assert_eq!(percent_of("Length: 1048576 (1.0M)"), None);

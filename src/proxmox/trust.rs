@@ -1,4 +1,4 @@
-//! Which certificates are taken, and what was wrong with one that was not.
+//! Verifies server certificates, and reports why one was rejected.
 
 use std::sync::Arc;
 
@@ -14,58 +14,59 @@ use rustls::{
 
 use crate::{Fingerprint, Kind, Setting, Trust};
 
-/// Why a certificate was not taken; travels through the TLS and HTTP libraries as a source.
+/// A rejected certificate. It passes through the TLS and HTTP libraries as an error source.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Untrusted {
     #[error("the certificate has the fingerprint {seen}")]
     Fingerprint { seen: Fingerprint },
-    #[error("the certificate with the fingerprint {seen} is not trusted: {said}")]
-    Certificate { seen: Fingerprint, said: String },
+    #[error("the certificate with the fingerprint {seen} is not trusted: {message}")]
+    Certificate { seen: Fingerprint, message: String },
 }
 
 impl From<Untrusted> for Kind {
     fn from(untrusted: Untrusted) -> Self {
         match untrusted {
             Untrusted::Fingerprint { seen } => Self::Fingerprint { seen },
-            Untrusted::Certificate { seen, said } => Self::Certificate { seen, said },
+            Untrusted::Certificate { seen, message } => Self::Certificate { seen, message },
         }
     }
 }
 
-/// TLS settings for this trust.
+/// Builds the TLS configuration.
 ///
 /// # Errors
-/// [`Kind::Settings`] for a CA that cannot be read.
+///
+/// [`Kind::Settings`] for an invalid CA or an empty list of fingerprints.
 pub(crate) fn config(trust: &Trust) -> Result<ClientConfig, Kind> {
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let judge = match trust {
-        Trust::Insecure => Judge::Anything,
-        Trust::Fingerprints(wanted) if wanted.is_empty() => {
+    let policy = match trust {
+        Trust::Insecure => Policy::Any,
+        Trust::Fingerprints(expected) if expected.is_empty() => {
             return Err(Kind::Settings {
                 setting: Setting::Trust,
-                said: "no fingerprint is given to trust".to_owned(),
+                message: "the list of trusted fingerprints is empty".to_owned(),
             });
         }
-        Trust::Fingerprints(wanted) => Judge::Fingerprints(wanted.clone()),
-        Trust::CaPem(pem) => Judge::Roots(verifier(ca(pem)?, &provider)?),
-        Trust::SystemRoots => Judge::Roots(verifier(system_roots(), &provider)?),
+        Trust::Fingerprints(expected) => Policy::Fingerprints(expected.clone()),
+        Trust::CaPem(pem) => Policy::Roots(verifier(ca(pem)?, &provider)?),
+        Trust::SystemRoots => Policy::Roots(verifier(system_roots(), &provider)?),
     };
-    let judged = Judged {
-        judge,
+    let custom_verifier = Verifier {
+        policy,
         provider: Arc::clone(&provider),
     };
     Ok(ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .expect("aws-lc-rs supports the default protocol versions")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(judged))
+        .with_custom_certificate_verifier(Arc::new(custom_verifier))
         .with_no_client_auth())
 }
 
 fn ca(pem: &str) -> Result<RootCertStore, Kind> {
-    let unusable = |said: String| Kind::Settings {
+    let unusable = |message: String| Kind::Settings {
         setting: Setting::Trust,
-        said: format!("the CA certificate cannot be used: {said}"),
+        message: format!("the CA certificate is invalid: {message}"),
     };
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
@@ -75,7 +76,7 @@ fn ca(pem: &str) -> Result<RootCertStore, Kind> {
             .map_err(|error| unusable(error.to_string()))?;
     }
     if roots.is_empty() {
-        return Err(unusable("no certificate in PEM form is in it".to_owned()));
+        return Err(unusable("it contains no PEM certificate".to_owned()));
     }
     Ok(roots)
 }
@@ -98,25 +99,26 @@ fn verifier(
         .build()
         .map_err(|error| Kind::Settings {
             setting: Setting::Trust,
-            said: format!("the roots cannot be used: {error}"),
+            message: format!("the root certificates are invalid: {error}"),
         })
 }
 
 #[derive(Debug)]
-enum Judge {
-    Anything,
+enum Policy {
+    Any,
     Fingerprints(Vec<Fingerprint>),
     Roots(Arc<WebPkiServerVerifier>),
 }
 
-/// Judges the certificate and remembers what it saw; the signatures are checked in any case.
+/// Verifies a certificate by the policy, and puts its fingerprint into any error. Handshake
+/// signatures are always verified.
 #[derive(Debug)]
-struct Judged {
-    judge: Judge,
+struct Verifier {
+    policy: Policy,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for Judged {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -126,18 +128,18 @@ impl ServerCertVerifier for Judged {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let seen = Fingerprint::of(end_entity);
-        match &self.judge {
-            Judge::Anything => Ok(ServerCertVerified::assertion()),
-            Judge::Fingerprints(wanted) if wanted.contains(&seen) => {
+        match &self.policy {
+            Policy::Any => Ok(ServerCertVerified::assertion()),
+            Policy::Fingerprints(expected) if expected.contains(&seen) => {
                 Ok(ServerCertVerified::assertion())
             }
-            Judge::Fingerprints(_) => Err(carried(Untrusted::Fingerprint { seen })),
-            Judge::Roots(roots) => roots
+            Policy::Fingerprints(_) => Err(to_tls_error(Untrusted::Fingerprint { seen })),
+            Policy::Roots(roots) => roots
                 .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
                 .map_err(|error| {
-                    carried(Untrusted::Certificate {
+                    to_tls_error(Untrusted::Certificate {
                         seen,
-                        said: error.to_string(),
+                        message: error.to_string(),
                     })
                 }),
         }
@@ -174,12 +176,12 @@ impl ServerCertVerifier for Judged {
     }
 }
 
-fn carried(untrusted: Untrusted) -> rustls::Error {
+fn to_tls_error(untrusted: Untrusted) -> rustls::Error {
     rustls::Error::Other(rustls::OtherError(Arc::new(untrusted)))
 }
 
-/// The verdict on a certificate within an error of the HTTP library.
-pub(crate) fn verdict(error: &(dyn std::error::Error + 'static)) -> Option<Untrusted> {
+/// Finds a certificate rejection among the sources of an HTTP error.
+pub(crate) fn find_untrusted(error: &(dyn std::error::Error + 'static)) -> Option<Untrusted> {
     let mut next = Some(error);
     while let Some(error) = next {
         if let Some(untrusted) = error.downcast_ref::<Untrusted>() {
@@ -190,7 +192,7 @@ pub(crate) fn verdict(error: &(dyn std::error::Error + 'static)) -> Option<Untru
         {
             return Some(untrusted.clone());
         }
-        // An io::Error gives the source of what it wraps, not what it wraps.
+        // `io::Error::source` skips the wrapped error and returns that error's source.
         let wrapped = error
             .downcast_ref::<std::io::Error>()
             .and_then(std::io::Error::get_ref)

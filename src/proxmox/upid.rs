@@ -1,26 +1,25 @@
-//! The name that Proxmox gives a task: `UPID:node:pid:pstart:starttime:type:id:user:`.
+//! Proxmox task IDs: `UPID:node:pid:pstart:starttime:type:id:user:`.
 
 use std::fmt;
 
 use serde::Deserialize;
 
-/// Name of a task.
+/// A task ID.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
 #[serde(try_from = "String")]
 pub struct Upid(String);
 
 impl Upid {
-    /// The text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The node that runs it: not always the one that was asked.
+    /// The node that runs the task, which may differ from the one that received the request.
     pub fn node(&self) -> &str {
         self.part(1)
     }
 
-    /// What it does: `imgcopy`, `download`, `imgdel`.
+    /// The task type, such as `imgcopy`, `download` or `imgdel`.
     pub fn kind(&self) -> &str {
         self.part(5)
     }
@@ -38,7 +37,7 @@ impl TryFrom<String> for Upid {
         if parts.len() >= 9 && parts[0] == "UPID" && !parts[1].is_empty() {
             Ok(Self(text))
         } else {
-            Err(format!("{text:?} is not the name of a task"))
+            Err(format!("{text:?} is not a task ID"))
         }
     }
 }
@@ -54,7 +53,7 @@ mod tests {
     use super::Upid;
 
     #[test]
-    fn a_task_knows_its_node() {
+    fn parses_node_and_type() {
         let text = "UPID:pve02:0000A1B2:00C0FFEE:66F00000:imgcopy::root@pam!ci:";
         let upid = Upid::try_from(text.to_owned()).expect("a task");
         assert_eq!((upid.node(), upid.kind()), ("pve02", "imgcopy"));

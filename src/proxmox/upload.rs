@@ -1,4 +1,4 @@
-//! A file is sent to a storage.
+//! Uploads a file to a storage.
 
 use std::{
     sync::{
@@ -12,61 +12,55 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tracing::{info, warn};
 
 use crate::{
-    Action, Client, ContentKind, Error, Kind, Left, Source, Upid, Volume,
+    Action, Client, ContentKind, Error, Kind, Leftover, Source, Upid, Volume,
     body::{FileBody, Meter},
     call, name,
-    refusal::{self, About},
+    refusal::{self, Subject},
 };
 
-/// What is to be sent, and where to.
+/// The destination and options of an upload.
 #[derive(Clone, Debug)]
 pub struct Upload {
-    /// The node whose storage takes the file.
     pub node: String,
-    /// Where it puts the file.
     pub storage: String,
-    /// As what.
     pub content: ContentKind,
-    /// Under which name.
     pub file_name: String,
-    /// Whether a file of this name may be replaced. Proxmox itself never asks, and writes over the
-    /// old file: a concurrent reader sees a mixture.
+    /// Whether an existing file may be overwritten. Proxmox itself always overwrites in place, so a
+    /// concurrent reader sees a mix of both files.
     pub is_replacing: bool,
-    /// How often a transfer that broke off is begun anew.
+    /// How often an interrupted transfer is restarted.
     pub restarts: u32,
-    /// When to give up.
     pub deadline: Instant,
 }
 
-/// How far a transfer is.
+/// The progress of a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// The node.
     pub node: String,
-    /// The storage.
     pub storage: String,
-    /// Bytes on their way. Begins again from 0 when a transfer is begun anew.
+    /// Resets to 0 when the transfer is restarted.
     pub done_bytes: u64,
-    /// All bytes.
     pub total_bytes: u64,
 }
 
-/// A callback for a transfer's progress; called some times a second.
+/// A progress callback, called a few times per second.
 pub type Watch = Arc<dyn Fn(Progress) + Send + Sync>;
 
-/// How often a watcher hears, and a stalled transfer is looked for.
+/// The interval of progress reports and stall checks.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Time for finding out what a failed transfer left behind, beyond the caller's deadline.
-const AFTERMATH: Duration = Duration::from_secs(20);
+/// The time allowed for cleaning up a failed transfer, beyond the caller's deadline.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Client {
-    /// Sends a file, follows the task that puts it in place, and waits until the storage lists it.
+    /// Uploads a file, follows the task that copies it into place, and waits until the storage
+    /// lists it.
     ///
-    /// Dropping the future cuts the connection; Proxmox then removes what it has received.
+    /// Dropping the future closes the connection, and Proxmox then deletes what it has received.
     ///
     /// # Errors
-    /// Any [`Kind`]; [`Error::left`] says what is on the storage now.
+    ///
+    /// Any [`Kind`]. [`Error::left`] describes what is left on the storage.
     pub async fn upload(
         &self,
         upload: &Upload,
@@ -77,13 +71,13 @@ impl Client {
             client: self,
             upload,
             source,
-            doing: format!(
-                "upload {} to storage {} of node {}",
+            operation: format!(
+                "upload {} to storage {} on node {}",
                 upload.file_name, upload.storage, upload.node
             ),
             volume_id: upload.content.volume_id(&upload.storage, &upload.file_name),
             watch,
-            has_arrived: AtomicBool::new(false),
+            was_fully_sent: AtomicBool::new(false),
             may_be_copying: AtomicBool::new(false),
         }
         .run()
@@ -96,12 +90,13 @@ struct Transfer<'a> {
     client: &'a Client,
     upload: &'a Upload,
     source: &'a Source,
-    doing: String,
+    operation: String,
     volume_id: String,
     watch: Option<Watch>,
-    /// Everything was sent at least once: from then on Proxmox may write on the storage.
-    has_arrived: AtomicBool,
-    /// Everything was sent, and the name of the task that copies it was lost.
+    /// Whether the whole file was sent at least once, so that Proxmox may have written to the
+    /// storage.
+    was_fully_sent: AtomicBool,
+    /// Whether the whole file was sent but the ID of the copy task was lost.
     may_be_copying: AtomicBool,
 }
 
@@ -113,8 +108,8 @@ impl Transfer<'_> {
             .unwrap_or_else(|_| {
                 let waiting_for = "the upload".to_owned();
                 let error = self.failed(Kind::Deadline { waiting_for });
-                Err(if self.has_arrived.load(Ordering::Relaxed) {
-                    error.leaving(Left::Unknown(self.volume_id.clone()))
+                Err(if self.was_fully_sent.load(Ordering::Relaxed) {
+                    error.with_leftover(Leftover::Unknown(self.volume_id.clone()))
                 } else {
                     error
                 })
@@ -126,11 +121,11 @@ impl Transfer<'_> {
 
     fn failed(&self, kind: Kind) -> Error {
         self.client
-            .error(&self.doing, Some(&self.upload.node), kind)
+            .error(&self.operation, Some(&self.upload.node), kind)
     }
 
-    fn about(&self) -> About<'_> {
-        About {
+    fn subject(&self) -> Subject<'_> {
+        Subject {
             node: &self.upload.node,
             storage: &self.upload.storage,
             content: Some(self.upload.content),
@@ -163,12 +158,12 @@ impl Transfer<'_> {
             })
         })?;
         let size_bytes = self.source.size_bytes();
-        // What Proxmox would refuse only after it has received everything.
+        // Check now what Proxmox would reject only after receiving the whole file.
         let status = self
             .client
             .storage_status(node, storage)
             .await
-            .map_err(|error| error.doing(&self.doing))?;
+            .map_err(|error| error.operation(&self.operation))?;
         status
             .check(node, storage, *content, 0, 0)
             .map_err(|kind| self.failed(kind))?;
@@ -181,9 +176,9 @@ impl Transfer<'_> {
                 size_bytes: Some(volume.size_bytes),
             }));
         }
-        let given_back = before.as_ref().map_or(0, |volume| volume.size_bytes);
+        let replaced_bytes = before.as_ref().map_or(0, |volume| volume.size_bytes);
         status
-            .check(node, storage, *content, size_bytes, given_back)
+            .check(node, storage, *content, size_bytes, replaced_bytes)
             .map_err(|kind| self.failed(kind))?;
 
         let mut delays = self.client.settings().pace.delays();
@@ -197,11 +192,11 @@ impl Transfer<'_> {
                 restarts += 1;
                 warn!(node, storage, attempt = restarts, error = %error.kind(), "restarting the upload");
                 delays.wait().await;
-                self.let_copies_end().await;
+                self.wait_for_copy_tasks().await;
                 continue;
             }
             let left = self.clean_up(before.as_ref()).await;
-            return Err(error.leaving(left));
+            return Err(error.with_leftover(left));
         }
         self.client
             .read_back(node, storage, *content, file_name, Some(size_bytes))
@@ -215,22 +210,22 @@ impl Transfer<'_> {
             Ok(_) => Ok(()),
             Err(error) => {
                 if let Kind::Task { status, log, .. } = error.kind()
-                    && let Some(kind) = refusal::of_task(status, log, self.about())
+                    && let Some(kind) = refusal::of_task(status, log, self.subject())
                 {
                     return Err(self.failed(kind));
                 }
-                Err(error.doing(&self.doing))
+                Err(error.operation(&self.operation))
             }
         }
     }
 
-    /// Sends the bytes. That a ticket has expired is found out only now; it is renewed once.
+    /// Sends the file. An expired ticket shows only at this point, and is renewed once.
     async fn send(&self) -> Result<Upid, Error> {
         let Upload { node, storage, .. } = self.upload;
         let path = call::path(&["nodes", node, "storage", storage, "upload"]);
         let mut refused = None;
         loop {
-            let pass = self.client.pass(Some(node), refused.as_ref()).await?;
+            let auth = self.client.auth(Some(node), refused.as_ref()).await?;
             let meter = Arc::new(Meter::default());
             let reader = self
                 .source
@@ -247,37 +242,37 @@ impl Transfer<'_> {
             );
             let sending = self
                 .client
-                .send_file(node, &path, &pass, body, self.about());
+                .send_file(node, &path, &auth, body, self.subject());
             let result = self.watched(sending, &meter).await;
             match result {
                 Ok(Ok(answer)) => {
-                    self.has_arrived.store(true, Ordering::Relaxed);
+                    self.was_fully_sent.store(true, Ordering::Relaxed);
                     return answer.read().map_err(|kind| self.failed(kind));
                 }
-                Ok(Err(Kind::Unauthorized { .. })) if refused.is_none() && pass.is_renewable() => {
-                    refused = Some(pass);
+                Ok(Err(Kind::Unauthorized { .. })) if refused.is_none() && auth.is_renewable() => {
+                    refused = Some(auth);
                 }
-                Ok(Err(Kind::Unauthorized { said })) if refused.is_some() => {
-                    return Err(self.failed(Kind::Expired { said }));
+                Ok(Err(Kind::Unauthorized { message })) if refused.is_some() => {
+                    return Err(self.failed(Kind::Expired { message }));
                 }
                 Ok(Err(kind)) => return Err(self.failed(kind)),
                 Err(kind) => {
                     let kind = self.cut(kind, &meter);
-                    if !matches!(kind, Kind::Cut { .. }) {
+                    if !matches!(kind, Kind::Interrupted { .. }) {
                         return Err(self.failed(kind));
                     }
-                    self.explain().await?;
-                    let now = self.client.pass(Some(node), None).await?;
-                    if refused.is_some() || now.is_same(&pass) {
+                    self.find_rejection().await?;
+                    let now = self.client.auth(Some(node), None).await?;
+                    if refused.is_some() || now.is_same(&auth) {
                         return Err(self.failed(kind));
                     }
-                    refused = Some(pass);
+                    refused = Some(auth);
                 }
             }
         }
     }
 
-    /// Waits for the answer, tells the watcher how far it is, and gives up when nothing moves.
+    /// Waits for the response, reports progress, and fails if the upload stalls.
     async fn watched<T>(
         &self,
         sending: impl Future<Output = Result<T, Kind>>,
@@ -292,14 +287,15 @@ impl Transfer<'_> {
             let sent = meter.sent_bytes();
             if sent != last.0 {
                 last = (sent, Instant::now());
-                self.tell(sent);
+                self.report_progress(sent);
             }
             match result {
                 Ok(result) => return result,
-                // When all is sent, the server checks and copies: that takes its time.
+                // After the last byte, the server needs time to verify and copy the file, which is
+                // not a stall.
                 Err(_) if sent < total && last.1.elapsed() >= stall => {
                     return Err(Kind::Unreachable {
-                        said: format!("no byte was taken for {} s", stall.as_secs()),
+                        message: format!("the server accepted no data for {} s", stall.as_secs()),
                         connected: true,
                     });
                 }
@@ -308,7 +304,7 @@ impl Transfer<'_> {
         }
     }
 
-    fn tell(&self, done_bytes: u64) {
+    fn report_progress(&self, done_bytes: u64) {
         if let Some(watch) = &self.watch {
             watch(Progress {
                 node: self.upload.node.clone(),
@@ -319,46 +315,46 @@ impl Transfer<'_> {
         }
     }
 
-    /// What a lost connection means in the middle of an upload.
+    /// Classifies a connection error during an upload.
     fn cut(&self, kind: Kind, meter: &Meter) -> Kind {
         if let Some(error) = meter.fault() {
             return source_kind(error);
         }
         match kind {
             Kind::Unreachable {
-                said,
+                message,
                 connected: true,
             } => {
                 let sent_bytes = meter.sent_bytes();
                 let total_bytes = self.source.size_bytes();
                 if sent_bytes == total_bytes {
-                    self.has_arrived.store(true, Ordering::Relaxed);
+                    self.was_fully_sent.store(true, Ordering::Relaxed);
                     self.may_be_copying.store(true, Ordering::Relaxed);
                 }
-                Kind::Cut {
+                Kind::Interrupted {
                     sent_bytes,
                     total_bytes,
-                    said,
+                    message,
                 }
             }
             other => other,
         }
     }
 
-    /// A server that refuses an upload answers at once and closes the connection, and with that
-    /// the answer is often lost: querying the storage tells what it said, and renews a ticket.
-    async fn explain(&self) -> Result<(), Error> {
+    /// A server that rejects an upload responds early and closes the connection, which often loses
+    /// the response. Querying the storage finds the cause, and also renews an expired ticket.
+    async fn find_rejection(&self) -> Result<(), Error> {
         let Upload {
             node,
             storage,
             content,
             ..
         } = self.upload;
-        let looked = self.client.storage_status(node, storage).await;
-        let status = match looked {
+        let result = self.client.storage_status(node, storage).await;
+        let status = match result {
             Ok(status) => status,
             Err(error) if error.is_transient() => return Ok(()),
-            Err(error) => return Err(error.doing(&self.doing)),
+            Err(error) => return Err(error.operation(&self.operation)),
         };
         status
             .check(node, storage, *content, 0, 0)
@@ -370,54 +366,56 @@ impl Transfer<'_> {
         }
     }
 
-    /// When everything was sent and the answer was lost, Proxmox may be copying: a second copy to
-    /// the same place must not begin before the first has ended.
-    async fn let_copies_end(&self) {
+    /// If the response to a complete upload was lost, Proxmox may still be copying. Waits for that
+    /// task, so that two copies never write the same file.
+    async fn wait_for_copy_tasks(&self) {
         if !self.may_be_copying.swap(false, Ordering::Relaxed) {
             return;
         }
         let node = self.upload.node.as_str();
         match self.client.running_tasks("imgcopy").await {
             Ok(tasks) => {
-                // Through another node, it is that one's task, and which one that is is not known.
-                let is_ours = |upid: &Upid| upid.node() == node || !self.client.is_direct(node);
-                for upid in tasks.into_iter().filter(is_ours) {
-                    // How it ends does not matter: the file is sent again.
+                // An upload through another node runs its task on that node, whose name is unknown.
+                let is_candidate =
+                    |upid: &Upid| upid.node() == node || !self.client.is_direct(node);
+                for upid in tasks.into_iter().filter(is_candidate) {
+                    // The result does not matter, because the file is sent again.
                     let _ = self.client.follow(&upid, self.upload.deadline).await;
                 }
             }
-            Err(error) => warn!(error = %error.kind(), "running tasks cannot be listed"),
+            Err(error) => warn!(error = %error.kind(), "cannot list running tasks"),
         }
     }
 
-    /// What the failed upload left on the storage. A part of a file that was not there before is
-    /// removed; Proxmox itself removes its temporary file, and newer ones the failed copy.
-    async fn clean_up(&self, before: Option<&Volume>) -> Left {
-        if !self.has_arrived.load(Ordering::Relaxed) {
-            return Left::Nothing;
+    /// Determines what a failed upload left on the storage, and deletes a new partial file. Proxmox
+    /// itself deletes its temporary file, and newer versions also delete a failed copy.
+    async fn clean_up(&self, before: Option<&Volume>) -> Leftover {
+        if !self.was_fully_sent.load(Ordering::Relaxed) {
+            return Leftover::Nothing;
         }
-        let unknown = || Left::Unknown(self.volume_id.clone());
-        timeout(AFTERMATH, async {
-            self.let_copies_end().await;
+        let unknown = || Leftover::Unknown(self.volume_id.clone());
+        timeout(CLEANUP_TIMEOUT, async {
+            self.wait_for_copy_tasks().await;
             let Ok(after) = self.find().await else {
                 return unknown();
             };
             match (before, after) {
-                (None, None) => Left::Nothing,
-                (Some(before), Some(after)) if *before == after => Left::Nothing,
-                (Some(_), None) => Left::Lost(self.volume_id.clone()),
-                // A whole one may be from another run that sends the same file.
+                (None, None) => Leftover::Nothing,
+                (Some(before), Some(after)) if *before == after => Leftover::Nothing,
+                (Some(_), None) => Leftover::Lost(self.volume_id.clone()),
+                // A complete file is kept, because it may come from a concurrent upload of the same
+                // file.
                 (None, Some(after)) if after.size_bytes != self.source.size_bytes() => {
                     self.remove().await
                 }
-                (_, Some(_)) => Left::Remains(self.volume_id.clone()),
+                (_, Some(_)) => Leftover::Remains(self.volume_id.clone()),
             }
         })
         .await
         .unwrap_or_else(|_| unknown())
     }
 
-    async fn remove(&self) -> Left {
+    async fn remove(&self) -> Leftover {
         let Upload {
             node,
             storage,
@@ -425,16 +423,16 @@ impl Transfer<'_> {
             file_name,
             ..
         } = self.upload;
-        let deadline = Instant::now() + AFTERMATH;
+        let deadline = Instant::now() + CLEANUP_TIMEOUT;
         match self
             .client
             .delete(node, storage, *content, file_name, deadline)
             .await
         {
-            Ok(_) => Left::Removed(self.volume_id.clone()),
+            Ok(_) => Leftover::Removed(self.volume_id.clone()),
             Err(error) => {
-                warn!(error = %error.kind(), volume_id = %self.volume_id, "incomplete file stays");
-                Left::Remains(self.volume_id.clone())
+                warn!(error = %error.kind(), volume_id = %self.volume_id, "cannot delete the incomplete file");
+                Leftover::Remains(self.volume_id.clone())
             }
         }
     }

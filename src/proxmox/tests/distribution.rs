@@ -3,7 +3,9 @@
 use proxmox::{ContentKind, Distribution, Kind, Outcome as Placing, Target, Transfer, distribute};
 use proxmox_server::{Effect, Fault, Files};
 
-use crate::support::{Outcome, client, later, noise, read, server, settings, sha256, source, told};
+use crate::support::{
+    Outcome, client, describe, later, noise, read, server, settings, sha256, source,
+};
 
 fn distribution(targets: &[(&str, &str)], transfer: Transfer) -> Distribution {
     Distribution {
@@ -35,17 +37,17 @@ fn through(outcomes: &[Placing]) -> Vec<&str> {
         .iter()
         .map(|outcome| match &outcome.result {
             Ok(placed) => placed.through.as_str(),
-            Err(error) => panic!("{}", told(error)),
+            Err(error) => panic!("{}", describe(error)),
         })
         .collect()
 }
 
 #[tokio::test]
-async fn each_node_of_its_own_gets_a_transfer() {
+async fn each_local_storage_gets_a_transfer() {
     let server = server();
     let bytes = noise(1 << 20);
-    let wanted = distribution(&LOCAL, Transfer::Upload(source(&bytes)));
-    let outcomes = distribute(&client(&server), &wanted, None).await;
+    let request = distribution(&LOCAL, Transfer::Upload(source(&bytes)));
+    let outcomes = distribute(&client(&server), &request, None).await;
     assert_eq!(through(&outcomes), ["pve01", "pve02", "pve03"]);
     assert_eq!(server.count("POST", "/upload"), 3);
     for (node, storage) in LOCAL {
@@ -54,13 +56,13 @@ async fn each_node_of_its_own_gets_a_transfer() {
 }
 
 #[tokio::test]
-async fn transfers_go_side_by_side() {
+async fn transfers_run_concurrently() {
     let server = server();
-    // None can end before all have begun.
+    // No transfer can finish before all have started.
     server.hold_tasks();
     let client = client(&server);
-    let wanted = distribution(&LOCAL, Transfer::Upload(source(b"content")));
-    let work = distribute(&client, &wanted, None);
+    let request = distribution(&LOCAL, Transfer::Upload(source(b"content")));
+    let work = distribute(&client, &request, None);
     let watch = async {
         crate::support::until("all three are sent", || {
             server.count("POST", "/upload") == 3
@@ -77,38 +79,38 @@ async fn one_transfer_serves_all_nodes_of_a_shared_storage() {
     let server = server();
     server.lag_listings(2);
     let targets: Vec<_> = SHARED.into_iter().chain(LOCAL).collect();
-    let wanted = distribution(&targets, Transfer::Upload(source(b"content")));
-    let outcomes = distribute(&client(&server), &wanted, None).await;
+    let request = distribution(&targets, Transfer::Upload(source(b"content")));
+    let outcomes = distribute(&client(&server), &request, None).await;
     assert_eq!(
         through(&outcomes),
         ["pve01", "pve01", "pve01", "pve01", "pve02", "pve03"]
     );
     let order: Vec<_> = outcomes.iter().map(|outcome| &outcome.target).collect();
-    assert_eq!(order, wanted.targets.iter().collect::<Vec<_>>());
+    assert_eq!(order, request.targets.iter().collect::<Vec<_>>());
     assert_eq!(server.count("POST", "/resources/upload"), 1);
     assert_eq!(server.count("POST", "/local/upload"), 3);
 }
 
 #[tokio::test]
-async fn a_node_that_is_reached_directly_takes_what_all_share() -> Outcome {
+async fn prefers_a_direct_node_for_a_shared_storage() -> Outcome {
     let server = server();
     let mut settings = settings(&server);
     settings.node_endpoints.retain(|node, _| node == "pve03");
     let client = proxmox::Client::new(settings)?;
-    let wanted = distribution(&SHARED, Transfer::Upload(source(b"content")));
-    let outcomes = distribute(&client, &wanted, None).await;
+    let request = distribution(&SHARED, Transfer::Upload(source(b"content")));
+    let outcomes = distribute(&client, &request, None).await;
     assert_eq!(through(&outcomes), ["pve03", "pve03", "pve03"]);
     Ok(())
 }
 
 #[tokio::test]
-async fn another_node_takes_over_where_one_cannot() {
+async fn falls_back_to_another_node() {
     let server = server();
-    let gone = Effect::Answer(500, "storage 'resources' is not online".to_owned());
-    server.fault(Fault::once("/upload", gone).node("pve01"));
-    let wanted = distribution(&SHARED, Transfer::Upload(source(b"content")));
-    let outcomes = distribute(&client(&server), &wanted, None).await;
-    let told: Vec<_> = outcomes
+    let missing = Effect::Answer(500, "storage 'resources' is not online".to_owned());
+    server.fault(Fault::once("/upload", missing).node("pve01"));
+    let request = distribution(&SHARED, Transfer::Upload(source(b"content")));
+    let outcomes = distribute(&client(&server), &request, None).await;
+    let results: Vec<_> = outcomes
         .iter()
         .map(|outcome| {
             outcome
@@ -118,50 +120,50 @@ async fn another_node_takes_over_where_one_cannot() {
                 .ok()
         })
         .collect();
-    assert_eq!(told, [None, Some("pve02"), Some("pve02")]);
+    assert_eq!(results, [None, Some("pve02"), Some("pve02")]);
 }
 
 #[tokio::test]
 async fn a_node_that_is_down_does_not_stop_the_others() {
     let server = server();
     server.stop_node("pve02");
-    let wanted = distribution(&LOCAL, Transfer::Upload(source(b"content")));
-    let outcomes = distribute(&client(&server), &wanted, None).await;
-    let told: Vec<_> = outcomes
+    let request = distribution(&LOCAL, Transfer::Upload(source(b"content")));
+    let outcomes = distribute(&client(&server), &request, None).await;
+    let results: Vec<_> = outcomes
         .iter()
         .map(|outcome| outcome.result.is_ok())
         .collect();
-    assert_eq!(told, [true, false, true]);
-    // When it is back, only its own transfer is left to do.
+    assert_eq!(results, [true, false, true]);
+    // After the node recovers, only its own transfer remains.
     server.start_node("pve02");
     server.forget_calls();
-    let rest = distribution(&LOCAL[1..2], wanted.transfer.clone());
+    let rest = distribution(&LOCAL[1..2], request.transfer.clone());
     let outcomes = distribute(&client(&server), &rest, None).await;
     assert_eq!(through(&outcomes), ["pve02"]);
 }
 
 #[tokio::test]
-async fn what_would_fail_everywhere_is_tried_once() {
+async fn does_not_retry_a_source_error_on_other_nodes() {
     let server = server();
     let short = proxmox::Source::new(9, sha256(b"content"), || async {
         Ok(std::io::Cursor::new(b"content"))
     });
-    let wanted = distribution(&SHARED, Transfer::Upload(short));
-    let outcomes = distribute(&client(&server), &wanted, None).await;
+    let request = distribution(&SHARED, Transfer::Upload(short));
+    let outcomes = distribute(&client(&server), &request, None).await;
     assert_eq!(outcomes.len(), 3);
     for outcome in &outcomes {
         let error = outcome.result.as_ref().expect_err("it ends early");
         assert!(
             matches!(error.kind(), Kind::Source { .. }),
             "{}",
-            told(error)
+            describe(error)
         );
     }
     assert!(server.count("POST", "/upload") <= 1);
 }
 
 #[tokio::test]
-async fn nodes_fetch_by_themselves_and_replace_when_asked() -> Outcome {
+async fn downloads_overwrite_files_if_allowed() -> Outcome {
     let server = server();
     let files = Files::new(b"content").await?;
     server.put("pve02", "local", "iso", "x.iso", b"content")?;
@@ -171,9 +173,9 @@ async fn nodes_fetch_by_themselves_and_replace_when_asked() -> Outcome {
         sha256: Some(sha256(b"content")),
         size_bytes: Some(7),
     };
-    let mut wanted = distribution(&LOCAL, transfer);
-    wanted.is_replacing = true;
-    let outcomes = distribute(&client(&server), &wanted, None).await;
+    let mut request = distribution(&LOCAL, transfer);
+    request.is_replacing = true;
+    let outcomes = distribute(&client(&server), &request, None).await;
     assert_eq!(through(&outcomes), ["pve01", "pve02", "pve03"]);
     assert_eq!(server.count("DELETE", ""), 1);
     for (node, storage) in LOCAL {

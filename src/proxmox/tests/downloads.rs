@@ -1,11 +1,11 @@
-//! Files that a node fetches by itself.
+//! Downloads by a node.
 
 use std::sync::{Arc, Mutex};
 
 use proxmox::{Client, ContentKind, Download, Error, Kind, Volume, Watch};
 use proxmox_server::{Files, TaskEnd};
 
-use crate::support::{Outcome, client, later, noise, read, server, sha256, told};
+use crate::support::{Outcome, client, describe, later, noise, read, server, sha256};
 
 fn download(url: String) -> Download {
     Download {
@@ -20,59 +20,64 @@ fn download(url: String) -> Download {
     }
 }
 
-async fn fetch(client: &Client, wanted: &Download) -> Result<Volume, Error> {
-    client.download_url(wanted, None).await
+async fn fetch(client: &Client, request: &Download) -> Result<Volume, Error> {
+    client.download_url(request, None).await
 }
 
 #[tokio::test]
-async fn a_node_fetches_checks_and_tells_how_far_it_is() -> Outcome {
+async fn downloads_verifies_and_reports_progress() -> Outcome {
     let server = server();
     server.slow_tasks(3);
     let bytes = noise(1 << 20);
     let files = Files::new(&bytes).await?;
-    let mut wanted = download(files.url("x.iso"));
-    wanted.sha256 = Some(sha256(&bytes));
-    wanted.size_bytes = Some(bytes.len() as u64);
-    let heard: Arc<Mutex<Vec<u64>>> = Arc::default();
+    let mut request = download(files.url("x.iso"));
+    request.sha256 = Some(sha256(&bytes));
+    request.size_bytes = Some(bytes.len() as u64);
+    let reports: Arc<Mutex<Vec<u64>>> = Arc::default();
     let watch: Watch = {
-        let heard = Arc::clone(&heard);
-        Arc::new(move |progress| heard.lock().expect("one watcher").push(progress.done_bytes))
+        let reports = Arc::clone(&reports);
+        Arc::new(move |progress| {
+            reports
+                .lock()
+                .expect("one watcher")
+                .push(progress.done_bytes);
+        })
     };
-    let volume = client(&server).download_url(&wanted, Some(watch)).await?;
+    let volume = client(&server).download_url(&request, Some(watch)).await?;
     assert_eq!(volume.volume_id, "local:iso/x.iso");
     assert!(read(&server.path("pve02", "local", "iso", "x.iso")) == bytes);
-    let heard = heard.lock().expect("one watcher");
+    let reports = reports.lock().expect("one watcher");
     assert!(
-        heard.iter().all(|done| *done <= bytes.len() as u64),
-        "{heard:?}"
+        reports.iter().all(|done| *done <= bytes.len() as u64),
+        "{reports:?}"
     );
     Ok(())
 }
 
 #[tokio::test]
-async fn the_same_file_is_kept_and_another_refused() -> Outcome {
+async fn keeps_an_identical_file_and_rejects_a_different_one() -> Outcome {
     let server = server();
     let client = client(&server);
     let path = server.put("pve02", "local", "iso", "x.iso", b"content")?;
     let files = Files::new(b"CONTENT").await?;
-    let mut wanted = download(files.url("x.iso"));
-    wanted.sha256 = Some(sha256(b"content"));
-    fetch(&client, &wanted).await?;
+    let mut request = download(files.url("x.iso"));
+    request.sha256 = Some(sha256(b"content"));
+    fetch(&client, &request).await?;
     assert_eq!(read(&path), b"content");
     for sha256 in [None, Some(sha256(b"CONTENT"))] {
-        wanted.sha256 = sha256;
-        let error = fetch(&client, &wanted)
+        request.sha256 = sha256;
+        let error = fetch(&client, &request)
             .await
             .expect_err("another file is there");
         assert!(
             matches!(error.kind(), Kind::Exists { volume_id, .. } if volume_id == "local:iso/x.iso"),
             "{}",
-            told(&error)
+            describe(&error)
         );
         assert!(
-            told(&error).starts_with("have node pve02 fetch x.iso"),
+            describe(&error).starts_with("failed to download x.iso to storage local on node pve02"),
             "{}",
-            told(&error)
+            describe(&error)
         );
         assert_eq!(read(&path), b"content");
     }
@@ -80,49 +85,49 @@ async fn the_same_file_is_kept_and_another_refused() -> Outcome {
 }
 
 #[tokio::test]
-async fn other_bytes_than_wanted_are_not_kept() -> Outcome {
+async fn discards_a_download_with_the_wrong_checksum() -> Outcome {
     let server = server();
     let files = Files::new(b"CONTENT").await?;
-    let mut wanted = download(files.url("x.iso"));
-    wanted.sha256 = Some(sha256(b"content"));
-    let error = fetch(&client(&server), &wanted)
+    let mut request = download(files.url("x.iso"));
+    request.sha256 = Some(sha256(b"content"));
+    let error = fetch(&client(&server), &request)
         .await
-        .expect_err("they are others");
+        .expect_err("the checksum differs");
     assert!(
         matches!(error.kind(), Kind::Checksum { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(server.files().is_empty());
     Ok(())
 }
 
 #[tokio::test]
-async fn a_url_that_gives_nothing_is_told_with_the_log() -> Outcome {
+async fn reports_a_bad_url() -> Outcome {
     let server = server();
     let files = Files::new(b"").await?;
     let error = fetch(&client(&server), &download(files.url("missing")))
         .await
         .expect_err("nothing is there");
     assert!(
-        told(&error).contains("download failed: ERROR 404: Not Found."),
+        describe(&error).contains("download failed: ERROR 404: Not Found."),
         "{}",
-        told(&error)
+        describe(&error)
     );
-    let mut wanted = download(files.url("x"));
-    wanted.url = "ftp://127.0.0.1/x".to_owned();
-    let error = fetch(&client(&server), &wanted)
+    let mut request = download(files.url("x"));
+    request.url = "ftp://127.0.0.1/x".to_owned();
+    let error = fetch(&client(&server), &request)
         .await
         .expect_err("it is no such URL");
     let Kind::Parameter { fields, .. } = error.kind() else {
-        panic!("{}", told(&error));
+        panic!("{}", describe(&error));
     };
     assert!(fields.contains_key("url"));
     Ok(())
 }
 
 #[tokio::test]
-async fn a_download_that_breaks_leaves_nothing() -> Outcome {
+async fn an_interrupted_download_leaves_nothing() -> Outcome {
     let server = server();
     let files = Files::new(&noise(1 << 20)).await?;
     server.end_task(
@@ -135,7 +140,7 @@ async fn a_download_that_breaks_leaves_nothing() -> Outcome {
     assert!(
         matches!(error.kind(), Kind::Task { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(server.files().is_empty());
     Ok(())

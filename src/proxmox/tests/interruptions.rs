@@ -1,4 +1,4 @@
-//! Transfers that break off, and what they leave behind.
+//! Interrupted transfers and their cleanup.
 
 use std::{
     io,
@@ -8,18 +8,18 @@ use std::{
     },
 };
 
-use proxmox::{Kind, Left, Source};
+use proxmox::{Kind, Leftover, Source};
 use proxmox_server::{Effect, Fault, Spec, TaskEnd};
 use tokio::io::AsyncReadExt as _;
 
 use crate::support::{
-    Outcome, client, noise, read, server, sha256, source, spec, told, until, upload,
+    Outcome, client, describe, noise, read, server, sha256, source, spec, until, upload,
 };
 
 const SIZE: usize = 6 << 20;
 
 #[tokio::test]
-async fn a_cut_in_the_middle_is_told_and_leaves_nothing() -> Outcome {
+async fn an_interrupted_upload_fails_and_leaves_nothing() -> Outcome {
     let server = server();
     server.fault(Fault::once("/upload", Effect::CutAfter(1 << 20)));
     let error = client(&server)
@@ -30,30 +30,30 @@ async fn a_cut_in_the_middle_is_told_and_leaves_nothing() -> Outcome {
         )
         .await
         .expect_err("it is cut");
-    let Kind::Cut {
+    let Kind::Interrupted {
         sent_bytes,
         total_bytes,
         ..
     } = error.kind()
     else {
-        panic!("{}", told(&error));
+        panic!("{}", describe(&error));
     };
     assert!(*sent_bytes >= 1 << 19 && *total_bytes == SIZE as u64);
-    assert_eq!(*error.left(), Left::Nothing);
+    assert_eq!(*error.left(), Leftover::Nothing);
     until("the server has cleaned up", || server.open_uploads() == 0).await;
     assert!(server.files().is_empty(), "{:?}", server.files());
     Ok(())
 }
 
 #[tokio::test]
-async fn a_cut_transfer_is_begun_anew_as_often_as_asked() -> Outcome {
+async fn restarts_an_interrupted_upload_up_to_the_limit() -> Outcome {
     let server = server();
     let bytes = noise(SIZE);
     server.fault(Fault::once("/upload", Effect::CutAfter(1 << 20)).times(2));
-    let mut wanted = upload("pve01", "local", "x.iso");
-    wanted.restarts = 2;
+    let mut request = upload("pve01", "local", "x.iso");
+    request.restarts = 2;
     client(&server)
-        .upload(&wanted, &source(&bytes), None)
+        .upload(&request, &source(&bytes), None)
         .await?;
     assert_eq!(server.count("POST", "/upload"), 3);
     assert!(read(&server.path("pve01", "local", "iso", "x.iso")) == bytes);
@@ -61,26 +61,30 @@ async fn a_cut_transfer_is_begun_anew_as_often_as_asked() -> Outcome {
 
     server.forget_calls();
     server.fault(Fault::once("/upload", Effect::CutAfter(1 << 20)).times(99));
-    wanted.file_name = "y.iso".to_owned();
+    request.file_name = "y.iso".to_owned();
     let error = client(&server)
-        .upload(&wanted, &source(&bytes), None)
+        .upload(&request, &source(&bytes), None)
         .await
         .expect_err("it is cut each time");
-    assert!(matches!(error.kind(), Kind::Cut { .. }), "{}", told(&error));
+    assert!(
+        matches!(error.kind(), Kind::Interrupted { .. }),
+        "{}",
+        describe(&error)
+    );
     assert_eq!(server.count("POST", "/upload"), 3);
     Ok(())
 }
 
 #[tokio::test]
-async fn a_lost_answer_begins_anew_only_when_the_first_copy_has_ended() -> Outcome {
+async fn waits_for_the_first_copy_task_after_a_lost_response() -> Outcome {
     let server = server();
     server.slow_tasks(3);
     server.fault(Fault::once("/upload", Effect::CutAnswer));
-    let mut wanted = upload("pve01", "local", "x.iso");
-    wanted.restarts = 1;
+    let mut request = upload("pve01", "local", "x.iso");
+    request.restarts = 1;
     let bytes = noise(SIZE);
     client(&server)
-        .upload(&wanted, &source(&bytes), None)
+        .upload(&request, &source(&bytes), None)
         .await?;
     assert!(read(&server.path("pve01", "local", "iso", "x.iso")) == bytes);
     let calls = server.calls();
@@ -95,7 +99,7 @@ async fn a_lost_answer_begins_anew_only_when_the_first_copy_has_ended() -> Outco
 }
 
 #[tokio::test]
-async fn a_lost_answer_without_another_try_says_what_is_there() {
+async fn reports_leftovers_after_a_lost_response() {
     let server = server();
     server.fault(Fault::once("/upload", Effect::CutAnswer));
     let error = client(&server)
@@ -106,13 +110,17 @@ async fn a_lost_answer_without_another_try_says_what_is_there() {
         )
         .await
         .expect_err("the answer is lost");
-    assert!(matches!(error.kind(), Kind::Cut { .. }), "{}", told(&error));
-    // The copy may have ended by now, or not have begun: it is never taken for nothing.
-    let whole = Left::Remains("local:iso/x.iso".to_owned());
     assert!(
-        [whole, Left::Nothing].contains(error.left()),
+        matches!(error.kind(), Kind::Interrupted { .. }),
         "{}",
-        told(&error)
+        describe(&error)
+    );
+    // The copy task may have finished by now, or may not have started.
+    let whole = Leftover::Remains("local:iso/x.iso".to_owned());
+    assert!(
+        [whole, Leftover::Nothing].contains(error.left()),
+        "{}",
+        describe(&error)
     );
 }
 
@@ -132,7 +140,7 @@ async fn a_copy_that_fails_halfway_leaves_nothing_on_newer_versions() {
         .await
         .expect_err("it fails");
     let Kind::Task { status, log, .. } = error.kind() else {
-        panic!("{}", told(&error));
+        panic!("{}", describe(&error));
     };
     assert_eq!(
         status,
@@ -142,7 +150,7 @@ async fn a_copy_that_fails_halfway_leaves_nothing_on_newer_versions() {
         log.iter()
             .any(|line| line == "calculating checksum...OK, checksum verified")
     );
-    assert_eq!(*error.left(), Left::Nothing);
+    assert_eq!(*error.left(), Leftover::Nothing);
     assert!(server.files().is_empty());
 }
 
@@ -163,20 +171,26 @@ async fn a_copy_that_fails_halfway_is_removed_on_older_versions() -> Outcome {
         )
         .await
         .expect_err("it fails");
-    assert_eq!(*error.left(), Left::Removed("local:iso/x.iso".to_owned()));
-    assert!(told(&error).contains("the partial file at local:iso/x.iso is removed"));
+    assert_eq!(
+        *error.left(),
+        Leftover::Removed("local:iso/x.iso".to_owned())
+    );
+    assert!(describe(&error).contains("the partial file at local:iso/x.iso was deleted"));
     assert!(server.files().is_empty());
 
-    // What replaced an older file cannot be taken back.
+    // Overwriting an existing file cannot be undone.
     server.put("pve01", "local", "iso", "old.iso", b"old")?;
     server.end_task("imgcopy", halfway());
-    let mut wanted = upload("pve01", "local", "old.iso");
-    wanted.is_replacing = true;
+    let mut request = upload("pve01", "local", "old.iso");
+    request.is_replacing = true;
     let error = client
-        .upload(&wanted, &source(&noise(SIZE)), None)
+        .upload(&request, &source(&noise(SIZE)), None)
         .await
         .expect_err("it fails");
-    assert_eq!(*error.left(), Left::Remains("local:iso/old.iso".to_owned()));
+    assert_eq!(
+        *error.left(),
+        Leftover::Remains("local:iso/old.iso".to_owned())
+    );
     assert_eq!(
         read(&server.path("pve01", "local", "iso", "old.iso")).len(),
         SIZE / 2
@@ -185,48 +199,48 @@ async fn a_copy_that_fails_halfway_is_removed_on_older_versions() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_replaced_file_that_a_failed_copy_took_with_it_is_told() -> Outcome {
+async fn reports_a_previous_file_lost_by_a_failed_copy() -> Outcome {
     let server = server();
     server.put("pve01", "local", "iso", "x.iso", b"old")?;
     server.end_task(
         "imgcopy",
         TaskEnd::Halfway("cp: error writing: Input/output error".to_owned()),
     );
-    let mut wanted = upload("pve01", "local", "x.iso");
-    wanted.is_replacing = true;
+    let mut request = upload("pve01", "local", "x.iso");
+    request.is_replacing = true;
     let error = client(&server)
-        .upload(&wanted, &source(&noise(SIZE)), None)
+        .upload(&request, &source(&noise(SIZE)), None)
         .await
         .expect_err("it fails");
-    assert_eq!(*error.left(), Left::Lost("local:iso/x.iso".to_owned()));
+    assert_eq!(*error.left(), Leftover::Lost("local:iso/x.iso".to_owned()));
     Ok(())
 }
 
 #[tokio::test]
-async fn other_bytes_than_announced_never_reach_the_storage() -> Outcome {
+async fn a_checksum_mismatch_leaves_the_storage_unchanged() -> Outcome {
     let server = server();
     let path = server.put("pve01", "local", "iso", "x.iso", b"old")?;
     let lying = Source::new(7, sha256(b"content"), || async {
         Ok(io::Cursor::new(b"CONTENT"))
     });
-    let mut wanted = upload("pve01", "local", "x.iso");
-    wanted.is_replacing = true;
+    let mut request = upload("pve01", "local", "x.iso");
+    request.is_replacing = true;
     let error = client(&server)
-        .upload(&wanted, &lying, None)
+        .upload(&request, &lying, None)
         .await
-        .expect_err("they are others");
-    let Kind::Checksum { got, wanted } = error.kind() else {
-        panic!("{}", told(&error));
+        .expect_err("the checksum differs");
+    let Kind::Checksum { got, expected } = error.kind() else {
+        panic!("{}", describe(&error));
     };
-    assert_eq!((got, wanted), (&sha256(b"CONTENT"), &sha256(b"content")));
-    assert_eq!(*error.left(), Left::Nothing);
+    assert_eq!((got, expected), (&sha256(b"CONTENT"), &sha256(b"content")));
+    assert_eq!(*error.left(), Leftover::Nothing);
     assert_eq!(read(&path), b"old");
     assert_eq!(server.files().len(), 1);
     Ok(())
 }
 
 #[tokio::test]
-async fn a_disk_that_fills_up_during_the_copy_is_told() {
+async fn reports_a_disk_that_fills_up_during_the_copy() {
     let server = server();
     let client = client(&server);
     let kept = Arc::new(server);
@@ -242,13 +256,13 @@ async fn a_disk_that_fills_up_during_the_copy_is_told() {
     assert!(
         matches!(error.kind(), Kind::NoSpace { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(error.hint().contains("/var/tmp"));
 }
 
 #[tokio::test]
-async fn a_file_that_ends_early_or_cannot_be_read_is_the_callers_fault() {
+async fn a_short_or_unreadable_source_is_not_retried() {
     let server = server();
     let client = client(&server);
     let early = Source::new(SIZE as u64, "00".repeat(32), || async {
@@ -261,10 +275,10 @@ async fn a_file_that_ends_early_or_cannot_be_read_is_the_callers_fault() {
     assert!(
         matches!(error.kind(), Kind::Source { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     let Kind::Source { source } = error.kind() else {
-        unreachable!("it was just seen");
+        unreachable!("matched above");
     };
     assert_eq!(
         source.to_string(),
@@ -272,32 +286,32 @@ async fn a_file_that_ends_early_or_cannot_be_read_is_the_callers_fault() {
     );
     let opened = Arc::new(AtomicU32::new(0));
     let counted = Arc::clone(&opened);
-    let gone = Source::new(7, "00".repeat(32), move || {
+    let missing = Source::new(7, "00".repeat(32), move || {
         counted.fetch_add(1, Ordering::SeqCst);
         async { Err::<tokio::io::Empty, _>(io::Error::from(io::ErrorKind::NotFound)) }
     });
-    let mut wanted = upload("pve01", "local", "x.iso");
-    wanted.restarts = 3;
+    let mut request = upload("pve01", "local", "x.iso");
+    request.restarts = 3;
     let error = client
-        .upload(&wanted, &Source::clone(&gone), None)
+        .upload(&request, &Source::clone(&missing), None)
         .await
-        .expect_err("it is gone");
+        .expect_err("the file is missing");
     assert!(
         matches!(error.kind(), Kind::Source { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert_eq!(opened.load(Ordering::SeqCst), 1);
     until("the server has cleaned up", || server.files().is_empty()).await;
 }
 
 #[tokio::test]
-async fn a_server_that_takes_no_more_bytes_is_given_up() {
+async fn a_stalled_upload_times_out() {
     let server = server();
     server.fault(Fault::once("/upload", Effect::Silence));
     let mut settings = crate::support::settings(&server);
     settings.stall_timeout = std::time::Duration::from_millis(100);
-    let client = proxmox::Client::new(settings).expect("the settings are good");
+    let client = proxmox::Client::new(settings).expect("valid settings");
     let error = client
         .upload(
             &upload("pve01", "local", "x.iso"),
@@ -305,16 +319,16 @@ async fn a_server_that_takes_no_more_bytes_is_given_up() {
             None,
         )
         .await
-        .expect_err("nobody reads");
-    let Kind::Cut {
+        .expect_err("the server does not read");
+    let Kind::Interrupted {
         sent_bytes,
         total_bytes,
-        said,
+        message,
     } = error.kind()
     else {
-        panic!("{}", told(&error));
+        panic!("{}", describe(&error));
     };
-    assert!(sent_bytes < total_bytes, "{said}");
+    assert!(sent_bytes < total_bytes, "{message}");
 }
 
 #[tokio::test]

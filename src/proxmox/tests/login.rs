@@ -1,4 +1,4 @@
-//! Tokens, tickets, and what becomes of them.
+//! Authentication with tokens and tickets.
 
 use std::sync::{
     Arc,
@@ -9,8 +9,8 @@ use proxmox::{Client, ContentKind, Credentials, Kind, Secret, Source};
 use proxmox_server::{Account, Effect, Fault, ROOT, ROOT_PASSWORD, Server, Spec};
 
 use crate::support::{
-    Outcome, client, client_with_token, later, noise, server, settings, sha256, source, spec, told,
-    upload,
+    Outcome, client, client_with_token, describe, later, noise, server, settings, sha256, source,
+    spec, upload,
 };
 
 fn with_password(server: &Server, user: &str, password: &str) -> Client {
@@ -19,18 +19,18 @@ fn with_password(server: &Server, user: &str, password: &str) -> Client {
         user: user.to_owned(),
         password: Secret::new(password.to_owned()),
     };
-    Client::new(settings).expect("the settings are good")
+    Client::new(settings).expect("valid settings")
 }
 
 #[tokio::test]
-async fn a_ticket_serves_many_calls_on_all_nodes_and_their_changes() -> Outcome {
+async fn one_ticket_serves_reads_and_writes_on_all_nodes() -> Outcome {
     let server = server();
     let client = with_password(&server, ROOT, ROOT_PASSWORD);
-    let looks = ["pve01", "pve02", "pve03"].map(|node| client.storage_status(node, "local"));
-    for look in futures::future::join_all(looks).await {
-        look?;
+    let requests = ["pve01", "pve02", "pve03"].map(|node| client.storage_status(node, "local"));
+    for request in futures::future::join_all(requests).await {
+        request?;
     }
-    // The upload needs no token against forgery, the removal does.
+    // The upload needs no CSRF token, but the delete does.
     let source = source(b"content");
     client
         .upload(&upload("pve02", "local", "x.iso"), &source, None)
@@ -46,7 +46,7 @@ async fn a_ticket_serves_many_calls_on_all_nodes_and_their_changes() -> Outcome 
 }
 
 #[tokio::test]
-async fn an_expired_ticket_is_renewed_for_reading_and_for_sending() -> Outcome {
+async fn renews_an_expired_ticket_for_reads_and_uploads() -> Outcome {
     let server = server();
     let client = with_password(&server, ROOT, ROOT_PASSWORD);
     client.list("pve01", "local", None).await?;
@@ -76,7 +76,7 @@ async fn an_expired_ticket_is_renewed_for_reading_and_for_sending() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_new_ticket_that_is_refused_as_well_has_expired_for_good() {
+async fn reports_expiry_if_the_renewed_ticket_is_rejected() {
     let server = server();
     let refused = Effect::Answer(401, "permission denied - invalid PVE ticket".to_owned());
     server.fault(Fault::once("/content", refused).times(2));
@@ -87,13 +87,13 @@ async fn a_new_ticket_that_is_refused_as_well_has_expired_for_good() {
     assert!(
         matches!(error.kind(), Kind::Expired { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert_eq!(server.count("POST", "/access/ticket"), 2);
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_refused_once() {
+async fn does_not_retry_a_wrong_password() {
     let server = server();
     let error = with_password(&server, ROOT, "wrong")
         .list("pve01", "local", None)
@@ -102,20 +102,24 @@ async fn a_wrong_password_is_refused_once() {
     assert!(
         matches!(error.kind(), Kind::Unauthorized { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
-    assert!(told(&error).starts_with("log in at"), "{}", told(&error));
     assert!(
-        told(&error).contains("authentication failure"),
+        describe(&error).starts_with("failed to log in at"),
         "{}",
-        told(&error)
+        describe(&error)
     );
-    assert!(!told(&error).contains("wrong"), "{}", told(&error));
+    assert!(
+        describe(&error).contains("authentication failure"),
+        "{}",
+        describe(&error)
+    );
+    assert!(!describe(&error).contains("wrong"), "{}", describe(&error));
     assert_eq!(server.count("POST", "/access/ticket"), 1);
 }
 
 #[tokio::test]
-async fn a_second_factor_is_told() {
+async fn reports_two_factor_authentication() {
     let mut account = Account::new("human@pve").password("secret");
     account.has_second_factor = true;
     let server = spec(Spec {
@@ -129,13 +133,13 @@ async fn a_second_factor_is_told() {
     assert!(
         matches!(error.kind(), Kind::SecondFactor),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(error.hint().contains("API token"));
 }
 
 #[tokio::test]
-async fn an_expired_token_is_told_from_a_wrong_one() {
+async fn distinguishes_expired_from_invalid_tokens() {
     let server = server();
     let good = client(&server);
     assert!(good.nodes().await.is_ok());
@@ -144,7 +148,7 @@ async fn an_expired_token_is_told_from_a_wrong_one() {
     assert!(
         matches!(error.kind(), Kind::Expired { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     let error = client_with_token(&server, "root@pam!other=secret")
         .nodes()
@@ -153,23 +157,23 @@ async fn an_expired_token_is_told_from_a_wrong_one() {
     assert!(
         matches!(error.kind(), Kind::Unauthorized { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(
-        told(&error).contains("no such token 'other'"),
+        describe(&error).contains("no such token 'other'"),
         "{}",
-        told(&error)
+        describe(&error)
     );
 }
 
 #[tokio::test]
-async fn no_secret_is_in_what_is_printed() {
+async fn debug_output_and_errors_hide_secrets() {
     let server = server();
     let password = with_password(&server, ROOT, "hunter2");
     let token = client_with_token(&server, "root@pam!lab=hunter2");
     for client in [password, token] {
         let error = client.nodes().await.expect_err("it is wrong");
-        let printed = format!("{client:?} {error:?} {} {}", told(&error), error.hint());
+        let printed = format!("{client:?} {error:?} {} {}", describe(&error), error.hint());
         assert!(!printed.contains("hunter2"), "{printed}");
     }
 }

@@ -1,4 +1,4 @@
-//! An upload takes the same memory whatever its size.
+//! The memory use of an upload does not depend on its size.
 
 use lab::alone::{is_alone, peak_memory};
 use proxmox::Source;
@@ -7,10 +7,10 @@ use tokio::io::AsyncReadExt as _;
 
 use crate::support::{Outcome, client, server, upload};
 
-/// What is sent: far more than may be resident.
+/// The upload's size, far above the memory limit.
 const SIZE: u64 = 384 << 20;
 
-/// Client and server; without a bound, all of `SIZE` would be.
+/// The limit for client and server together.
 const MOST_RESIDENT: u64 = 64 << 20;
 
 #[tokio::test]

@@ -1,10 +1,10 @@
-//! What a login lacks is known before, and told after.
+//! Missing privileges, checked in advance and reported in errors.
 
 use proxmox::{Action, ContentKind, Kind, Missing};
 use proxmox_server::{Account, Grant, Spec, Token};
 
 use crate::support::{
-    Outcome, client, client_with_token, later, noise, source, spec, told, upload,
+    Outcome, client, client_with_token, describe, later, noise, source, spec, upload,
 };
 
 const ALL: [Action; 4] = [
@@ -24,16 +24,16 @@ fn account() -> Account {
 }
 
 #[tokio::test]
-async fn says_what_lacks_for_each_action() -> Outcome {
+async fn lists_missing_privileges_for_each_action() -> Outcome {
     let server = spec(Spec {
         accounts: vec![account()],
         ..Spec::default()
     });
     let client = client_with_token(&server, "ci@pve!main=secret");
     let missing = client.missing("pve01", "resources", &ALL).await?;
-    let told: Vec<_> = missing.iter().map(ToString::to_string).collect();
+    let results: Vec<_> = missing.iter().map(ToString::to_string).collect();
     assert_eq!(
-        told,
+        results,
         [
             "Sys.AccessNetwork on /nodes/pve01",
             "Datastore.Allocate on /storage/resources",
@@ -50,7 +50,7 @@ async fn says_what_lacks_for_each_action() -> Outcome {
 }
 
 #[tokio::test]
-async fn nothing_lacks_for_root_and_the_older_pair_is_as_good() -> Outcome {
+async fn accepts_root_and_the_legacy_privileges() -> Outcome {
     let server = spec(Spec {
         accounts: vec![
             Account::new("old@pve")
@@ -77,7 +77,7 @@ async fn nothing_lacks_for_root_and_the_older_pair_is_as_good() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_token_of_its_own_needs_the_privilege_as_well_as_its_user() -> Outcome {
+async fn a_separated_token_and_its_user_both_need_the_privilege() -> Outcome {
     let mut account = account();
     account.tokens.push(Token {
         id: "small".to_owned(),
@@ -100,7 +100,7 @@ async fn a_token_of_its_own_needs_the_privilege_as_well_as_its_user() -> Outcome
 }
 
 #[tokio::test]
-async fn a_refusal_names_privilege_and_object_and_nothing_is_sent() -> Outcome {
+async fn a_denied_request_names_privilege_and_path() -> Outcome {
     let server = spec(Spec {
         accounts: vec![
             Account::new("reader@pve")
@@ -118,9 +118,9 @@ async fn a_refusal_names_privilege_and_object_and_nothing_is_sent() -> Outcome {
             None,
         )
         .await
-        .expect_err("it may only look");
+        .expect_err("the token is read-only");
     let Kind::Forbidden(Missing { privileges, path }) = error.kind() else {
-        panic!("{}", told(&error));
+        panic!("{}", describe(&error));
     };
     assert_eq!(privileges, &["Datastore.AllocateTemplate"]);
     assert_eq!(path, "/storage/resources");
@@ -132,14 +132,15 @@ async fn a_refusal_names_privilege_and_object_and_nothing_is_sent() -> Outcome {
     let error = client
         .delete("pve01", "resources", ContentKind::Iso, "old.iso", later())
         .await
-        .expect_err("it may only look");
+        .expect_err("the token is read-only");
     assert!(
-        told(&error).contains("lacks Datastore.Allocate on /storage/resources"),
+        describe(&error).contains("lacks Datastore.Allocate on /storage/resources"),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert_eq!(server.files().len(), 1);
-    // A refusal in the middle of many bytes may get lost with the connection; it is found out.
+    // During a large upload, the 403 may be lost with the connection. The client still finds the
+    // cause.
     let error = client
         .upload(
             &upload("pve01", "resources", "x.iso"),
@@ -147,11 +148,11 @@ async fn a_refusal_names_privilege_and_object_and_nothing_is_sent() -> Outcome {
             None,
         )
         .await
-        .expect_err("it may only look");
+        .expect_err("the token is read-only");
     assert!(
         matches!(error.kind(), Kind::Forbidden(Missing { privileges, .. }) if privileges == &["Datastore.AllocateTemplate"]),
         "{}",
-        told(&error)
+        describe(&error)
     );
     Ok(())
 }

@@ -1,12 +1,12 @@
-//! What is there, what is not, and what cannot be told.
+//! Read requests, which distinguish "missing" from "unknown".
 
 use proxmox::{ContentKind, Kind};
 use proxmox_server::{Effect, Fault, Spec};
 
-use crate::support::{Outcome, client, server, spec, told};
+use crate::support::{Outcome, client, describe, server, spec};
 
 #[tokio::test]
-async fn tells_what_a_storage_is() -> Outcome {
+async fn reads_storage_status() -> Outcome {
     let server = server();
     let client = client(&server);
     let local = client.storage_status("pve02", "local").await?;
@@ -16,7 +16,7 @@ async fn tells_what_a_storage_is() -> Outcome {
     assert!(local.available_bytes > 0 && local.available_bytes <= local.total_bytes);
     let shared = client.storage_status("pve02", "resources").await?;
     assert!(shared.is_shared);
-    // It is there, but not for this node.
+    // The storage exists, but is restricted to other nodes.
     let elsewhere = client.storage_status("pve03", "isos").await?;
     assert!(!elsewhere.is_enabled && !elsewhere.is_active);
     let disks = client.storage_status("pve01", "rbd-vm").await?;
@@ -29,7 +29,7 @@ async fn tells_what_a_storage_is() -> Outcome {
 }
 
 #[tokio::test]
-async fn clusters_are_told_apart_though_their_names_are_alike() -> Outcome {
+async fn distinguishes_clusters_with_identical_names() -> Outcome {
     let (one, other) = (server(), server());
     let seen = client(&one).cluster_ca().await?.ok_or("a CA")?;
     assert_eq!(client(&one).cluster_ca().await?, Some(seen.clone()));
@@ -75,14 +75,14 @@ async fn unknown_storages_and_nodes_are_not_found() {
             .storage_status(node, storage)
             .await
             .expect_err("unknown");
-        assert!(error.is_not_found(), "{}", told(&error));
+        assert!(error.is_not_found(), "{}", describe(&error));
         let error = client.list(node, storage, None).await.expect_err("unknown");
-        assert!(error.is_not_found(), "{}", told(&error));
+        assert!(error.is_not_found(), "{}", describe(&error));
     }
 }
 
 #[tokio::test]
-async fn a_storage_that_does_not_answer_is_an_error_and_not_an_empty_one() {
+async fn an_offline_storage_is_an_error_and_not_empty() {
     let server = server();
     server.take_offline("resources", &["pve02"]);
     let client = client(&server);
@@ -92,15 +92,15 @@ async fn a_storage_that_does_not_answer_is_an_error_and_not_an_empty_one() {
         .await
         .expect_err("it is offline");
     assert!(
-        matches!(error.kind(), Kind::StorageOff { .. }),
+        matches!(error.kind(), Kind::StorageUnavailable { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
-    assert!(told(&error).contains("storage 'resources' is not online"));
+    assert!(describe(&error).contains("storage 'resources' is not online"));
 }
 
 #[tokio::test]
-async fn the_reason_in_the_status_line_comes_through() {
+async fn reports_the_reason_from_the_status_line() {
     for has_message_in_body in [false, true] {
         let server = spec(Spec {
             has_message_in_body,
@@ -112,15 +112,15 @@ async fn the_reason_in_the_status_line_comes_through() {
             .await
             .expect_err("it is disabled");
         assert!(
-            told(&error).contains("storage 'local' is disabled"),
+            describe(&error).contains("storage 'local' is disabled"),
             "{}",
-            told(&error)
+            describe(&error)
         );
     }
 }
 
 #[tokio::test]
-async fn reading_is_repeated_while_the_fault_may_go_away() -> Outcome {
+async fn retries_transient_errors() -> Outcome {
     let server = server();
     let client = client(&server);
     for effect in [
@@ -140,7 +140,7 @@ async fn reading_is_repeated_while_the_fault_may_go_away() -> Outcome {
 }
 
 #[tokio::test]
-async fn reading_ends_after_some_attempts_and_is_not_repeated_for_nothing() {
+async fn limits_retries_and_does_not_retry_permanent_errors() {
     let server = server();
     let client = client(&server);
     let answer = |status, reason: &str| Effect::Answer(status, reason.to_owned());
@@ -150,9 +150,9 @@ async fn reading_ends_after_some_attempts_and_is_not_repeated_for_nothing() {
         .await
         .expect_err("it stays");
     assert!(
-        told(&error).contains("status 596: Connection timed out"),
+        describe(&error).contains("status 596: Connection timed out"),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert_eq!(server.count("GET", "/content"), 5);
     server.mend();
@@ -167,7 +167,7 @@ async fn reading_ends_after_some_attempts_and_is_not_repeated_for_nothing() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_down_is_told_from_another_and_from_itself() {
+async fn reports_a_down_node_directly_and_through_another_node() {
     let server = server();
     server.stop_node("pve02");
     let direct = client(&server);
@@ -184,12 +184,12 @@ async fn a_node_that_is_down_is_told_from_another_and_from_itself() {
             }
         ),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(error.endpoint().starts_with("https://127.0.0.1:"));
     let mut settings = crate::support::settings(&server);
     settings.node_endpoints.clear();
-    let through = proxmox::Client::new(settings).expect("the settings are good");
+    let through = proxmox::Client::new(settings).expect("valid settings");
     let error = through
         .list("pve02", "local", None)
         .await
@@ -197,22 +197,22 @@ async fn a_node_that_is_down_is_told_from_another_and_from_itself() {
     assert!(
         matches!(error.kind(), Kind::Server { status: 595, .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(through.list("pve03", "local", None).await.is_ok());
 }
 
 #[tokio::test]
-async fn a_server_that_says_nothing_is_unreachable() {
+async fn an_unresponsive_server_is_unreachable() {
     let server = server();
     server.fault(Fault::once("/status", Effect::Silence).times(99));
     let mut settings = crate::support::settings(&server);
     settings.answer_timeout = std::time::Duration::from_millis(50);
-    let client = proxmox::Client::new(settings).expect("the settings are good");
+    let client = proxmox::Client::new(settings).expect("valid settings");
     let error = client
         .storage_status("pve01", "local")
         .await
-        .expect_err("silence");
+        .expect_err("no response");
     assert!(
         matches!(
             error.kind(),
@@ -222,12 +222,12 @@ async fn a_server_that_says_nothing_is_unreachable() {
             }
         ),
         "{}",
-        told(&error)
+        describe(&error)
     );
 }
 
 #[tokio::test]
-async fn an_answer_that_is_no_json_is_an_error() {
+async fn rejects_a_response_that_is_not_json() {
     let server = server();
     server.fault(Fault::once(
         "/content",
@@ -240,12 +240,12 @@ async fn an_answer_that_is_no_json_is_an_error() {
     assert!(
         matches!(error.kind(), Kind::Answer { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
 }
 
 #[tokio::test]
-async fn a_file_of_another_size_is_told_as_such() -> Outcome {
+async fn reports_a_size_mismatch() -> Outcome {
     let server = server();
     server.put("pve01", "local", "iso", "x.iso", b"old")?;
     let error = client(&server)
@@ -257,12 +257,12 @@ async fn a_file_of_another_size_is_told_as_such() -> Outcome {
             error.kind(),
             Kind::Size {
                 found_bytes: 3,
-                wanted_bytes: 7,
+                expected_bytes: 7,
                 ..
             }
         ),
         "{}",
-        told(&error)
+        describe(&error)
     );
     Ok(())
 }

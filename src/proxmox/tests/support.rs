@@ -1,4 +1,4 @@
-//! A server, clients of it, and things to send.
+//! Shared test fixtures.
 
 use std::{error::Error as StdError, path::Path, sync::Arc, time::Duration};
 
@@ -11,8 +11,8 @@ use tokio::time::Instant;
 
 pub(crate) type Outcome = Result<(), Box<dyn StdError + Send + Sync>>;
 
-/// A fault in the sentence of an error and its kind, as a person reads it.
-pub(crate) fn told(error: &proxmox::Error) -> String {
+/// An error and its kind, as the user sees them.
+pub(crate) fn describe(error: &proxmox::Error) -> String {
     format!("{error}: {}", error.kind())
 }
 
@@ -24,11 +24,11 @@ pub(crate) fn spec(spec: Spec) -> Server {
     Server::start(spec).expect("the server starts")
 }
 
-/// Looks quickly, and as often as usual.
+/// Short delays with the default attempt limits.
 pub(crate) fn pace() -> Pace {
     Pace {
         first: Duration::from_millis(1),
-        most: Duration::from_millis(4),
+        max: Duration::from_millis(4),
         ..Pace::default()
     }
 }
@@ -46,14 +46,14 @@ pub(crate) fn settings(server: &Server) -> Settings {
 }
 
 pub(crate) fn client(server: &Server) -> Client {
-    Client::new(settings(server)).expect("the settings are good")
+    Client::new(settings(server)).expect("valid settings")
 }
 
 /// A client that logs in with this token.
 pub(crate) fn client_with_token(server: &Server, token: &str) -> Client {
     let mut settings = settings(server);
     settings.credentials = Credentials::Token(Secret::new(token.to_owned()));
-    Client::new(settings).expect("the settings are good")
+    Client::new(settings).expect("valid settings")
 }
 
 pub(crate) fn fingerprint(server: &Server, node: &str) -> Fingerprint {
@@ -64,7 +64,7 @@ pub(crate) fn sha256(bytes: &[u8]) -> String {
     hex::encode(Sha256::digest(bytes))
 }
 
-/// Bytes that are to be sent.
+/// An in-memory upload source.
 pub(crate) fn source(bytes: &[u8]) -> Source {
     let shared: Arc<[u8]> = bytes.into();
     Source::new(bytes.len() as u64, sha256(bytes), move || {
@@ -87,7 +87,7 @@ pub(crate) fn noise(length: usize) -> Vec<u8> {
     bytes
 }
 
-/// Far enough away that it never passes.
+/// A deadline that no test reaches.
 pub(crate) fn later() -> Instant {
     Instant::now() + Duration::from_mins(5)
 }
@@ -117,5 +117,5 @@ pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     };
     tokio::time::timeout(Duration::from_mins(1), wait)
         .await
-        .unwrap_or_else(|_| panic!("waited in vain until {what}"));
+        .unwrap_or_else(|_| panic!("timed out waiting until {what}"));
 }

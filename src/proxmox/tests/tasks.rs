@@ -1,4 +1,4 @@
-//! Tasks are followed to their end, whatever it is.
+//! Following tasks to completion.
 
 use std::time::Duration;
 
@@ -6,12 +6,12 @@ use proxmox::{ContentKind, Kind};
 use proxmox_server::{Effect, Fault, TaskEnd};
 use tokio::time::Instant;
 
-use crate::support::{Outcome, client, later, server, source, told, until, upload};
+use crate::support::{Outcome, client, describe, later, server, source, until, upload};
 
 const ISO: ContentKind = ContentKind::Iso;
 
 #[tokio::test]
-async fn a_task_that_is_unknown_at_first_and_slow_is_followed() -> Outcome {
+async fn follows_a_slow_task_that_is_unknown_at_first() -> Outcome {
     let server = server();
     server.hide_tasks(3);
     server.slow_tasks(6);
@@ -37,11 +37,11 @@ async fn a_task_that_stays_unknown_is_lost() {
             None,
         )
         .await
-        .expect_err("nobody knows it");
+        .expect_err("the task is unknown");
     assert!(
-        told(&error).contains("does not know the task UPID:pve01:"),
+        describe(&error).contains("has no task UPID:pve01:"),
         "{}",
-        told(&error)
+        describe(&error)
     );
 }
 
@@ -58,7 +58,7 @@ async fn a_failed_task_shows_the_end_of_its_log() -> Outcome {
         .await
         .expect_err("it fails");
     let Kind::Task { upid, status, log } = error.kind() else {
-        panic!("{}", told(&error));
+        panic!("{}", describe(&error));
     };
     assert_eq!((upid.node(), upid.kind()), ("pve01", "imgdel"));
     assert_eq!(status, "unlink failed - Operation not permitted");
@@ -70,15 +70,15 @@ async fn a_failed_task_shows_the_end_of_its_log() -> Outcome {
         ]
     );
     assert!(
-        told(&error).starts_with("remove local:iso/x.iso of node pve01 at https://"),
+        describe(&error).starts_with("failed to delete local:iso/x.iso on node pve01 at https://"),
         "{}",
-        told(&error)
+        describe(&error)
     );
     Ok(())
 }
 
 #[tokio::test]
-async fn warnings_are_no_failure() -> Outcome {
+async fn a_task_with_warnings_succeeds() -> Outcome {
     let server = server();
     server.end_task("imgcopy", TaskEnd::Late("WARNINGS: 1".to_owned()));
     client(&server)
@@ -92,7 +92,7 @@ async fn warnings_are_no_failure() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_node_that_is_away_for_a_moment_does_not_lose_the_task() -> Outcome {
+async fn keeps_following_a_task_during_a_brief_outage() -> Outcome {
     let server = server();
     server.slow_tasks(3);
     let answer = Effect::Answer(596, "Connection timed out".to_owned());
@@ -108,41 +108,38 @@ async fn a_node_that_is_away_for_a_moment_does_not_lose_the_task() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_deadline_ends_the_waiting_and_says_what_is_not_known() {
+async fn a_deadline_reports_a_possible_partial_file() {
     let server = server();
     server.hold_tasks();
-    let mut wanted = upload("pve01", "local", "x.iso");
-    wanted.deadline = Instant::now() + Duration::from_secs(2);
+    let mut request = upload("pve01", "local", "x.iso");
+    request.deadline = Instant::now() + Duration::from_secs(2);
     let error = client(&server)
-        .upload(&wanted, &source(b"content"), None)
+        .upload(&request, &source(b"content"), None)
         .await
         .expect_err("the task does not end");
     assert!(
         matches!(error.kind(), Kind::Deadline { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(
-        told(&error).contains("whether an incomplete file stays at local:iso/x.iso is unknown"),
+        describe(&error).contains("an incomplete file may remain at local:iso/x.iso"),
         "{}",
-        told(&error)
+        describe(&error)
     );
 }
 
 #[tokio::test]
-async fn dropping_the_future_ends_the_waiting_and_not_the_task() -> Outcome {
+async fn dropping_the_future_does_not_stop_the_task() -> Outcome {
     let server = server();
     server.hold_tasks();
     let sender = client(&server);
     let waiting = tokio::spawn(async move {
-        let wanted = upload("pve01", "local", "x.iso");
+        let request = upload("pve01", "local", "x.iso");
         let source = source(b"content");
-        sender.upload(&wanted, &source, None).await
+        sender.upload(&request, &source, None).await
     });
-    until("the task is looked at", || {
-        server.count("GET", "/tasks/") > 0
-    })
-    .await;
+    until("the task is polled", || server.count("GET", "/tasks/") > 0).await;
     waiting.abort();
     assert!(waiting.await.is_err());
     server.release_tasks();
@@ -154,7 +151,7 @@ async fn dropping_the_future_ends_the_waiting_and_not_the_task() -> Outcome {
 }
 
 #[tokio::test]
-async fn what_is_not_there_needs_no_removal() -> Outcome {
+async fn does_not_delete_a_missing_file() -> Outcome {
     let server = server();
     let client = client(&server);
     assert!(

@@ -1,18 +1,18 @@
-//! The servers the client trusts.
+//! TLS trust.
 
 use proxmox::{Client, Kind, Trust};
 use proxmox_server::Server;
 
-use crate::support::{Outcome, fingerprint, server, settings, told};
+use crate::support::{Outcome, describe, fingerprint, server, settings};
 
 fn trusting(server: &Server, trust: Trust) -> Client {
     let mut settings = settings(server);
     settings.trust = trust;
-    Client::new(settings).expect("the settings are good")
+    Client::new(settings).expect("valid settings")
 }
 
 #[tokio::test]
-async fn trusts_a_ca_the_right_fingerprints_or_anybody() -> Outcome {
+async fn trusts_a_ca_pinned_fingerprints_or_any_certificate() -> Outcome {
     let server = server();
     let pins = ["pve01", "pve02", "pve03"].map(|node| fingerprint(&server, node));
     for trust in [
@@ -29,7 +29,7 @@ async fn trusts_a_ca_the_right_fingerprints_or_anybody() -> Outcome {
 }
 
 #[tokio::test]
-async fn another_fingerprint_is_told_with_the_one_seen_and_not_asked_again() {
+async fn reports_the_actual_fingerprint_and_does_not_retry() {
     let server = server();
     let client = trusting(
         &server,
@@ -43,34 +43,34 @@ async fn another_fingerprint_is_told_with_the_one_seen_and_not_asked_again() {
     assert!(
         matches!(error.kind(), Kind::Fingerprint { seen: found } if *found == seen),
         "{}",
-        told(&error)
+        describe(&error)
     );
-    assert!(told(&error).contains(server.fingerprint("pve01")));
+    assert!(describe(&error).contains(server.fingerprint("pve01")));
     assert!(!error.is_transient());
     assert!(server.calls().is_empty());
 }
 
 #[tokio::test]
-async fn a_certificate_of_an_unknown_ca_is_told_with_its_fingerprint() {
+async fn reports_the_fingerprint_of_an_untrusted_certificate() {
     let server = server();
     let other = crate::support::server();
     for trust in [Trust::SystemRoots, Trust::CaPem(other.ca_pem().to_owned())] {
         let error = trusting(&server, trust)
             .nodes()
             .await
-            .expect_err("nobody vouches for it");
+            .expect_err("the CA is not trusted");
         let seen = fingerprint(&server, "pve01");
         assert!(
             matches!(error.kind(), Kind::Certificate { seen: found, .. } if *found == seen),
             "{}",
-            told(&error)
+            describe(&error)
         );
         assert!(error.hint().contains("/etc/pve/pve-root-ca.pem"));
     }
 }
 
 #[test]
-fn settings_that_cannot_work_are_told_at_once() {
+fn rejects_invalid_settings_before_connecting() {
     let server = server();
     let settings = settings(&server);
     let refused = |change: &dyn Fn(&mut proxmox::Settings)| {
@@ -80,9 +80,9 @@ fn settings_that_cannot_work_are_told_at_once() {
         assert!(
             matches!(error.kind(), Kind::Settings { .. }),
             "{}",
-            told(&error)
+            describe(&error)
         );
-        told(&error)
+        describe(&error)
     };
     assert!(refused(&|settings| settings.endpoint = "pve01:8006".to_owned()).contains("https://"));
     assert!(

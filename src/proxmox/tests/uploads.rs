@@ -1,4 +1,4 @@
-//! Files are sent, put in place, and read back.
+//! Uploads.
 
 use std::sync::{Arc, Mutex};
 
@@ -6,11 +6,11 @@ use proxmox::{ContentKind, Kind, Progress, Source, Watch};
 use proxmox_server::Spec;
 
 use crate::support::{
-    Outcome, client, noise, read, server, settings, sha256, source, spec, told, upload,
+    Outcome, client, describe, noise, read, server, settings, sha256, source, spec, upload,
 };
 
 #[tokio::test]
-async fn a_file_arrives_as_it_is_and_nothing_else_stays() -> Outcome {
+async fn uploads_a_file_and_leaves_no_temporary_file() -> Outcome {
     let server = server();
     let directory = tempfile::tempdir()?;
     let path = directory.path().join("image");
@@ -30,14 +30,14 @@ async fn a_file_arrives_as_it_is_and_nothing_else_stays() -> Outcome {
 }
 
 #[tokio::test]
-async fn bytes_that_look_like_the_form_are_content() -> Outcome {
+async fn uploads_content_that_resembles_multipart() -> Outcome {
     let server = server();
     let tail = b"\r\n--upload\r\n\r\n--\r\nContent-Disposition: form-data\r\n\r\n--";
     for bytes in [&b""[..], b"\r\n", b"\n", b"x\r\n\r\n", tail] {
-        let mut wanted = upload("pve01", "local", "x.iso");
-        wanted.is_replacing = true;
+        let mut request = upload("pve01", "local", "x.iso");
+        request.is_replacing = true;
         client(&server)
-            .upload(&wanted, &source(bytes), None)
+            .upload(&request, &source(bytes), None)
             .await?;
         assert_eq!(read(&server.path("pve01", "local", "iso", "x.iso")), bytes);
     }
@@ -45,7 +45,7 @@ async fn bytes_that_look_like_the_form_are_content() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_name_is_sent_as_the_server_keeps_it() -> Outcome {
+async fn normalises_the_file_name() -> Outcome {
     let server = server();
     let volume = client(&server)
         .upload(
@@ -59,7 +59,7 @@ async fn a_name_is_sent_as_the_server_keeps_it() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_name_that_is_not_taken_costs_no_call() {
+async fn rejects_an_invalid_name_without_a_request() {
     let server = server();
     let error = client(&server)
         .upload(
@@ -72,18 +72,18 @@ async fn a_name_that_is_not_taken_costs_no_call() {
     assert!(
         matches!(error.kind(), Kind::Name { .. }),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert!(server.calls().is_empty());
 }
 
 #[tokio::test]
-async fn disk_images_are_sent_too() -> Outcome {
+async fn uploads_disk_images() -> Outcome {
     let server = server();
-    let mut wanted = upload("pve01", "resources", "disk.qcow2");
-    wanted.content = ContentKind::Import;
+    let mut request = upload("pve01", "resources", "disk.qcow2");
+    request.content = ContentKind::Import;
     let volume = client(&server)
-        .upload(&wanted, &source(b"disk"), None)
+        .upload(&request, &source(b"disk"), None)
         .await?;
     assert_eq!(
         (volume.volume_id.as_str(), volume.format.as_str()),
@@ -93,13 +93,13 @@ async fn disk_images_are_sent_too() -> Outcome {
 }
 
 #[tokio::test]
-async fn an_existing_file_is_refused_unless_it_may_be_replaced() -> Outcome {
+async fn overwrites_a_file_only_if_allowed() -> Outcome {
     let server = server();
     let path = server.put("pve01", "local", "iso", "x.iso", b"old")?;
     let client = client(&server);
-    let mut wanted = upload("pve01", "local", "x.iso");
+    let mut request = upload("pve01", "local", "x.iso");
     let error = client
-        .upload(&wanted, &source(b"content"), None)
+        .upload(&request, &source(b"content"), None)
         .await
         .expect_err("it exists");
     assert!(
@@ -111,18 +111,18 @@ async fn an_existing_file_is_refused_unless_it_may_be_replaced() -> Outcome {
             }
         ),
         "{}",
-        told(&error)
+        describe(&error)
     );
     assert_eq!(read(&path), b"old");
     assert_eq!(server.count("POST", "/upload"), 0);
-    wanted.is_replacing = true;
-    client.upload(&wanted, &source(b"content"), None).await?;
+    request.is_replacing = true;
+    client.upload(&request, &source(b"content"), None).await?;
     assert_eq!(read(&path), b"content");
     Ok(())
 }
 
 #[tokio::test]
-async fn through_another_node_it_arrives_as_well() -> Outcome {
+async fn uploads_through_another_node() -> Outcome {
     let server = server();
     let mut settings = settings(&server);
     settings.node_endpoints.clear();
@@ -143,7 +143,7 @@ async fn through_another_node_it_arrives_as_well() -> Outcome {
 }
 
 #[tokio::test]
-async fn to_the_node_itself_where_that_is_configured() -> Outcome {
+async fn uses_the_nodes_own_endpoint_if_configured() -> Outcome {
     let server = server();
     client(&server)
         .upload(
@@ -157,7 +157,7 @@ async fn to_the_node_itself_where_that_is_configured() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_storage_that_lists_late_is_waited_for() -> Outcome {
+async fn waits_for_a_delayed_listing() -> Outcome {
     let server = server();
     server.lag_listings(5);
     client(&server)
@@ -171,7 +171,7 @@ async fn a_storage_that_lists_late_is_waited_for() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_storage_that_never_lists_it_is_told() {
+async fn reports_a_file_that_is_never_listed() {
     let server = server();
     server.lag_listings(1000);
     let error = client(&server)
@@ -185,17 +185,17 @@ async fn a_storage_that_never_lists_it_is_told() {
     assert!(
         matches!(error.kind(), Kind::NotListed { volume_id } if volume_id == "resources:iso/x.iso"),
         "{}",
-        told(&error)
+        describe(&error)
     );
 }
 
 #[tokio::test]
-async fn the_watcher_hears_of_all_bytes() -> Outcome {
+async fn reports_progress_up_to_the_full_size() -> Outcome {
     let server = server();
-    let heard: Arc<Mutex<Vec<Progress>>> = Arc::default();
+    let reports: Arc<Mutex<Vec<Progress>>> = Arc::default();
     let watch: Watch = {
-        let heard = Arc::clone(&heard);
-        Arc::new(move |progress| heard.lock().expect("one watcher").push(progress))
+        let reports = Arc::clone(&reports);
+        Arc::new(move |progress| reports.lock().expect("one watcher").push(progress))
     };
     let bytes = noise(2 << 20);
     client(&server)
@@ -205,45 +205,49 @@ async fn the_watcher_hears_of_all_bytes() -> Outcome {
             Some(watch),
         )
         .await?;
-    let heard = heard.lock().expect("one watcher");
-    let last = heard.last().expect("something");
+    let reports = reports.lock().expect("one watcher");
+    let last = reports.last().expect("something");
     assert_eq!((last.done_bytes, last.total_bytes), (2 << 20, 2 << 20));
     assert_eq!(
         (last.node.as_str(), last.storage.as_str()),
         ("pve01", "local")
     );
-    assert!(heard.is_sorted_by_key(|progress| progress.done_bytes));
+    assert!(reports.is_sorted_by_key(|progress| progress.done_bytes));
     Ok(())
 }
 
 #[tokio::test]
-async fn a_storage_that_cannot_take_it_is_told_before_a_byte_is_sent() {
+async fn checks_the_storage_before_sending_data() {
     let server = server();
     server.set_available("local", 3);
     server.take_offline("isos", &[]);
     let client = client(&server);
-    for (storage, content, wanted) in [
+    for (storage, content, expected) in [
         (
             "local",
             ContentKind::Iso,
-            "7 bytes are needed on storage local of node pve01, 3 are free",
+            "7 bytes are needed on storage local of node pve01, but 3 are free",
         ),
         (
             "isos",
             ContentKind::Iso,
-            "storage isos of node pve01 cannot be used: it is not active",
+            "storage isos on node pve01 is unavailable: it is not active",
         ),
         (
             "isos",
             ContentKind::Import,
-            "storage isos does not hold content of type import",
+            "storage isos does not allow content type import",
         ),
         (
             "rbd-vm",
             ContentKind::Iso,
-            "storage rbd-vm does not hold content of type iso",
+            "storage rbd-vm does not allow content type iso",
         ),
-        ("nothing", ContentKind::Iso, "there is no storage nothing"),
+        (
+            "nothing",
+            ContentKind::Iso,
+            "storage nothing does not exist",
+        ),
     ] {
         let mut upload = upload("pve01", storage, "x.iso");
         if content == ContentKind::Import {
@@ -254,8 +258,12 @@ async fn a_storage_that_cannot_take_it_is_told_before_a_byte_is_sent() {
             .upload(&upload, &source(b"content"), None)
             .await
             .expect_err("it cannot take it");
-        assert!(told(&error).contains(wanted), "{}", told(&error));
-        assert!(told(&error).starts_with("upload x."), "{}", told(&error));
+        assert!(describe(&error).contains(expected), "{}", describe(&error));
+        assert!(
+            describe(&error).starts_with("failed to upload x."),
+            "{}",
+            describe(&error)
+        );
     }
     assert_eq!(server.received_bytes(), 0);
 }
@@ -263,17 +271,18 @@ async fn a_storage_that_cannot_take_it_is_told_before_a_byte_is_sent() {
 type Change = fn(&proxmox_server::Server);
 
 #[tokio::test]
-async fn what_the_server_finds_out_itself_has_the_same_kinds() {
+async fn server_side_rejections_map_to_the_same_kinds() {
     let server = spec(Spec {
         has_message_in_body: true,
         ..Spec::default()
     });
-    // Between the check and the upload, things change: the source is opened just before.
+    // The source is opened between the check and the upload, so it can change the server in
+    // between.
     let server = Arc::new(server);
     let cases: [(Change, &str); 4] = [
         (
             |server| server.change_storage("local", |storage| storage.is_disabled = true),
-            "storage local of node pve01 cannot be used: storage 'local' is disabled",
+            "storage local on node pve01 is unavailable: storage 'local' is disabled",
         ),
         (
             |server| {
@@ -281,7 +290,8 @@ async fn what_the_server_finds_out_itself_has_the_same_kinds() {
                     storage.contents.retain(|kind| kind != "iso");
                 });
             },
-            "storage local does not hold content of type iso: storage 'local' does not support 'iso' content",
+            "storage local does not allow content type iso: storage 'local' does not support \
+             'iso' content",
         ),
         (
             |server| server.change_storage("local", |storage| storage.kind = "rbd".to_owned()),
@@ -289,10 +299,10 @@ async fn what_the_server_finds_out_itself_has_the_same_kinds() {
         ),
         (
             |server| server.set_upload_space("pve01", 3),
-            "no space: write to temporary file failed - No space left on device",
+            "not enough space: write to temporary file failed - No space left on device",
         ),
     ];
-    for (change, wanted) in cases {
+    for (change, expected) in cases {
         let kept = Arc::clone(&server);
         let source = Source::new(7, sha256(b"content"), move || {
             change(&kept);
@@ -302,7 +312,7 @@ async fn what_the_server_finds_out_itself_has_the_same_kinds() {
             .upload(&upload("pve01", "local", "x.iso"), &source, None)
             .await
             .expect_err("it cannot take it");
-        assert!(told(&error).contains(wanted), "{}", told(&error));
+        assert!(describe(&error).contains(expected), "{}", describe(&error));
         server.change_storage("local", |storage| {
             *storage = proxmox_server::Storage::new("local", "dir", &["iso", "import"]);
         });
