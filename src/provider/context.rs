@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::{
     common::held, download::Downloads, in_state::InState, services::Services, ssh::Logins,
-    talos_artifact::Places,
+    talos_artifact::Claims,
 };
 
 /// A configured provider. Each Configure makes one: what was stopped stays stopped, what comes after
@@ -38,7 +38,7 @@ pub(crate) struct Context {
     /// Objects of the state that this run has met.
     pub(crate) in_state: InState,
     /// Files of Talos images that objects of this run want or have.
-    pub(crate) places: Places,
+    pub(crate) claims: Claims,
 }
 
 /// When a name is taken: Core plans a creation once more just before it makes it.

@@ -32,7 +32,7 @@ use crate::{
     on_hosts::HostResource,
     services,
     ssh::{self, Logins, Role, WithSsh},
-    talos_artifact::{Places, SchematicId, TalosArtifact},
+    talos_artifact::{Claims, SchematicId, TalosArtifact},
 };
 
 /// The setup that all resources share.
@@ -104,7 +104,7 @@ impl EtcdProvider {
             stop: watch::Sender::new(false),
             names: Names::default(),
             in_state: InState::default(),
-            places: Places::default(),
+            claims: Claims::default(),
         }))
     }
 }

@@ -1,10 +1,10 @@
-//! What is wrong with a configuration is said in a plan, at the attribute, before anything is touched.
+//! Configuration errors are reported at plan time, at their attribute, before anything is changed.
 
 use tests::{Outcome, Run};
 
 use crate::scene::{RESOURCE, Scene, on_shared};
 
-/// The plan of an artifact with these lines, which must fail.
+/// Plans an artifact with these lines and asserts that the plan fails.
 fn refused(scene: &Scene, lines: &str) -> Result<Run, Box<dyn std::error::Error>> {
     scene.artifact(lines)?;
     let plan = scene.desk.plan()?;
@@ -13,11 +13,11 @@ fn refused(scene: &Scene, lines: &str) -> Result<Run, Box<dyn std::error::Error>
 }
 
 #[test]
-fn mistakes_are_named_with_what_was_probably_meant() -> Outcome {
+fn reports_configuration_errors_with_suggestions() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact("")?;
     scene.desk.init()?;
-    for (lines, says, at) in [
+    for (lines, message, at) in [
         (
             "  extensions = [\"siderolabs/qemu-guest-agnt\"]",
             "siderolabs/qemu-guest-agent",
@@ -36,7 +36,7 @@ fn mistakes_are_named_with_what_was_probably_meant() -> Outcome {
         ("  mode = \"imager\"", "builder", RESOURCE),
         (
             "  builder {\n    host = \"127.0.0.1\"\n  }",
-            "builder needs mode",
+            "builder requires mode",
             "host = \"127.0.0.1\"",
         ),
         (
@@ -71,39 +71,39 @@ fn mistakes_are_named_with_what_was_probably_meant() -> Outcome {
         ),
         (
             "  proxmox {\n    storage = \"rbd-vm\"\n    nodes = [\"pve01\"]\n  }",
-            "holds disks only: take one of files",
+            "holds only VM disks. Use a file-based storage",
             "storage = \"rbd-vm\"",
         ),
         (
             "  overlay {\n    image = \"siderolabs/sbc-raspberrypi\"\n    name = \"rpi_generik\"\n  }",
-            "offers rpi_generic: did you mean that?",
+            "offers rpi_generic. Did you mean that?",
             "name = \"rpi_generik\"",
         ),
         (
             "  extensions = [null]",
-            "An element is null",
+            "Null element not allowed",
             "extensions = [null]",
         ),
         (
             "  meta = { \"10\" = null }",
-            "An element is null",
+            "Null element not allowed",
             "meta = { \"10\" = null }",
         ),
         (
             "  proxmox {\n    storage = \"local\"\n    nodes = [\"pve01\", null]\n  }",
-            "An element is null",
+            "Null element not allowed",
             "nodes = [\"pve01\", null]",
         ),
         (
             "  proxmox {\n    storage = \"isos\"\n    nodes = [\"pve01\", \"pve03\"]\n  }",
-            "The node does not have this storage",
+            "Storage not available on the node",
             "nodes = [\"pve01\", \"pve03\"]",
         ),
     ] {
-        refused(&scene, lines)?.expect_says_at(says, at);
+        refused(&scene, lines)?.expect_says_at(message, at);
     }
     assert!(scene.proxmox.files().is_empty());
-    for (version, says) in [
+    for (version, message) in [
         ("v1.11.50", "does not offer Talos v1.11.50"),
         ("1.11", "is not a version such as"),
         ("latest", "is not a version such as"),
@@ -112,14 +112,14 @@ fn mistakes_are_named_with_what_was_probably_meant() -> Outcome {
         scene.write(&format!("{RESOURCE}\n  provider = etcd\n{line}}}\n"))?;
         let plan = scene.desk.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says_at(says, &line);
+        plan.expect_says_at(message, &line);
     }
     assert_eq!(scene.factory.front().builds(), Vec::<String>::new());
     Ok(())
 }
 
 #[test]
-fn a_file_of_somebody_else_is_left_alone() -> Outcome {
+fn overwrites_an_unmanaged_file_only_if_allowed() -> Outcome {
     let scene = Scene::new()?;
     scene
         .proxmox
@@ -128,7 +128,7 @@ fn a_file_of_somebody_else_is_left_alone() -> Outcome {
     scene.desk.init()?;
     let apply = scene.desk.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at("Another image has this name", "file_name = \"mine.iso\"");
+    apply.expect_says_at("File name already in use", "file_name = \"mine.iso\"");
     let path = scene.proxmox.path("pve01", "resources", "iso", "mine.iso");
     assert_eq!(std::fs::read(&path)?, b"mine");
     scene.artifact(&format!(

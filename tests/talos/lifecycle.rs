@@ -1,21 +1,21 @@
-//! From nothing to an image everywhere, changed, and gone again.
+//! Creating, updating and destroying artifacts.
 
 use tests::{Outcome, frozen};
 
-use crate::scene::{SHARED, Scene, on_own, on_shared};
+use crate::scene::{SHARED, Scene, on_local, on_shared};
 
 const EXTENSIONS: &str = "  extensions = [\"siderolabs/qemu-guest-agent\"]\n";
 
-/// Known for this schematic since it stands in the documentation of Talos.
+/// The ID that the Talos documentation publishes for this schematic.
 const ID: &str = "ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515";
 
 #[test]
-fn an_image_gets_on_a_shared_storage_once_and_goes_with_its_resource() -> Outcome {
+fn uploads_once_to_a_shared_storage_and_removes_on_destroy() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&format!("{EXTENSIONS}{}", on_shared()))?;
     scene.desk.init()?;
     let plan = scene.changes()?;
-    // Known before anything is made.
+    // The ID and the file name are known at plan time.
     plan.expect_says(ID);
     let name = format!("talos-v1.11.5-nocloud-amd64-{}.iso", &ID[..8]);
     plan.expect_says(&format!("{SHARED}:iso/{name}"));
@@ -37,17 +37,17 @@ fn an_image_gets_on_a_shared_storage_once_and_goes_with_its_resource() -> Outcom
     for _ in 0..2 {
         scene.desk.expect_no_change()?;
     }
-    // The image, and the installer whose digest is told.
+    // The factory built the image, and the installer whose digest was resolved.
     assert_eq!(front.builds().len(), 2, "{:?}", front.builds());
 
-    // Other content: a new file beside the old one, which machines still boot from.
+    // New content adds a file and keeps the old one, from which VMs still boot.
     scene.artifact(&on_shared())?;
     let plan = scene.changes()?;
     assert!(!plan.text.contains("remove "), "{plan}");
     scene.desk.apply()?.expect_ok();
     scene.desk.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 2);
-    // It goes when that is said.
+    // Turning `keep_previous` off removes the old file.
     scene.artifact(&format!("  keep_previous = false\n{}", on_shared()))?;
     let step = format!("remove {SHARED}:iso/{name} on pve01 (shared)");
     scene.changes()?.expect_says(&step);
@@ -62,15 +62,15 @@ fn an_image_gets_on_a_shared_storage_once_and_goes_with_its_resource() -> Outcom
 }
 
 #[test]
-fn each_node_gets_its_own_and_a_file_that_is_gone_comes_back() -> Outcome {
-    let scene = Scene::made(&format!("{EXTENSIONS}{}", on_own()))?;
+fn uploads_to_each_local_storage_and_repairs_drift() -> Outcome {
+    let scene = Scene::applied(&format!("{EXTENSIONS}{}", on_local()))?;
     assert_eq!(scene.proxmox.count("POST", "/upload"), 3);
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().unwrap_or_default();
     std::fs::remove_file(scene.proxmox.path("pve02", "local", "iso", name))?;
     scene
         .changes()?
-        .expect_says(&format!("pve02: local:iso/{name} is gone"));
+        .expect_says(&format!("pve02: local:iso/{name} is missing"));
     scene.desk.apply()?.expect_ok();
     scene.desk.expect_no_change()?;
     assert_eq!(
@@ -92,7 +92,7 @@ fn each_node_gets_its_own_and_a_file_that_is_gone_comes_back() -> Outcome {
 }
 
 #[test]
-fn an_installer_and_the_image_go_to_a_registry_and_a_moved_tag_is_said() -> Outcome {
+fn pushes_to_a_registry_and_restores_a_moved_tag() -> Outcome {
     let scene = Scene::new()?;
     let host = scene.registry.host().to_owned();
     scene.artifact(&format!(
@@ -121,7 +121,7 @@ fn an_installer_and_the_image_go_to_a_registry_and_a_moved_tag_is_said() -> Outc
             .is_some_and(|oci| oci.contains("@sha256:"))
     );
 
-    // Somebody moves the tag.
+    // Move the tag outside the provider.
     let registries = registry::Registries::new(registry::Settings {
         keychain: registry::Keychain::anonymous(),
         ..registry::Settings::default()
@@ -135,25 +135,25 @@ fn an_installer_and_the_image_go_to_a_registry_and_a_moved_tag_is_said() -> Outc
         .block_on(registries.copy(&other, &at, true, &silent))?;
     scene
         .changes()?
-        .expect_says(&format!("tag {tag} leads to another image"));
+        .expect_says(&format!("tag {tag} points to a different image"));
     scene.desk.apply()?.expect_ok();
     scene.desk.expect_no_change()?;
     assert_eq!(scene.state("installer_image_digest")?, digest);
-    // Other clusters may install from it.
+    // The tag survives the destroy, because other clusters may install from it.
     scene.desk.destroy()?.expect_ok();
     assert!(scene.runtime.block_on(registries.find(&at))?.is_some());
     Ok(())
 }
 
 #[test]
-fn a_copy_brings_what_another_artifact_made() -> Outcome {
+fn a_copy_distributes_the_image_of_an_artifact() -> Outcome {
     let scene = Scene::new()?;
     let copy = format!(
         "resource \"talos_artifact\" \"image\" {{\n  provider = etcd\n  talos_version = \"1.11.5\"\n  \
          kubernetes_version = \"v1.31.4\"\n  factory_url = \"{}\"\n}}\nresource \"talos_artifact_copy\" \"copy\" \
          {{\n  provider = etcd\n  source = talos_artifact.image.image\n{}}}\n",
         scene.factory.url(),
-        on_own()
+        on_local()
     );
     scene.write(&copy)?;
     scene.desk.init()?;
@@ -174,9 +174,9 @@ fn a_copy_brings_what_another_artifact_made() -> Outcome {
 }
 
 #[test]
-fn nodes_fetch_the_image_themselves_with_our_checksum() -> Outcome {
-    let lines = on_own().replace("  }\n", "    transfer = \"download\"\n  }\n");
-    let scene = Scene::made(&lines)?;
+fn nodes_download_the_image_with_its_checksum() -> Outcome {
+    let lines = on_local().replace("  }\n", "    transfer = \"download\"\n  }\n");
+    let scene = Scene::applied(&lines)?;
     assert_eq!(scene.proxmox.count("POST", "/upload"), 0);
     assert_eq!(scene.proxmox.count("POST", "/download-url"), 3);
     assert_eq!(scene.proxmox.files().len(), 3);

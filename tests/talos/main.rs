@@ -1,7 +1,6 @@
-//! Talos images as users get them: real CLIs, the real Image Factory and registry, and a server with the storage API of
-//! Proxmox VE.
-//!
-//! Needs the lab's programs; run by `cargo lab test real`.
+//! Acceptance tests of the Talos resources, with real CLIs, the real Image Factory and registry,
+//! and a server that implements the storage API of Proxmox VE. They need the lab's binaries; run
+//! them with `cargo lab test real`.
 
 mod configurations;
 mod lifecycle;

@@ -1,4 +1,4 @@
-//! A factory, a registry, a Proxmox cluster, and a desk to work from.
+//! The test environment: a factory, a registry, a Proxmox cluster and a working directory.
 
 use std::{error::Error, sync::Arc};
 
@@ -8,33 +8,31 @@ use serde_json::Value as Json;
 use tests::{Desk, Run};
 use tokio::runtime::Runtime;
 
-/// Everything that an image passes.
 pub(crate) struct Scene {
     pub(crate) desk: Desk,
     pub(crate) proxmox: Server,
     pub(crate) factory: Factory,
-    /// A registry of the user's own.
+    /// The user's own registry.
     pub(crate) registry: RegistryServer,
     pub(crate) runtime: Arc<Runtime>,
-    /// Lines of the provider's blocks, beside those that say where the services are.
+    /// Extra lines for the provider's blocks, in addition to the endpoints.
     pub(crate) lines: Lines,
 }
 
-/// Lines of the blocks of the provider.
 pub(crate) struct Lines {
-    /// How the Proxmox cluster is logged in to, and what of it is trusted.
+    /// Credentials and trust for the Proxmox cluster.
     pub(crate) proxmox: String,
-    /// The login to the factory.
+    /// Credentials for the factory.
     pub(crate) factory: String,
-    /// Where logins to registries are found.
+    /// The source of registry credentials.
     pub(crate) registry: String,
 }
 
 /// The one storage that all nodes of the default cluster share.
 pub(crate) const SHARED: &str = "resources";
-/// A storage of each node's own.
-pub(crate) const OWN: &str = "local";
-/// The line that begins the resource: where an attribute is meant that the user did not write.
+/// A storage that is local to each node.
+pub(crate) const LOCAL: &str = "local";
+/// The resource's first line, to which a diagnostic points if its attribute is not set.
 pub(crate) const RESOURCE: &str = "resource \"talos_artifact\" \"image\" {";
 /// Name of the resource in the tests' configurations.
 pub(crate) const IMAGE: &str = "talos_artifact.image";
@@ -44,7 +42,7 @@ impl Scene {
         Self::with(Spec::default())
     }
 
-    /// With another Proxmox cluster.
+    /// Uses a custom Proxmox cluster.
     pub(crate) fn with(spec: Spec) -> Result<Self, Box<dyn Error>> {
         let runtime = Arc::new(Runtime::new()?);
         let (factory, registry) = runtime.block_on(async {
@@ -66,7 +64,7 @@ impl Scene {
                 registry: "    config_file = \"auth.json\"\n".to_owned(),
             },
         };
-        // Nothing of the person who runs the tests.
+        // Keep the developer's registry credentials and cache out of the test.
         scene.desk.write("auth.json", "{}")?;
         let cache = scene.desk.directory().join("cache");
         std::fs::write(
@@ -78,7 +76,7 @@ impl Scene {
         Ok(scene)
     }
 
-    /// Terraform's head and the provider's block.
+    /// The `terraform` and `provider` blocks.
     pub(crate) fn head(&self) -> String {
         format!(
             r#"
@@ -106,21 +104,21 @@ provider "etcd" {{
         )
     }
 
-    /// An artifact with these lines beside the version.
+    /// Writes an artifact with these lines in addition to the version.
     pub(crate) fn artifact(&self, lines: &str) -> Result<(), Box<dyn Error>> {
         self.write(&format!(
             "{RESOURCE}\n  provider      = etcd\n  talos_version = \"v1.11.5\"\n{lines}\n}}\n"
         ))
     }
 
-    /// The configuration: the head and this.
+    /// Writes the configuration: the provider blocks followed by `body`.
     pub(crate) fn write(&self, body: &str) -> Result<(), Box<dyn Error>> {
         self.desk
             .write("main.tf", &format!("{}{body}", self.head()))
     }
 
-    /// An artifact on the shared storage, made.
-    pub(crate) fn made(lines: &str) -> Result<Self, Box<dyn Error>> {
+    /// A scene in which an artifact with these lines has been applied.
+    pub(crate) fn applied(lines: &str) -> Result<Self, Box<dyn Error>> {
         let scene = Self::new()?;
         scene.artifact(lines)?;
         scene.desk.init()?;
@@ -141,16 +139,16 @@ provider "etcd" {{
     }
 }
 
-/// A block that puts the image on the storage that all share.
+/// A `proxmox` block for the shared storage.
 pub(crate) fn on_shared() -> String {
     format!(
         "  proxmox {{\n    storage = \"{SHARED}\"\n    nodes   = [\"pve01\", \"pve02\", \"pve03\"]\n  }}\n"
     )
 }
 
-/// A block that puts the image on a storage of each node.
-pub(crate) fn on_own() -> String {
+/// A `proxmox` block for each node's local storage.
+pub(crate) fn on_local() -> String {
     format!(
-        "  proxmox {{\n    storage = \"{OWN}\"\n    nodes   = [\"pve01\", \"pve02\", \"pve03\"]\n  }}\n"
+        "  proxmox {{\n    storage = \"{LOCAL}\"\n    nodes   = [\"pve01\", \"pve02\", \"pve03\"]\n  }}\n"
     )
 }

@@ -1,4 +1,4 @@
-//! Logins are nowhere but where the user put them: not in a log, a state, a plan, a cache or a temporary file.
+//! Credentials never appear in logs, states, plans, caches or temporary files.
 
 use std::{
     fs,
@@ -22,9 +22,9 @@ const FACTORY_PASSWORD: &str = "planted-password-of-the-factory";
 const FACTORY_LOGIN: &str = "b3BzOnBsYW50ZWQtcGFzc3dvcmQtb2YtdGhlLWZhY3Rvcnk=";
 /// `ops:` and the password of the registry.
 const REGISTRY_LOGIN: &str = "b3BzOmNvcnJlY3QgaG9yc2U6IGJhdHRlcnk=";
-/// How each ticket of that user begins.
+/// The prefix of that user's tickets.
 const TICKET: &str = "PVE:ci@pve:";
-/// The one file that is given a login.
+/// The only file that is allowed to contain credentials.
 const LOGINS: &str = "auth.json";
 
 const SECRETS: [&str; 8] = [
@@ -38,7 +38,7 @@ const SECRETS: [&str; 8] = [
     "PVE%3Aci",
 ];
 
-/// Files below a directory; what is linked lies elsewhere.
+/// The files below a directory, without following symbolic links.
 fn files(directory: &Path) -> Result<Vec<PathBuf>, std::io::Error> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
@@ -53,7 +53,7 @@ fn files(directory: &Path) -> Result<Vec<PathBuf>, std::io::Error> {
     Ok(found)
 }
 
-/// The files in a ZIP archive, as those of plans are.
+/// The files in a ZIP archive, such as a saved plan.
 fn unpacked(archive: &[u8]) -> Vec<Vec<u8>> {
     const HEAD: &[u8] = b"PK\x03\x04";
     let number = |at: usize| usize::from(u16::from_le_bytes([archive[at], archive[at + 1]]));
@@ -61,7 +61,8 @@ fn unpacked(archive: &[u8]) -> Vec<Vec<u8>> {
     let heads = heads.filter(|(_, window)| *window == HEAD);
     let mut found = Vec::new();
     for (head, _) in heads {
-        // The names end the head; the content says itself where it ends (APPNOTE 4.3.7).
+        // The name and extra field end the header, and a deflate stream marks its own end (APPNOTE
+        // 4.3.7).
         let content = head + 30 + number(head + 26) + number(head + 28);
         let mut file = Vec::new();
         let read = DeflateDecoder::new(&archive[content..]).read_to_end(&mut file);
@@ -72,7 +73,7 @@ fn unpacked(archive: &[u8]) -> Vec<Vec<u8>> {
     found
 }
 
-/// Which secret is in it.
+/// The first secret that occurs in `bytes`.
 fn leak(bytes: &[u8]) -> Option<&'static str> {
     let is_in = |secret: &&&str| {
         let secret = secret.as_bytes();
@@ -121,7 +122,7 @@ fn no_login_is_written_anywhere() -> Outcome {
     let auth = serde_json::json!({"auths": {&host: {"username": USER, "password": PASSWORD}}});
     scene.desk.write(LOGINS, &auth.to_string())?;
 
-    // Values that Core itself keeps nowhere.
+    // Core does not persist ephemeral variables.
     let names = ["token", "password", "factory"];
     let variables = names.map(|name| {
         format!("variable \"{name}\" {{\n  type      = string\n  ephemeral = true\n}}\n")
@@ -165,7 +166,7 @@ fn no_login_is_written_anywhere() -> Outcome {
         let name = name.as_str().unwrap_or_default();
         fs::remove_file(scene.proxmox.path("pve01", SHARED, "iso", name))?;
     }
-    // An error quotes what a server says: still no login.
+    // An error that quotes a server's response must not leak credentials either.
     scene.proxmox.expire_tickets();
     scene.factory.front().require_login("Basic another");
     let plan = scene.desk.plan()?;
@@ -185,7 +186,7 @@ fn no_login_is_written_anywhere() -> Outcome {
             assert_eq!(leak(&content), None, "{}", path.display());
         }
     }
-    // All of these are there to be searched, and what is searched finds what it should.
+    // Verify that the expected files were searched and that the search can find a secret.
     let has = |name: &str, parts: usize| {
         let is_it = |(path, found): &(PathBuf, usize)| path.ends_with(name) && *found >= parts;
         assert!(searched.iter().any(is_it), "{name}: {searched:?}");
@@ -194,9 +195,9 @@ fn no_login_is_written_anywhere() -> Outcome {
     has("saved-0", 3);
     has("saved-1", 3);
     has("trace.log", 0);
-    let told = fs::read_to_string(log)?;
-    for words in ["transfer goes on", "tf_rpc", "[TRACE]"] {
-        assert!(told.contains(words), "{words} is not in the log");
+    let expected = fs::read_to_string(log)?;
+    for words in ["transfer progress", "tf_rpc", "[TRACE]"] {
+        assert!(expected.contains(words), "{words} is not in the log");
     }
     assert_eq!(leak(&fs::read(directory.join(LOGINS))?), Some(PASSWORD));
     Ok(())

@@ -1,5 +1,5 @@
-//! A scene with a build host: real podman on a host of the lab, which pulls the stand-in for the imager from a registry
-//! of this machine.
+//! A scene with a build host: real Podman on a lab host, which pulls a stand-in imager from a local
+//! registry.
 
 use std::{error::Error, path::Path};
 
@@ -13,24 +13,23 @@ use crate::scene::{IMAGE, Scene};
 /// Size of the ISOs that are built here.
 const IMAGE_MIB: u32 = 3;
 
-/// Everything that an image of the imager passes.
 pub(crate) struct Workshop {
     pub(crate) scene: Scene,
     pub(crate) lab: Lab,
-    /// The stand-in, as the build host pulls it.
+    /// The reference of the stand-in imager.
     pub(crate) imager: String,
-    /// Where it is pulled from.
+    /// The registry that serves the imager.
     _images: RegistryServer,
     before: Vec<String>,
 }
 
 impl Workshop {
-    /// A scene with a usual build host.
+    /// A scene with the default build host.
     pub(crate) fn new(name: &str) -> Result<Self, Box<dyn Error>> {
         Self::on(name, vec![build_host::spec(Release::Bookworm)])
     }
 
-    /// The same with prepared hosts, of which the first builds.
+    /// A scene with these hosts, of which the first is the build host.
     pub(crate) fn on(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
         let scene = Scene::new()?;
         let name = format!("{name}-{}", std::process::id());
@@ -57,7 +56,7 @@ impl Workshop {
         &self.lab.hosts()[0]
     }
 
-    /// A desk of another person, or of the next runner of a CI: its own directory and cache.
+    /// A separate working directory and cache, as another user or CI runner would have.
     pub(crate) fn desk(&self) -> Result<Desk, Box<dyn Error>> {
         let mut desk = Desk::new(lab::Home::open()?)?;
         let cache = desk.directory().join("cache");
@@ -66,7 +65,7 @@ impl Workshop {
         Ok(desk)
     }
 
-    /// Terraform's head, and the provider's block with the login for the build host.
+    /// The `terraform` and `provider` blocks, with the SSH settings for the build host.
     fn head(&self) -> String {
         let host = self.host();
         let ssh = format!(
@@ -79,7 +78,7 @@ impl Workshop {
         self.scene.head().replace("provider \"etcd\" {\n", &ssh)
     }
 
-    /// An artifact of the imager with these lines.
+    /// Writes an artifact in mode `imager` with these lines.
     pub(crate) fn artifact(&self, desk: &Desk, lines: &str) -> Result<(), Box<dyn Error>> {
         let builder = format!(
             "  builder {{\n    host   = \"{}\"\n    imager = \"{}\"\n  }}\n",
@@ -89,7 +88,7 @@ impl Workshop {
         self.artifact_by(desk, &builder, lines)
     }
 
-    /// The same with a builder block of one's own.
+    /// Like [`Self::artifact`], with a custom `builder` block.
     pub(crate) fn artifact_by(
         &self,
         desk: &Desk,
@@ -123,13 +122,13 @@ impl Workshop {
         Ok(build_host::containers_so_far(self.host())?.len())
     }
 
-    /// What is on the build host now that was not there, and what is gone.
+    /// The files that were added to or removed from the build host.
     pub(crate) fn changes(&self) -> Result<Vec<String>, Box<dyn Error>> {
         let now = footprint::footprint(self.host())?;
         let mut changes = footprint::difference(&self.before, &now);
-        // The engine's own account of what it did, and the imager.
+        // Ignore the engine's own records and the imager image.
         changes.retain(|line| !line.contains("/var/lib/containers"));
-        // Also where /var is a disk of its own.
+        // The footprint misses these directories if /var is a separate disk.
         let ours = "find /var/lib/etcd-node /opt/etcd-node 2>/dev/null || :";
         let ours = self.host().root_text(&["sh", "-c", ours])?;
         changes.extend(ours.lines().map(str::to_owned));

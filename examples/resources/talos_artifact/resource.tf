@@ -1,4 +1,4 @@
-# The name does not begin with "etcd_", so the provider has to be named.
+# Set `provider`, because the type name does not start with "etcd_".
 resource "talos_artifact" "this" {
   provider           = etcd
   talos_version      = "v1.11.5"
@@ -9,7 +9,7 @@ resource "talos_artifact" "this" {
   ]
   kernel_args = ["net.ifnames=0"]
 
-  # Once if the storage is shared, once for each node if not.
+  # The image is uploaded once to a shared storage, or once per node to a local one.
   proxmox {
     storage = "resources"
     nodes   = ["pve01", "pve02", "pve03"]
@@ -18,12 +18,12 @@ resource "talos_artifact" "this" {
   lifecycle {
     postcondition {
       condition     = self.status == "ready"
-      error_message = "The image is not everywhere: ${self.status}"
+      error_message = "The image is not ready: ${self.status}"
     }
   }
 }
 
-# What the virtual machines and the machine configurations need.
+# Pass these to the virtual machines and the machine configurations.
 output "talos_image_file_ids" {
   value = talos_artifact.this.talos_image_file_ids
 }
@@ -32,20 +32,20 @@ output "installer_image" {
   value = talos_artifact.this.installer_image
 }
 
-# The same with an extension that no factory knows: the imager runs in a container on a host of yours.
+# A custom system extension needs the imager, which runs in a container on your own build host.
 resource "talos_artifact" "frr" {
   provider      = etcd
   talos_version = "v1.11.5"
   mode          = "imager"
 
-  # A private one as a directory of the build host in the OCI image layout: "oci:/srv/images/talos-frr-extension-v1.0.18".
+  # For a private image, use an OCI layout on the build host: "oci:/srv/images/talos-frr-extension-v1.0.18".
   extension_images = ["ghcr.io/sulibot/talos-frr-extension:v1.0.18"]
 
   builder {
-    host = "10.0.0.5" # with podman or docker, reached by SSH
+    host = "10.0.0.5" # reached over SSH; needs Podman or Docker
   }
 
-  # Where the image lasts: nobody builds it again, whichever machine runs this.
+  # Store the image in a registry, so that other machines do not rebuild it.
   artifact_repository = "ghcr.io/example/talos-frr-images"
 
   installer {

@@ -1,4 +1,4 @@
-# Makes the image, whether Proxmox is up or not.
+# Builds the image. This works even while Proxmox is down.
 resource "talos_artifact" "this" {
   provider            = etcd
   talos_version       = "v1.11.5"
@@ -6,7 +6,7 @@ resource "talos_artifact" "this" {
   artifact_repository = "ghcr.io/acme/talos-images"
 }
 
-# Brings it to the storages. In another unit, `source` is what the first one gave out.
+# Uploads it to Proxmox. In a separate state, pass `image` as an output and use that as `source`.
 resource "talos_artifact_copy" "pve" {
   provider = etcd
   source   = talos_artifact.this.image

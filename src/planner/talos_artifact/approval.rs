@@ -1,4 +1,4 @@
-//! Whether steps were announced: an apply of a plan that was made before takes no others.
+//! Checks that an apply takes only the steps of the plan that the user approved.
 
 use super::{
     desired::{Desired, Tagged},
@@ -6,43 +6,45 @@ use super::{
     step::{FilePlace, Step},
 };
 
-/// The first of `steps` that `announced` does not cover; `now` is what they were planned on.
+/// Returns the first of `steps` that `approved` does not cover. `now` is the observation that
+/// `steps` were planned from.
 ///
-/// Facts that a plan could not have (a storage that was not looked at before) may make less of a step, or split it. They
-/// never make more of it, unless the configuration says so itself. What only prepares others is free: user data stays.
-pub fn unannounced<'a>(
+/// Facts that the plan did not have, such as a storage that was not yet observed, may narrow or
+/// split a step. They may widen it only if the configuration allows that. Preparatory steps touch
+/// no user data and need no approval.
+pub fn first_unapproved_step<'a>(
     desired: &Desired,
     now: &Observed,
-    announced: &[Step],
+    approved: &[Step],
     steps: &'a [Step],
 ) -> Option<&'a Step> {
-    let agreed = Agreed {
+    let approval = Approved {
         desired,
         now,
-        steps: announced,
+        steps: approved,
     };
-    // An image that was built anew is kept in the registry first, whatever the others come to.
+    // A rebuilt image is pushed to the registry even if the steps after that are not approved.
     let is_publish = |step: &&Step| matches!(step, Step::PublishArtifact { .. });
     let last = steps.iter().find(is_publish).map_or(u8::MAX, Step::stage);
     let mut steps = steps.iter().filter(|step| step.stage() <= last);
-    steps.find(|step| !agreed.covers(step))
+    steps.find(|step| !approval.covers(step))
 }
 
-/// What the user has read and agreed to.
-struct Agreed<'a> {
+/// The steps that the user saw in the plan.
+struct Approved<'a> {
     desired: &'a Desired,
     now: &'a Observed,
     steps: &'a [Step],
 }
 
-impl Agreed<'_> {
+impl Approved<'_> {
     fn any(&self, covers: impl Fn(&Step) -> bool) -> bool {
         self.steps.iter().any(covers)
     }
 
     fn covers(&self, step: &Step) -> bool {
         match step {
-            Step::EnsureSchematic { .. } | Step::FetchImage { .. } | Step::AskInstaller { .. } => {
+            Step::EnsureSchematic { .. } | Step::FetchImage { .. } | Step::ResolveInstallerDigest { .. } => {
                 true
             }
             Step::Build { .. } | Step::WriteLocal { .. } | Step::RemoveLocal { .. } => self.any(|known| known == step),
@@ -51,21 +53,21 @@ impl Agreed<'_> {
             }),
             Step::AdoptFile(place) => self.file(place, |_| true),
             Step::Upload { place, replaces } | Step::DownloadByNode { place, replaces } => {
-                // Of a file that a killed run wrote, only an apply learns whether it is whole.
-                let is_begun = self.now.begun.contains(&place.begun());
-                let may_replace = self.desired.overwrite || is_begun;
+                // Only an apply can find out whether a file from an interrupted run is complete.
+                let is_unfinished = self.now.unfinished_uploads.contains(&place.key());
+                let may_replace = self.desired.overwrite || is_unfinished;
                 self.file(place, |known| match known {
                     Step::Upload { replaces: too, .. }
                     | Step::DownloadByNode { replaces: too, .. } => {
                         !replaces || *too || may_replace
                     }
-                    _ => is_begun,
+                    _ => is_unfinished,
                 })
             }
             Step::AdoptTag { place, .. } => self.any(|known| tag(known) == Some(place)),
             Step::RestoreTag { place, .. } => self.any(|known| {
-                let is_said = matches!(known, Step::RestoreTag { .. }) || moves(known);
-                is_said && tag(known) == Some(place)
+                let is_planned = matches!(known, Step::RestoreTag { .. }) || moves(known);
+                is_planned && tag(known) == Some(place)
             }),
             Step::PushInstaller { place, replaces }
             | Step::CopyInstaller {
@@ -77,21 +79,21 @@ impl Agreed<'_> {
                 let may_move = !replaces || moves(known) || self.overwrites(place);
                 tag(known) == Some(place) && is_written && may_move
             }),
-            Step::RemoveOld {
+            Step::RemoveFile {
                 storage,
                 node,
                 volume,
                 is_shared,
             } => self.any(|known| {
-                matches!(known, Step::RemoveOld { storage: on, node: of, volume: what, is_shared: all }
+                matches!(known, Step::RemoveFile { storage: on, node: of, volume: what, is_shared: all }
                     if on == storage && what == volume && all == is_shared && (*all || of == node))
             }),
         }
     }
 
-    /// Whether every node that gets a file was said to get it, by a step that `allows` it.
+    /// Whether the plan lists every node that receives the file, in a step that `allows` accepts.
     fn file(&self, place: &FilePlace, allows: impl Fn(&Step) -> bool) -> bool {
-        let is_said = |node: &String| {
+        let is_planned = |node: &String| {
             self.any(|known| {
                 let (Step::AdoptFile(at)
                 | Step::Upload { place: at, .. }
@@ -104,21 +106,21 @@ impl Agreed<'_> {
             })
         };
         if place.is_shared {
-            // One file, through whichever node.
-            place.nodes.iter().any(is_said)
+            // There is only one file, and any node can write it.
+            place.nodes.iter().any(is_planned)
         } else {
-            place.nodes.iter().all(is_said)
+            place.nodes.iter().all(is_planned)
         }
     }
 
-    /// Whether the configuration says that this tag may be moved.
+    /// Whether the configuration allows this tag to be overwritten.
     fn overwrites(&self, place: &Tagged) -> bool {
         let installer = self.desired.installer.as_ref();
-        installer.is_some_and(|wanted| wanted.place == *place && wanted.overwrite_tag)
+        installer.is_some_and(|expected| expected.place == *place && expected.overwrite_tag)
     }
 }
 
-/// The tag that a step makes, or takes over.
+/// The tag that a step creates or adopts.
 fn tag(step: &Step) -> Option<&Tagged> {
     match step {
         Step::PushInstaller { place, .. }
@@ -130,7 +132,7 @@ fn tag(step: &Step) -> Option<&Tagged> {
     }
 }
 
-/// Whether a step moves a tag that leads to something else.
+/// Whether a step overwrites a tag that points to other content.
 fn moves(step: &Step) -> bool {
     matches!(
         step,
@@ -143,9 +145,9 @@ fn moves(step: &Step) -> bool {
 #[cfg(test)]
 mod tests {
     use crate::talos_artifact::{
-        Config, Desired, InstallerConfig, Observed,
+        Config, Desired, InstallerConfig, Observed, first_unapproved_step,
         fixture::{World, config, proxmox, read},
-        plan, unannounced,
+        plan,
     };
 
     fn applied(config: &Config, shared: &[&str]) -> World {
@@ -154,60 +156,70 @@ mod tests {
         world
     }
 
-    /// What would be done now and was not said when `before` was seen.
-    fn surprise(desired: &Desired, before: &Observed, world: &World) -> Option<String> {
-        let announced = plan(desired, before).steps;
+    /// The first step that is needed now but was not in the plan for `before`.
+    fn unapproved(desired: &Desired, before: &Observed, world: &World) -> Option<String> {
+        let approved = plan(desired, before).steps;
         let now = world.observe(desired);
         let steps = plan(desired, &now).steps;
-        unannounced(desired, &now, &announced, &steps).map(ToString::to_string)
+        first_unapproved_step(desired, &now, &approved, &steps).map(ToString::to_string)
     }
 
     #[test]
-    fn a_file_that_went_since_the_plan_was_not_announced() {
+    fn rejects_upload_of_a_file_deleted_since_the_plan() {
         let mut world = applied(&config(), &[]);
         let before = world.observe(&read(&config()));
         let mut fewer = config();
         fewer.proxmox[0].nodes.pop();
         let fewer = read(&fewer);
-        assert_eq!(surprise(&fewer, &before, &world), None);
+        assert_eq!(unapproved(&fewer, &before, &world), None);
         world.files.retain(|(_, node, _), _| node != "pve01");
-        let said = surprise(&fewer, &before, &world).expect("an upload");
-        assert!(said.starts_with("upload resources:iso/"), "{said}");
-        assert!(said.ends_with(" on pve01"), "{said}");
+        let step_text = unapproved(&fewer, &before, &world).expect("an upload");
+        assert!(
+            step_text.starts_with("upload resources:iso/"),
+            "{step_text}"
+        );
+        assert!(step_text.ends_with(" on pve01"), "{step_text}");
     }
 
     #[test]
-    fn a_file_that_came_since_the_plan_is_not_replaced() {
+    fn rejects_overwriting_a_file_created_since_the_plan() {
         let mut world = applied(&config(), &[]);
         let desired = read(&config());
         let files = world.files.clone();
         world.files.clear();
         let before = world.observe(&desired);
         world.files = files;
-        assert_eq!(surprise(&desired, &before, &world), None, "less is to do");
+        assert_eq!(
+            unapproved(&desired, &before, &world),
+            None,
+            "fewer steps need no approval"
+        );
         world.files.values_mut().for_each(|file| file.size = 3);
-        let said = surprise(&desired, &before, &world).expect("a replacement");
-        assert!(said.ends_with("in place of another"), "{said}");
+        let step_text = unapproved(&desired, &before, &world).expect("a replacement");
+        assert!(
+            step_text.ends_with("replacing the existing one"),
+            "{step_text}"
+        );
         let overwriting = read(&Config {
             overwrite: true,
             ..config()
         });
-        assert_eq!(surprise(&overwriting, &before, &world), None);
+        assert_eq!(unapproved(&overwriting, &before, &world), None);
     }
 
     #[test]
-    fn places_that_nobody_looked_at_are_announced_without_their_facts() {
+    fn plan_covers_storages_that_were_not_observed() {
         for shared in [&["local"][..], &[]] {
             let world = applied(&config(), shared);
             let before = world.observe(&read(&config()));
             let mut more = config();
             more.proxmox.push(proxmox("local", &["pve04", "pve05"]));
-            assert_eq!(surprise(&read(&more), &before, &world), None);
+            assert_eq!(unapproved(&read(&more), &before, &world), None);
         }
     }
 
     #[test]
-    fn a_file_that_was_not_to_be_removed_stays() {
+    fn rejects_a_removal_that_was_not_planned() {
         let mut world = applied(&config(), &["resources"]);
         let mut moved = config();
         moved.proxmox = vec![proxmox("local", &["pve01"])];
@@ -216,12 +228,15 @@ mod tests {
         let mut before = world.observe(&moved);
         before.storages.remove("local");
         world.down.clear();
-        let said = surprise(&moved, &before, &world).expect("a removal");
-        assert!(said.starts_with("remove resources:iso/"), "{said}");
+        let step_text = unapproved(&moved, &before, &world).expect("a removal");
+        assert!(
+            step_text.starts_with("remove resources:iso/"),
+            "{step_text}"
+        );
     }
 
     #[test]
-    fn a_tag_that_moved_since_the_plan_is_not_moved_back() {
+    fn rejects_restoring_a_tag_changed_since_the_plan() {
         let installed = Config {
             installer: Some(InstallerConfig {
                 repository: "ghcr.io/x/installer".to_owned(),
@@ -232,9 +247,12 @@ mod tests {
         let desired = read(&installed);
         let mut world = applied(&installed, &["resources"]);
         let before = world.observe(&desired);
-        assert_eq!(surprise(&desired, &before, &world), None);
+        assert_eq!(unapproved(&desired, &before, &world), None);
         world.tags.clear();
-        let said = surprise(&desired, &before, &world).expect("a tag");
-        assert!(said.starts_with("let ghcr.io/x/installer:"), "{said}");
+        let step_text = unapproved(&desired, &before, &world).expect("a tag");
+        assert!(
+            step_text.starts_with("restore tag ghcr.io/x/installer:"),
+            "{step_text}"
+        );
     }
 }

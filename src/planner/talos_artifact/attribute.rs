@@ -1,4 +1,4 @@
-//! The user's own attribute that a step is for.
+//! Maps each step to the attribute that its diagnostics point to.
 
 use super::{
     desired::{Desired, Source, Tagged},
@@ -6,13 +6,13 @@ use super::{
 };
 use crate::problem::Place;
 
-/// Where the user said that this is to be done: what a failure of the step points at.
+/// The attribute that caused `step`.
 pub fn attribute(desired: &Desired, step: &Step) -> Place {
     let is_copy = matches!(desired.source, Source::Copy(_));
     match step {
         Step::FetchImage { .. } if is_copy => at(&["source"]),
         Step::EnsureSchematic { .. }
-        | Step::AskInstaller { .. }
+        | Step::ResolveInstallerDigest { .. }
         | Step::FetchImage {
             origin: Origin::Factory(_) | Origin::Handle,
             ..
@@ -32,7 +32,7 @@ pub fn attribute(desired: &Desired, step: &Step) -> Place {
         Step::AdoptFile(place)
         | Step::Upload { place, .. }
         | Step::DownloadByNode { place, .. } => storage(desired, &place.storage, &place.nodes),
-        Step::RemoveOld {
+        Step::RemoveFile {
             storage: id, node, ..
         } => storage(desired, id, std::slice::from_ref(node)),
         Step::PushInstaller { place, .. }
@@ -43,7 +43,8 @@ pub fn attribute(desired: &Desired, step: &Step) -> Place {
     }
 }
 
-/// The block that names a storage and one of these nodes; the first where none does any more.
+/// The `proxmox` block with this storage and one of these nodes, or the first block if none
+/// matches.
 fn storage(desired: &Desired, id: &str, nodes: &[String]) -> Place {
     let index = desired.targets.iter().position(|target| {
         target.storage == id && nodes.iter().any(|node| target.nodes.contains(node))
@@ -73,7 +74,7 @@ mod tests {
     };
 
     #[test]
-    fn a_step_is_for_the_block_that_names_its_node() {
+    fn points_to_the_block_that_lists_the_node() {
         let desired = read(&Config {
             proxmox: vec![proxmox("local", &["pve01"]), proxmox("local", &["pve02"])],
             ..config()
@@ -81,7 +82,7 @@ mod tests {
         let mut world = World::new(&[]);
         world.run(&desired);
         world.files.clear();
-        world.at_hand = None;
+        world.cached_image = None;
         let steps = plan(&desired, &world.observe(&desired)).steps;
         let places: Vec<String> = steps
             .iter()
@@ -92,12 +93,12 @@ mod tests {
             ["factory_url", "proxmox.0.storage", "proxmox.1.storage"],
             "{steps:?}"
         );
-        let gone = Step::RemoveOld {
+        let removal = Step::RemoveFile {
             storage: "former".to_owned(),
             node: "pve01".to_owned(),
             volume: "iso/x.iso".to_owned(),
             is_shared: false,
         };
-        assert_eq!(attribute(&desired, &gone), ["proxmox", "0", "storage"]);
+        assert_eq!(attribute(&desired, &removal), ["proxmox", "0", "storage"]);
     }
 }

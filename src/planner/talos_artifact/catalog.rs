@@ -1,4 +1,4 @@
-//! A configuration against what its factory offers: versions and extensions by name.
+//! Checks the Talos version, extensions and overlay against what the factory offers.
 
 use super::{
     config::Config,
@@ -8,25 +8,30 @@ use super::{
 };
 use crate::{facts::Fact, problem::Problems};
 
-/// What a factory offers.
+/// The versions, extensions and overlays that a factory offers.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Offer {
-    /// Versions of Talos, with `v`.
+pub struct FactoryCatalog {
+    /// Talos versions, with the `v` prefix.
     pub versions: Fact<Vec<String>>,
-    /// Names of official extensions for the wanted version; `None` if they were not asked for.
+    /// Official extensions for the desired version. `None` if they were not queried.
     pub extensions: Option<Fact<Vec<String>>>,
-    /// Names of official overlays for the wanted version; `None` if they were not asked for.
+    /// Official overlays for the desired version. `None` if they were not queried.
     pub overlays: Option<Fact<Vec<String>>>,
 }
 
-/// Collects what the factory does not have. That it does not answer is said, and nothing guessed.
-pub fn check_offer(config: &Config, desired: &Desired, offer: &Offer, problems: &mut Problems) {
+/// Reports whatever the factory does not offer. An unreachable factory causes only a warning.
+pub fn check_catalog(
+    config: &Config,
+    desired: &Desired,
+    catalog: &FactoryCatalog,
+    problems: &mut Problems,
+) {
     let Source::Factory { url, schematic, .. } = &desired.source else {
         return;
     };
     let url = url.as_str();
     let version = &desired.variant.version;
-    match &offer.versions {
+    match &catalog.versions {
         Fact::Known(versions) => {
             if let Some(instead) = missing_version(version, versions) {
                 problems.error(
@@ -37,17 +42,18 @@ pub fn check_offer(config: &Config, desired: &Desired, offer: &Offer, problems: 
                 return;
             }
         }
-        Fact::Unknown(why) => {
+        Fact::Unknown(reason) => {
             problems.warning(
                 &["talos_version"],
-                "Versions and extensions cannot be checked now",
-                format!("{url} does not answer: {why}. A mistake in them shows when it builds."),
+                "Cannot verify the Talos version and extensions",
+                format!("{url} is unreachable: {reason}. An invalid version or extension will fail during \
+                 apply."),
             );
             return;
         }
     }
     let is_raw = config.schematic.is_some();
-    if let Some(Fact::Known(offered)) = &offer.extensions {
+    if let Some(Fact::Known(offered)) = &catalog.extensions {
         for (index, name) in schematic.extensions.iter().enumerate() {
             let index = index.to_string();
             let place: &[&str] = if is_raw {
@@ -59,25 +65,30 @@ pub fn check_offer(config: &Config, desired: &Desired, offer: &Offer, problems: 
                 Lookup::Offered => {}
                 Lookup::Renamed(now) => problems.warning(
                     place,
-                    "An extension was renamed",
+                    "Extension was renamed",
                     format!(
-                        "The factory takes {now} for {name}. The name is part of the id: with the new \
-                         one, the image has another."
+                        "The factory treats {name} as an alias of {now}. Switching to the new \
+                         name changes the schematic ID."
                     ),
                 ),
                 Lookup::Missing(near) => problems.error(
                     place,
-                    format!("No extension {name} for Talos {version}"),
+                    format!("Extension {name} does not exist for Talos {version}"),
                     near.map_or_else(
-                        || format!("{url} offers {} others.", offered.len()),
-                        |near| format!("{url} offers {near}: did you mean that?"),
+                        || {
+                            format!(
+                                "{url} offers {} extensions, and none has a similar name.",
+                                offered.len()
+                            )
+                        },
+                        |near| format!("{url} offers {near}. Did you mean that?"),
                     ),
                 ),
             }
         }
     }
     let overlay = &schematic.overlay.name;
-    if let Some(Fact::Known(offered)) = &offer.overlays
+    if let Some(Fact::Known(offered)) = &catalog.overlays
         && !overlay.is_empty()
         && !offered.contains(overlay)
     {
@@ -89,22 +100,27 @@ pub fn check_offer(config: &Config, desired: &Desired, offer: &Offer, problems: 
         };
         problems.error(
             place,
-            format!("No overlay {overlay} for Talos {version}"),
+            format!("Overlay {overlay} does not exist for Talos {version}"),
             near.map_or_else(
-                || format!("{url} offers {} others.", offered.len()),
-                |near| format!("{url} offers {near}: did you mean that?"),
+                || {
+                    format!(
+                        "{url} offers {} overlays, and none has a similar name.",
+                        offered.len()
+                    )
+                },
+                |near| format!("{url} offers {near}. Did you mean that?"),
             ),
         );
     }
     for (fact, what) in [
-        (&offer.extensions, "extensions"),
-        (&offer.overlays, "overlays"),
+        (&catalog.extensions, "extensions"),
+        (&catalog.overlays, "overlays"),
     ] {
-        if let Some(Fact::Unknown(why)) = fact {
+        if let Some(Fact::Unknown(reason)) = fact {
             problems.warning(
                 &["talos_version"],
-                format!("The names of {what} cannot be checked now"),
-                format!("{url} does not answer: {why}. A mistake in them shows when it builds."),
+                format!("Cannot verify the names of {what}"),
+                format!("{url} is unreachable: {reason}. An invalid name will fail during apply."),
             );
         }
     }

@@ -1,4 +1,4 @@
-//! An artifact as it should be.
+//! The validated configuration of an artifact.
 
 use std::collections::BTreeMap;
 
@@ -13,43 +13,36 @@ use super::{
     schematic::{Schematic, SchematicId},
 };
 
-/// An artifact, or a copy of one, as it should be.
+/// The desired state of an artifact or a copy.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Desired {
-    /// Version, platform, architecture, secure boot.
     pub variant: Variant,
-    /// Passed on.
+    /// Passed through to the outputs. It does not affect the image.
     pub kubernetes: Option<KubernetesVersion>,
-    /// Where the bytes come from.
     pub source: Source,
-    /// Form of the image.
     pub format: Format,
-    /// Name of the file; empty without an image.
+    /// Empty if there is no boot image.
     pub file_name: String,
     /// Path of a copy of the image on the machine that runs the provider.
     pub local_file: Option<String>,
-    /// The image as an artifact in a registry.
+    /// Where the image is published as an OCI artifact.
     pub artifact: Option<Tagged>,
-    /// The installer in a registry.
+    /// Where the installer is pushed.
     pub installer: Option<Installer>,
-    /// Storages; a node stands in one of them.
+    /// The Proxmox storages. Each node appears in at most one target.
     pub targets: Vec<Target>,
-    /// Replace a file of the same name and other content.
+    /// Whether to replace a file that has the same name and different content.
     pub overwrite: bool,
-    /// Leave the files that nodes had before they got other ones.
+    /// Whether to keep a node's previous image after it receives a new one.
     pub keep_previous: bool,
 }
 
-/// Where the bytes come from.
+/// Where the image comes from.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Source {
-    /// An Image Factory.
     Factory {
-        /// Its URL.
         url: FactoryUrl,
-        /// What is in the image.
         schematic: Schematic,
-        /// Its id there.
         id: SchematicId,
     },
     /// The imager on a build host.
@@ -58,12 +51,9 @@ pub enum Source {
     Copy(Handle),
 }
 
-/// A tag in a repository.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Tagged {
-    /// Registry and path.
     pub repository: String,
-    /// Tag.
     pub tag: String,
 }
 
@@ -73,45 +63,41 @@ impl std::fmt::Display for Tagged {
     }
 }
 
-/// An installer in a registry.
+/// The destination of the installer image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Installer {
-    /// Where.
     pub place: Tagged,
-    /// Platform that it installs.
+    /// The platform that the installer sets on the node.
     pub platform: String,
-    /// Move a tag that leads to another image.
+    /// Whether to overwrite a tag that points to a different image.
     pub overwrite_tag: bool,
 }
 
-/// A storage and the nodes from which it is used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// Id of the storage.
     pub storage: String,
-    /// Names of nodes, in the order of the configuration.
+    /// In configuration order.
     pub nodes: Vec<String>,
-    /// How files get there.
     pub transfer: Transfer,
 }
 
-/// How a file gets on a storage.
+/// How a file is transferred to a storage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Transfer {
-    /// From here.
+    /// The provider uploads it.
     #[default]
     Upload,
-    /// The node fetches it from the factory, with our checksum.
+    /// The node downloads it from the factory and verifies the checksum.
     Download,
 }
 
 impl Desired {
-    /// Whether there is an image besides the installer.
+    /// Whether there is a boot image, as opposed to only an installer.
     pub fn has_image(&self) -> bool {
         self.format != Format::None
     }
 
-    /// Id of the content: the schematic's, or that of the imager's inputs.
+    /// The schematic ID, or the hash of the imager's inputs.
     pub fn artifact_id(&self) -> String {
         match &self.source {
             Source::Factory { id, .. } => id.to_string(),
@@ -120,7 +106,7 @@ impl Desired {
         }
     }
 
-    /// The schematic's id, if there is a schematic.
+    /// `None` unless the source is a factory.
     pub fn schematic_id(&self) -> Option<&SchematicId> {
         match &self.source {
             Source::Factory { id, .. } => Some(id),
@@ -128,12 +114,12 @@ impl Desired {
         }
     }
 
-    /// The image in one word, the same for the same content wherever it comes from or goes to: what
-    /// records compare. A factory's host is no part of it.
+    /// A key that identifies the image's content, regardless of its source and destination. Records
+    /// are compared by this key. It does not include the factory's host.
     pub fn content(&self) -> String {
         let Variant { version, .. } = &self.variant;
         let name = match &self.source {
-            // A handle does not say whether it is signed; the name at the factory does.
+            // A handle has no Secure Boot flag, but the file name in its URL shows it.
             Source::Copy(Handle { url: Some(url), .. }) => {
                 url.rsplit('/').next().unwrap_or_default().to_owned()
             }
@@ -142,7 +128,7 @@ impl Desired {
         format!("{}/{version}/{name}", self.artifact_id())
     }
 
-    /// The installer in one word.
+    /// The equivalent of [`Self::content`] for the installer.
     pub fn installer_content(&self) -> Option<String> {
         let installer = self.installer.as_ref()?;
         let secure = if self.variant.secure_boot {
@@ -158,17 +144,16 @@ impl Desired {
         ))
     }
 
-    /// Kind of content on storages.
     pub fn content_kind(&self) -> ContentKind {
         ContentKind::of(&self.file_name)
     }
 
-    /// What Proxmox calls the file on a storage, without the storage: `iso/NAME`.
+    /// The Proxmox volume name without the storage: `iso/NAME`.
     pub fn volume(&self) -> String {
         format!("{}/{}", self.content_kind(), self.file_name)
     }
 
-    /// Ids of the file by node; known at plan.
+    /// The volume ID of the image on each node. Known at plan time.
     pub fn file_ids(&self) -> BTreeMap<String, String> {
         self.targets
             .iter()
@@ -182,7 +167,7 @@ impl Desired {
             .collect()
     }
 
-    /// URL of the image as the factory serves it, if a factory does.
+    /// The image's download URL, if it comes from a factory.
     pub fn image_url(&self) -> Option<String> {
         match &self.source {
             _ if !self.has_image() => None,
@@ -195,8 +180,8 @@ impl Desired {
         }
     }
 
-    /// The factory's own installer by tag, if a factory is the source; of the platform that the
-    /// installer block names, else of the image's.
+    /// The tag reference of the factory's installer, if the source is a factory. The platform is
+    /// that of the `installer` block, or else that of the image.
     pub fn factory_installer(&self) -> Option<String> {
         let Source::Factory { url, id, .. } = &self.source else {
             return None;
@@ -213,7 +198,7 @@ impl Desired {
         Some(factory_installer(url, id, version, platform, *secure_boot))
     }
 
-    /// The installer by tag that nodes should install; known at plan.
+    /// The tag reference of the installer that nodes should use. Known at plan time.
     pub fn installer_image(&self) -> Option<String> {
         match (&self.installer, &self.source) {
             (Some(installer), _) => Some(installer.place.to_string()),
@@ -222,7 +207,7 @@ impl Desired {
         }
     }
 
-    /// What the imager makes of the image, if it makes it.
+    /// The imager output for the configured format, if the imager supports it.
     pub fn imager_output(&self) -> Option<ImagerOutput> {
         match self.format {
             Format::Iso => Some(ImagerOutput::Iso),
@@ -244,7 +229,7 @@ impl Desired {
         }
     }
 
-    /// Whether bytes of the image have to pass through this machine to get everywhere.
+    /// Whether any destination needs the image to pass through this machine.
     pub(super) fn keeps_bytes(&self) -> bool {
         let uploads = |target: &Target| target.transfer == Transfer::Upload;
         self.local_file.is_some() || self.artifact.is_some() || self.targets.iter().any(uploads)

@@ -2,7 +2,7 @@
 
 use crate::near::nearest;
 
-/// Former names, and what the factory takes for them when it has no extension of the former name
+/// Old extension names and the replacements that the factory uses when the old name does not exist
 /// (image-factory v1.0.3, `internal/profile`).
 const ALIASES: [(&str, &str); 11] = [
     ("siderolabs/v4l-uvc", "siderolabs/v4l-uvc-drivers"),
@@ -36,28 +36,27 @@ const ALIASES: [(&str, &str); 11] = [
     ("siderolabs/amdgpu-firmware", "siderolabs/amdgpu"),
 ];
 
-/// What a factory makes of a name.
+/// How a factory resolves an extension name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lookup {
-    /// It offers it.
     Offered,
-    /// It takes another extension for it.
+    /// The name is an alias of this extension.
     Renamed(&'static str),
-    /// It has none; what was meant, perhaps.
+    /// The name is unknown. Holds the closest match, if any.
     Missing(Option<String>),
 }
 
-/// Looks a name up among the names that a factory offers for a version.
+/// Resolves `name` against the extensions that a factory offers for one Talos version.
 pub fn look_up(name: &str, offered: &[String]) -> Lookup {
     let is_offered = |name: &str| offered.iter().any(|known| known == name);
     if is_offered(name) {
         return Lookup::Offered;
     }
-    let renamed = ALIASES.iter().find(|(former, _)| *former == name);
+    let renamed = ALIASES.iter().find(|(alias, _)| *alias == name);
     if let Some((_, renamed)) = renamed.filter(|(_, renamed)| is_offered(renamed)) {
         return Lookup::Renamed(renamed);
     }
-    // A name without its owner is the commonest mistake.
+    // Omitting the owner is the most common mistake.
     let whole = format!("siderolabs/{name}");
     let near = if is_offered(&whole) {
         Some(whole)
@@ -67,7 +66,7 @@ pub fn look_up(name: &str, offered: &[String]) -> Lookup {
     Lookup::Missing(near)
 }
 
-/// Whether a text can be a name: an owner and a name.
+/// Whether `text` has the form `OWNER/NAME`.
 pub(super) fn is_name(text: &str) -> bool {
     text.split_once('/').is_some_and(|(owner, name)| {
         let is_plain = |part: &str| {
@@ -85,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finds_names_former_names_and_near_ones() {
+    fn resolves_names_aliases_and_typos() {
         let offered =
             ["i915", "qemu-guest-agent", "iscsi-tools"].map(|name| format!("siderolabs/{name}"));
         let near = |name: &str| Lookup::Missing(Some(name.to_owned()));

@@ -1,33 +1,29 @@
-//! Names of images: on a Proxmox storage, in a registry, in a path.
+//! Image formats, and Proxmox's rules for file, storage and node names.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Form of the image.
+/// The `image_format` attribute.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Format {
-    /// A bootable ISO.
     #[default]
     Iso,
     /// A disk image for import.
     Qcow2,
-    /// A raw disk image, unpacked.
+    /// An uncompressed raw disk image.
     Raw,
-    /// No image: an installer alone.
+    /// No boot image, only an installer.
     None,
 }
 
 impl Format {
-    /// All of them.
     pub const ALL: [Self; 4] = [Self::Iso, Self::Qcow2, Self::Raw, Self::None];
 
-    /// Reads the word of the configuration.
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|known| known.as_str() == text)
     }
 
-    /// The word of the configuration.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Iso => "iso",
@@ -37,8 +33,8 @@ impl Format {
         }
     }
 
-    /// What the factory and the imager call it at the end of a name. A raw image comes packed: the
-    /// node can unpack zstd, and it is a tenth of the size.
+    /// The file extension that the factory and the imager use. Raw images are fetched compressed
+    /// with zstd, at about a tenth of their size.
     pub fn fetched_suffix(self) -> &'static str {
         match self {
             Self::Raw => "raw.zst",
@@ -46,7 +42,7 @@ impl Format {
         }
     }
 
-    /// Ends that a file name may have.
+    /// The file extensions allowed for this format.
     fn suffixes(self) -> &'static [&'static str] {
         match self {
             Self::Iso => &[".iso", ".img"],
@@ -63,26 +59,25 @@ impl fmt::Display for Format {
     }
 }
 
-/// Kind of content on a Proxmox storage.
+/// A content type of a Proxmox storage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ContentKind {
-    /// Images for a virtual drive.
+    /// Images for a virtual CD-ROM drive.
     Iso,
     /// Images for import as a disk.
     Import,
 }
 
 impl ContentKind {
-    /// Where Proxmox takes a file of this name: `.iso` and `.img` are drives, others are imported.
+    /// Proxmox stores `.iso` and `.img` files as `iso` content, and other images as `import`.
     pub fn of(file_name: &str) -> Self {
-        // Proxmox looks at small letters only.
+        // Proxmox matches lowercase extensions only.
         match file_name.rsplit_once('.') {
             Some((_, "iso" | "img")) => Self::Iso,
             _ => Self::Import,
         }
     }
 
-    /// Proxmox' word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Iso => "iso",
@@ -97,12 +92,12 @@ impl fmt::Display for ContentKind {
     }
 }
 
-/// Longest file name that Proxmox takes, in bytes.
-const LONGEST_NAME: usize = 255;
+/// The longest file name that Proxmox accepts, in bytes.
+const MAX_NAME_BYTES: usize = 255;
 
-/// What Proxmox makes of a name: no path, and a `_` for every sign that it does not know (pve-storage
-/// 9.1, `Storage.pm`). The Proxmox client has this rule too, for any name; here it only tells why a
-/// name is refused.
+/// Normalises a file name as Proxmox does: drops the directory and replaces each unsupported
+/// character with `_` (pve-storage 9.1, `Storage.pm`). The Proxmox client applies the same rule;
+/// this copy only explains why a name is rejected.
 fn normalised(name: &str) -> String {
     let name = name.rsplit(['/', '\\']).next().unwrap_or_default();
     name.chars()
@@ -113,45 +108,48 @@ fn normalised(name: &str) -> String {
         .collect()
 }
 
-/// Why a file name cannot be had, as a sentence.
-pub(super) fn name_fault(name: &str, format: Format) -> Option<String> {
+/// Explains why a file name is invalid, if it is.
+pub(super) fn name_error(name: &str, format: Format) -> Option<String> {
     let normal = normalised(name);
-    if name.is_empty() || name.len() > LONGEST_NAME {
-        return Some(format!("A file name has 1 to {LONGEST_NAME} characters."));
+    if name.is_empty() || name.len() > MAX_NAME_BYTES {
+        return Some(format!(
+            "A file name must have 1 to {MAX_NAME_BYTES} characters."
+        ));
     }
     if normal != name {
         return Some(format!(
-            "Proxmox would store it as \"{normal}\": a file name is letters, digits, \"_\", \".\" and \
-             \"-\", without a directory."
+            "Proxmox would rename the file to \"{normal}\". Use only letters, digits, \"_\", \
+             \".\" and \"-\", without a directory."
         ));
     }
     if name.starts_with('.') || name.contains("..") {
-        return Some("A file name does not begin with a dot and holds no \"..\".".to_owned());
+        return Some("A file name must not start with a dot or contain \"..\".".to_owned());
     }
     let suffixes = format.suffixes();
     let fits = suffixes
         .iter()
         .any(|suffix| name.len() > suffix.len() && name.ends_with(suffix));
     (!fits).then(|| {
-        let packed = [".xz", ".zst", ".gz"].iter().any(|end| name.ends_with(end));
-        let hint = if packed {
-            " Proxmox cannot use packed images; raw images are unpacked on the way."
+        let is_compressed = [".xz", ".zst", ".gz"].iter().any(|end| name.ends_with(end));
+        let hint = if is_compressed {
+            " Proxmox cannot use compressed images, so the provider decompresses raw images \
+             before the upload."
         } else {
             ""
         };
         format!(
-            "The file of image_format \"{format}\" ends with {}.{hint}",
+            "With image_format \"{format}\", the file name must end with {}.{hint}",
             suffixes.join(" or ")
         )
     })
 }
 
-/// The id of a volume: `STORE:iso/NAME`.
+/// The volume ID: `STORAGE:iso/NAME`.
 pub fn volid(storage: &str, file_name: &str) -> String {
     format!("{storage}:{}/{file_name}", ContentKind::of(file_name))
 }
 
-/// Whether a text can be the id of a Proxmox storage.
+/// Whether `text` is a valid Proxmox storage ID.
 pub(super) fn is_storage(text: &str) -> bool {
     text.len() >= 2
         && !text.contains("..")
@@ -162,7 +160,7 @@ pub(super) fn is_storage(text: &str) -> bool {
             .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
 }
 
-/// Whether a text can be the name of a Proxmox node.
+/// Whether `text` is a valid Proxmox node name.
 pub(super) fn is_node(text: &str) -> bool {
     let at_ends = |char: char| char.is_ascii_alphanumeric();
     text.len() <= 63
@@ -178,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stores_names_as_proxmox_does() {
+    fn normalises_names_as_proxmox_does() {
         for (name, normal) in [
             (
                 "talos-frr-v1.11.5-nocloud-amd64.iso",
@@ -194,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_names_that_would_become_others() {
+    fn rejects_invalid_file_names() {
         for (name, format, good) in [
             ("x.iso", Format::Iso, true),
             ("x.img", Format::Iso, true),
@@ -211,13 +209,13 @@ mod tests {
             ("../x.iso", Format::Iso, false),
             ("", Format::Iso, false),
         ] {
-            assert_eq!(name_fault(name, format).is_none(), good, "{name} {format}");
+            assert_eq!(name_error(name, format).is_none(), good, "{name} {format}");
         }
-        assert!(name_fault(&format!("{}.iso", "a".repeat(252)), Format::Iso).is_some());
+        assert!(name_error(&format!("{}.iso", "a".repeat(252)), Format::Iso).is_some());
     }
 
     #[test]
-    fn names_volumes_by_their_kind() {
+    fn volume_id_includes_the_content_type() {
         assert_eq!(volid("resources", "x.iso"), "resources:iso/x.iso");
         assert_eq!(volid("local", "x.qcow2"), "local:import/x.qcow2");
         assert_eq!(volid("local", "x.raw"), "local:import/x.raw");
@@ -225,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn knows_storages_and_nodes() {
+    fn validates_storage_ids_and_node_names() {
         assert!(is_storage("rbd-vm") && is_storage("local") && is_storage("a.b_c1"));
         assert!(!is_storage("1a") && !is_storage("a-") && !is_storage("") && !is_storage("a:b"));
         assert!(!is_storage("a..b") && !is_storage("../a") && !is_storage("a/b"));

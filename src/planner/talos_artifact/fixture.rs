@@ -1,12 +1,12 @@
-//! Artifacts for tests: as a user wants them, and a small world in which steps have effects.
+//! Test configurations, and an in-memory model on which steps take effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Absent, Begun, BuilderConfig, Bytes, Config, CopyConfig, Desired, Done, Handle, ImagerOutput,
-    InstallerConfig, LocalSeen, Observed, Origin, ProxmoxConfig, Recorded, Source, Step,
-    StorageSeen, TagSeen, drift, findings::findings, plan, queries, schematic_at, status, tags,
-    unannounced, wave,
+    Absent, BuilderConfig, Bytes, Config, CopyConfig, Desired, Handle, ImagerOutput,
+    InstallerConfig, Observed, ObservedLocalFile, ObservedStorage, ObservedTag, Origin,
+    ProxmoxConfig, Recorded, Source, Step, StepOutcome, VolumeKey, drift, findings::findings,
+    first_unapproved_step, plan, queries, schematic_at, status, tags, wave,
 };
 use crate::{
     facts::Fact,
@@ -22,7 +22,7 @@ pub(super) fn proxmox(storage: &str, nodes: &[&str]) -> ProxmoxConfig {
     }
 }
 
-/// An ISO of a factory on three nodes.
+/// A factory ISO on three nodes.
 pub(super) fn config() -> Config {
     Config {
         talos_version: "v1.11.5".to_owned(),
@@ -32,7 +32,7 @@ pub(super) fn config() -> Config {
     }
 }
 
-/// An ISO and an installer of the imager, both in a registry, the ISO on one node too.
+/// An ISO and an installer from the imager, both in a registry. The ISO is also on one node.
 pub(super) fn imager_config() -> Config {
     Config {
         talos_version: "v1.11.5".to_owned(),
@@ -52,7 +52,7 @@ pub(super) fn imager_config() -> Config {
     }
 }
 
-/// What is wrong with a configuration, a line each: `E` or `W`, place, summary, detail.
+/// A configuration's diagnostics, one per line: `E` or `W`, attribute, summary and detail.
 pub(super) fn problems(config: &Config) -> String {
     let mut problems = Problems::default();
     let desired = Desired::read(config, &mut problems);
@@ -81,7 +81,7 @@ pub(super) fn read(config: &Config) -> Desired {
     Desired::read(config, &mut problems).unwrap_or_else(|| panic!("{}", lines(&problems.0)))
 }
 
-/// What the artifact of `world` gives out.
+/// The `image` output of the artifact in `world`.
 pub(super) fn handle(desired: &Desired, world: &World) -> Handle {
     let bytes = world.observe(desired).bytes(desired);
     Handle {
@@ -109,53 +109,51 @@ pub(super) fn copy_config(source: Handle) -> CopyConfig {
     }
 }
 
-/// A file of a storage in the world.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct File {
     pub(super) size: u64,
     pub(super) sha256: String,
 }
 
-/// Everything outside: factory, storages, registry, this machine.
+/// A model of the factory, the storages, the registry and the local machine.
 #[derive(Clone, Debug, Default)]
 pub(super) struct World {
-    /// Schematics that the factory knows; nothing answers there if it is down.
+    /// The schematics that the factory has.
     pub(super) schematics: BTreeSet<String>,
     pub(super) factory_is_down: bool,
     /// Storages that all nodes share.
     pub(super) shared: BTreeSet<String>,
-    /// Nodes that do not answer.
+    /// Unreachable nodes.
     pub(super) down: BTreeSet<String>,
     /// Storages and nodes that the cluster does not have.
     pub(super) absent: BTreeSet<String>,
-    /// What a killed run noted.
-    pub(super) begun: BTreeSet<Begun>,
+    /// Uploads that an interrupted run recorded.
+    pub(super) unfinished_uploads: BTreeSet<VolumeKey>,
     /// Files by storage, node (empty for shared ones) and volume.
     pub(super) files: BTreeMap<(String, String, String), File>,
     pub(super) content: Vec<String>,
     pub(super) available: Option<u64>,
-    /// Tags, and whether the registry answers.
-    pub(super) tags: BTreeMap<String, TagSeen>,
+    pub(super) tags: BTreeMap<String, ObservedTag>,
     pub(super) registry_is_down: bool,
     /// Manifests by `REPOSITORY@DIGEST`.
-    pub(super) manifests: BTreeMap<String, TagSeen>,
+    pub(super) manifests: BTreeMap<String, ObservedTag>,
     /// Files on this machine by path.
     pub(super) local: BTreeMap<String, Bytes>,
-    /// Times that the factory lost what it had built: it makes other bytes each time.
+    /// How often the factory lost its build cache. Each rebuild has different bytes.
     pub(super) rebuilds: u64,
-    /// Runs of the imager so far: no two make the same bytes.
+    /// The number of imager runs. Each build has different bytes.
     pub(super) builds: u64,
-    pub(super) at_hand: Option<Bytes>,
-    pub(super) installer_at_hand: Option<String>,
+    pub(super) cached_image: Option<Bytes>,
+    pub(super) cached_installer: Option<String>,
     pub(super) recorded: Recorded,
-    /// What was done, in order.
+    /// The executed steps, in order.
     pub(super) log: Vec<String>,
 }
 
 pub(super) fn bytes(text: &str) -> Bytes {
     Bytes {
         sha256: sha256(text.as_bytes()),
-        // Another size each: the size alone tells them apart.
+        // Each content gets a distinct size, so that the size identifies it.
         size_bytes: sha256(text.as_bytes())
             .bytes()
             .take(8)
@@ -188,7 +186,7 @@ impl World {
         (storage.to_owned(), node.to_owned(), volume.to_owned())
     }
 
-    fn storage(&self, storage: &str, node: &str) -> Fact<StorageSeen> {
+    fn storage(&self, storage: &str, node: &str) -> Fact<ObservedStorage> {
         if self.down.contains(node) {
             return Fact::Unknown(DOWN.to_owned());
         }
@@ -198,15 +196,15 @@ impl World {
             self.absent.contains(storage).then_some(Absent::Storage)
         };
         if absent.is_some() {
-            return Fact::Known(StorageSeen {
+            return Fact::Known(ObservedStorage {
                 absent,
-                ..StorageSeen::default()
+                ..ObservedStorage::default()
             });
         }
         let (_, node, _) = self.key(storage, node, "");
         let files = self.files.iter();
         let files = files.filter(|((at, on, _), _)| at == storage && *on == node);
-        Fact::Known(StorageSeen {
+        Fact::Known(ObservedStorage {
             absent: None,
             is_shared: self.shared.contains(storage),
             kind: "dir".to_owned(),
@@ -218,13 +216,13 @@ impl World {
         })
     }
 
-    /// Looks at everything that the planner asks for.
+    /// Observes everything that the planner queries.
     pub(super) fn observe(&self, desired: &Desired) -> Observed {
         let mut observed = Observed {
             recorded: self.recorded.clone(),
-            begun: self.begun.clone(),
-            at_hand: self.at_hand.as_ref().map(|image| image.sha256.clone()),
-            installer_at_hand: self.installer_at_hand.clone(),
+            unfinished_uploads: self.unfinished_uploads.clone(),
+            cached_image: self.cached_image.as_ref().map(|image| image.sha256.clone()),
+            cached_installer: self.cached_installer.clone(),
             ..Observed::default()
         };
         if let Source::Factory { url, id, .. } = &desired.source {
@@ -249,17 +247,17 @@ impl World {
             observed.tags.insert(place.to_string(), fact);
         }
         if !self.registry_is_down {
-            observed.kept = self.manifests.keys().cloned().collect();
+            observed.existing_manifests = self.manifests.keys().cloned().collect();
         }
         let recorded = self.recorded.local.iter().map(|local| &local.path);
         let configured = desired.local_file.iter().chain(desired.only_source_path());
         for path in configured.chain(recorded) {
-            let seen = self.local.get(path).map(|file| LocalSeen {
+            let actual = self.local.get(path).map(|file| ObservedLocalFile {
                 size_bytes: file.size_bytes,
                 sha256: Some(file.sha256.clone()),
-                ..LocalSeen::default()
+                ..ObservedLocalFile::default()
             });
-            observed.local.insert(path.clone(), Fact::Known(seen));
+            observed.local.insert(path.clone(), Fact::Known(actual));
         }
         observed
     }
@@ -272,8 +270,8 @@ impl World {
         self.files.insert(key, file);
     }
 
-    /// Whether it is refused outside, after reading content that a plan has not: another file of
-    /// the name is there and the checksum tells, or another image under the tag.
+    /// Whether the remote side rejects the step after a comparison that a plan cannot do: an
+    /// existing file has a different checksum, or the tag points to a different image.
     pub(super) fn fails(&self, step: &Step) -> bool {
         match step {
             Step::DownloadByNode {
@@ -297,36 +295,36 @@ impl World {
         }
     }
 
-    /// What is served at a URL of the factory.
-    pub(super) fn served(&self, url: &str) -> Bytes {
+    /// The bytes that the factory serves at `url`.
+    pub(super) fn serve(&self, url: &str) -> Bytes {
         match self.rebuilds {
             0 => bytes(url),
             rebuilds => bytes(&format!("{url} {rebuilds}")),
         }
     }
 
-    /// Whether fetching brings other bytes than all places have. They go nowhere, and are the wanted
-    /// ones from then on.
+    /// Whether the fetch returns a different build than the destinations have. That build is not
+    /// written, but it becomes the expected one.
     fn is_other_build(&mut self, desired: &Desired, step: &Step) -> bool {
-        let wanted = self.observe(desired).bytes(desired);
+        let expected = self.observe(desired).bytes(desired);
         let before = self.recorded.clone();
         self.apply(desired, step);
         let got = self.recorded.image.clone();
-        let is_other = wanted
+        let is_other = expected
             .zip(got.filter(|got| got.content == desired.content()))
-            .is_some_and(|(wanted, got)| wanted.sha256 != got.bytes.sha256);
+            .is_some_and(|(expected, got)| expected.sha256 != got.bytes.sha256);
         if is_other && matches!(desired.source, Source::Copy(_)) {
             self.recorded = before;
         }
         is_other
     }
 
-    /// Does what a step says.
+    /// Executes one step.
     pub(super) fn apply(&mut self, desired: &Desired, step: &Step) {
         self.log.push(step.to_string());
-        let mut done = Done {
+        let mut done = StepOutcome {
             is_changed: true,
-            ..Done::default()
+            ..StepOutcome::default()
         };
         match step {
             Step::EnsureSchematic { factory, id } => {
@@ -338,35 +336,35 @@ impl World {
                 keeps_bytes,
             } => {
                 let found = match origin {
-                    Origin::Factory(url) => self.served(url),
+                    Origin::Factory(url) => self.serve(url),
                     Origin::Path(path) => self.local[path].clone(),
                     Origin::Handle => {
                         let Source::Copy(handle) = &desired.source else {
                             panic!("no copy")
                         };
-                        self.served(handle.url.as_deref().expect("a URL"))
+                        self.serve(handle.url.as_deref().expect("a URL"))
                     }
                     Origin::Artifact(reference) => {
-                        let seen = &self.manifests[reference];
+                        let actual = &self.manifests[reference];
                         Bytes {
-                            sha256: seen.sha256.clone().expect("an artifact"),
-                            size_bytes: seen.size_bytes.expect("an artifact"),
+                            sha256: actual.sha256.clone().expect("an artifact"),
+                            size_bytes: actual.size_bytes.expect("an artifact"),
                         }
                     }
                 };
                 if *keeps_bytes {
-                    self.at_hand = Some(found.clone());
+                    self.cached_image = Some(found.clone());
                 }
                 done.bytes = Some(found);
             }
             Step::Build { output, .. } => {
                 self.builds += 1;
                 if *output == ImagerOutput::Installer {
-                    self.installer_at_hand = desired.installer_content();
+                    self.cached_installer = desired.installer_content();
                 } else {
-                    let made = bytes(&format!("{} {}", desired.content(), self.builds));
-                    self.at_hand = Some(made.clone());
-                    done.bytes = Some(made);
+                    let built = bytes(&format!("{} {}", desired.content(), self.builds));
+                    self.cached_image = Some(built.clone());
+                    done.bytes = Some(built);
                 }
             }
             Step::AdoptFile(place) => {
@@ -375,17 +373,17 @@ impl World {
                     Some(file.size),
                     place.bytes.as_ref().map(|bytes| bytes.size_bytes)
                 );
-                done.is_changed = self
-                    .begun
-                    .iter()
-                    .any(|begun| begun.storage == place.storage && begun.volume == place.volume);
+                done.is_changed = self.unfinished_uploads.iter().any(|unfinished_uploads| {
+                    unfinished_uploads.storage == place.storage
+                        && unfinished_uploads.volume == place.volume
+                });
             }
             Step::Upload { place, replaces } => {
-                assert_eq!(self.at_hand, place.bytes);
+                assert_eq!(self.cached_image, place.bytes);
                 assert!(place.is_shared || place.nodes.len() == 1);
                 let key = self.key(&place.storage, &place.nodes[0], &place.volume);
                 assert_eq!(self.files.contains_key(&key), *replaces, "{step}");
-                let image = self.at_hand.clone().expect("an image");
+                let image = self.cached_image.clone().expect("an image");
                 self.write(key, &image);
             }
             Step::DownloadByNode { place, replaces } => {
@@ -400,7 +398,7 @@ impl World {
                 }
             }
             Step::PushInstaller { place, .. } => {
-                assert_eq!(self.installer_at_hand, desired.installer_content());
+                assert_eq!(self.cached_installer, desired.installer_content());
                 let digest = format!(
                     "sha256:{}",
                     sha256(format!("installer {}", self.builds).as_bytes())
@@ -417,22 +415,22 @@ impl World {
                 let tag = place.to_string();
                 done.digest = Some(self.push(tag, &place.repository, digest, None, None));
             }
-            Step::AskInstaller { from } => {
+            Step::ResolveInstallerDigest { from } => {
                 assert!(!self.factory_is_down);
                 done.digest = Some(installer_of(from));
             }
             Step::PublishArtifact { place, .. } => {
-                let image = self.at_hand.clone().expect("an image");
+                let image = self.cached_image.clone().expect("an image");
                 let digest = format!("sha256:{}", sha256(image.sha256.as_bytes()));
                 let content = Some(desired.content());
                 let tag = place.to_string();
                 done.digest = Some(self.push(tag, &place.repository, digest, content, Some(image)));
             }
             Step::AdoptTag { place, digest } => {
-                let seen = &self.tags[&place.to_string()];
-                assert_eq!(seen.digest, *digest);
+                let actual = &self.tags[&place.to_string()];
+                assert_eq!(actual.digest, *digest);
                 done.bytes = self.observe(desired).bytes(desired);
-                if let (Some(sha256), Some(bytes)) = (&seen.sha256, &done.bytes) {
+                if let (Some(sha256), Some(bytes)) = (&actual.sha256, &done.bytes) {
                     assert_eq!(*sha256, bytes.sha256, "never another build");
                 }
                 done.is_changed = false;
@@ -442,12 +440,18 @@ impl World {
                 self.tags.insert(place.to_string(), manifest);
             }
             Step::WriteLocal { path } => {
-                assert_eq!(self.at_hand, self.observe(desired).bytes(desired));
-                let is_ours = self.recorded.local(path).is_some_and(|local| local.is_ours);
-                let image = self.at_hand.clone().expect("an image");
+                assert_eq!(self.cached_image, self.observe(desired).bytes(desired));
+                let is_owned = self
+                    .recorded
+                    .local(path)
+                    .is_some_and(|local| local.is_owned);
+                let image = self.cached_image.clone().expect("an image");
                 let replaced = self.local.insert(path.clone(), image);
-                assert!(replaced.is_none() || is_ours || desired.overwrite, "{step}");
-                done.bytes.clone_from(&self.at_hand);
+                assert!(
+                    replaced.is_none() || is_owned || desired.overwrite,
+                    "{step}"
+                );
+                done.bytes.clone_from(&self.cached_image);
             }
             Step::AdoptLocal { path } => {
                 done.bytes = self.observe(desired).bytes(desired);
@@ -455,10 +459,14 @@ impl World {
                 done.is_changed = false;
             }
             Step::RemoveLocal { path } => {
-                assert!(self.recorded.local(path).is_some_and(|local| local.is_ours));
+                assert!(
+                    self.recorded
+                        .local(path)
+                        .is_some_and(|local| local.is_owned)
+                );
                 assert!(self.local.remove(path).is_some(), "{step}");
             }
-            Step::RemoveOld {
+            Step::RemoveFile {
                 storage,
                 node,
                 volume,
@@ -467,13 +475,13 @@ impl World {
                 assert!(
                     self.recorded
                         .file(storage, node, volume)
-                        .is_some_and(|file| file.is_ours)
+                        .is_some_and(|file| file.is_owned)
                 );
                 let key = self.key(storage, node, volume);
                 assert!(self.files.remove(&key).is_some(), "{step}");
             }
         }
-        self.recorded.note(desired, step, &done);
+        self.recorded.record(desired, step, &done);
     }
 
     fn push(
@@ -484,43 +492,44 @@ impl World {
         content: Option<String>,
         image: Option<Bytes>,
     ) -> String {
-        let seen = TagSeen {
+        let actual = ObservedTag {
             digest: digest.clone(),
             content,
             sha256: image.as_ref().map(|image| image.sha256.clone()),
             size_bytes: image.map(|image| image.size_bytes),
         };
         self.manifests
-            .insert(format!("{repository}@{digest}"), seen.clone());
-        self.tags.insert(tag, seen);
+            .insert(format!("{repository}@{digest}"), actual.clone());
+        self.tags.insert(tag, actual);
         digest
     }
 
-    /// Applies until nothing is left to do; gives what was done.
+    /// Applies until no step is left, and returns the log.
     pub(super) fn run(&mut self, desired: &Desired) -> String {
         self.log.clear();
-        // Another run, perhaps on another machine.
-        self.at_hand = None;
-        self.installer_at_hand = None;
+        // Each run starts with an empty cache.
+        self.cached_image = None;
+        self.cached_installer = None;
         let mut previous = Vec::new();
-        let said = plan(desired, &self.observe(desired));
+        let planned = plan(desired, &self.observe(desired));
         for _ in 0..10 {
-            let seen = self.observe(desired);
-            let mut steps = plan(desired, &seen).steps;
+            let actual = self.observe(desired);
+            let mut steps = plan(desired, &actual).steps;
             steps.retain(|step| !self.fails(step));
             let now = wave(&steps);
-            if said.blocked().is_empty()
-                && let Some(surprise) = unannounced(desired, &seen, &said.steps, &steps)
+            if planned.blocked().is_empty()
+                && let Some(unapproved) =
+                    first_unapproved_step(desired, &actual, &planned.steps, &steps)
             {
                 let has_built = self.log.iter().any(|done| done.starts_with("build "));
-                assert!(has_built, "{surprise}, of {:?}", said.steps);
+                assert!(has_built, "{unapproved}, of {:?}", planned.steps);
                 self.log.push("the facts changed".to_owned());
                 return self.log.join("\n");
             }
             assert!(now.is_empty() || now != previous, "stuck at {now:?}");
             if now.is_empty() {
-                let seen = self.observe(desired);
-                self.recorded.reconcile(desired, &seen);
+                let actual = self.observe(desired);
+                self.recorded.reconcile(desired, &actual);
                 return self.log.join("\n");
             }
             for step in &now {
@@ -536,31 +545,31 @@ impl World {
         panic!("no end: {}", self.log.join("\n"));
     }
 
-    /// Drift, steps and everything else that a plan says, a line each.
-    pub(super) fn told(&self, desired: &Desired) -> String {
-        // Another run has nothing at hand.
+    /// Renders the drift, steps, diagnostics and status of a plan, one per line.
+    pub(super) fn describe(&self, desired: &Desired) -> String {
+        // Each run starts with an empty cache.
         let observed = Observed {
-            at_hand: None,
-            installer_at_hand: None,
+            cached_image: None,
+            cached_installer: None,
             ..self.observe(desired)
         };
         assert_eq!(
             Observed::load(&observed.store()),
             Ok(Some(observed.clone()))
         );
-        told(desired, &observed)
+        describe(desired, &observed)
     }
 }
 
-/// What does not answer and is not needed now.
-pub(super) fn unseen(desired: &Desired, observed: &Observed) -> impl Iterator<Item = String> {
+/// The outages that do not block the apply.
+pub(super) fn outage(desired: &Desired, observed: &Observed) -> impl Iterator<Item = String> {
     let found = findings(desired, observed).into_iter();
     found
-        .map(|finding| finding.unseen)
+        .map(|finding| finding.outage)
         .filter(|sentence| !sentence.is_empty())
 }
 
-pub(super) fn told(desired: &Desired, observed: &Observed) -> String {
+pub(super) fn describe(desired: &Desired, observed: &Observed) -> String {
     let found = plan(desired, observed);
     assert_eq!(found, plan(desired, observed));
     let mut lines: Vec<String> = drift(desired, observed)
@@ -572,9 +581,9 @@ pub(super) fn told(desired: &Desired, observed: &Observed) -> String {
         found
             .waits
             .iter()
-            .map(|wait| format!("waits: {}", wait.why)),
+            .map(|wait| format!("waits: {}", wait.reason)),
     );
-    lines.extend(unseen(desired, observed).map(|it| format!("unseen: {it}")));
+    lines.extend(outage(desired, observed).map(|it| format!("unreachable: {it}")));
     for problem in found.refusals.iter().chain(&found.warnings) {
         let kind = if problem.is_error {
             "refused"

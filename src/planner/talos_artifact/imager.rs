@@ -1,4 +1,4 @@
-//! The imager: what it is told, and the id of what it makes.
+//! The imager's command line, and the ID of its output.
 
 mod profile;
 
@@ -8,72 +8,61 @@ use super::{platform::Architecture, reference::Variant, release::TalosVersion};
 use crate::rendered::sha256;
 
 pub use profile::ImagerLayout;
-pub(super) use profile::{LAYOUT, layout_fault};
+pub(super) use profile::{LAYOUT, layout_error};
 
-/// Format of the text that ids are made of. Another number gives every image another id.
+/// Version of the encoding that IDs are hashed from. Changing it changes the ID of every image.
 const FORMAT: u32 = 1;
 
-/// Everything that decides what the imager makes.
+/// All inputs that determine the imager's output. The ID hashes their serialized form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImagerInputs {
-    /// Version of Talos.
     pub version: TalosVersion,
-    /// Platform of the image.
     pub platform: String,
-    /// Architecture.
     pub architecture: Architecture,
-    /// Signed for secure boot.
     pub secure_boot: bool,
-    /// Image of the imager; its tag decides the kernel.
+    /// The imager's container image. Its tag determines the kernel.
     pub imager: String,
-    /// Installer that the new one is made from.
+    /// The image that the new installer is based on.
     pub base_installer: String,
     /// Images of system extensions, in order.
     pub extension_images: Vec<String>,
-    /// Arguments for the kernel, in order.
     pub kernel_args: Vec<String>,
-    /// Contents of META, in order.
     pub meta: Vec<(u8, String)>,
-    /// Overlay, if there is one.
     pub overlay: Option<ImagerOverlay>,
 }
 
-/// An overlay as the imager takes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImagerOverlay {
-    /// Image with the overlay.
     pub image: String,
-    /// Name inside of the image.
     pub name: String,
-    /// Options; their values are text there.
+    /// The imager accepts only strings as option values.
     pub options: Vec<(String, String)>,
 }
 
-/// What one run of the imager makes.
+/// The output of one imager run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImagerOutput {
-    /// A bootable ISO.
     Iso,
-    /// A raw disk image, packed with zstd.
+    /// A raw disk image, compressed with zstd.
     Disk,
-    /// An installer as a docker archive.
+    /// An installer image as a Docker archive.
     Installer,
 }
 
-/// How the imager is run once.
+/// One invocation of the imager.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImagerRun {
-    /// Arguments, without the program's name.
+    /// Without the command name.
     pub arguments: Vec<String>,
-    /// What it reads on its standard input; empty for nothing.
+    /// Standard input. May be empty.
     pub input: String,
-    /// Directories of the build host that it sees.
+    /// Directories of the build host to mount into the container.
     pub layouts: Vec<ImagerLayout>,
 }
 
 impl ImagerInputs {
-    /// How one run is started: by flags, or by a profile where an image lies in a layout, which no
-    /// flag names.
+    /// Builds the invocation. It uses flags unless an image is in an OCI layout, which only a
+    /// profile can refer to.
     pub fn run(&self, output: ImagerOutput, platform: &str) -> ImagerRun {
         let layouts = self.layouts(output);
         if layouts.is_empty() {
@@ -90,14 +79,15 @@ impl ImagerInputs {
         }
     }
 
-    /// Id of what comes out: 64 lower-case hexadecimal digits, the same for the same inputs.
+    /// The SHA-256 of the inputs, in lowercase hexadecimal.
     pub fn id(&self) -> String {
-        let text = serde_json::to_string(&(FORMAT, self)).expect("texts and numbers are JSON");
+        let text =
+            serde_json::to_string(&(FORMAT, self)).expect("strings and numbers serialize to JSON");
         sha256(text.as_bytes())
     }
 
-    /// Arguments for one run, without the program's name. `platform` is that of the output, since an
-    /// installer may be for another one than the image; `insecure` lets it pull by plain HTTP.
+    /// The flags of one run. `platform` is that of the output, because an installer may target a
+    /// different platform than the boot image. `insecure` allows pulls over plain HTTP.
     pub fn arguments(&self, output: ImagerOutput, platform: &str, insecure: bool) -> Vec<String> {
         let mut arguments = vec![self.base_profile(output, platform)];
         let mut flag = |name: &str, value: &str| {
@@ -112,7 +102,7 @@ impl ImagerInputs {
         for image in &self.extension_images {
             flag("system-extension-image", image);
         }
-        // The imager refuses META for an installer in any version.
+        // No version of the imager accepts META values for an installer.
         let is_installer = output == ImagerOutput::Installer;
         if self.passes_kernel_args(output) {
             for argument in &self.kernel_args {
@@ -137,12 +127,12 @@ impl ImagerInputs {
         arguments
     }
 
-    /// Name of the profile that a run begins with.
+    /// The name of the built-in profile that the run extends.
     fn base_profile(&self, output: ImagerOutput, platform: &str) -> String {
         let profile = match output {
             ImagerOutput::Iso => "iso",
             ImagerOutput::Installer => "installer",
-            // With secure boot there is a profile for one platform only; the flag says which it is.
+            // Only `metal` has a Secure Boot profile. The `--platform` flag overrides its platform.
             ImagerOutput::Disk if self.secure_boot => "metal",
             ImagerOutput::Disk => platform,
         };
@@ -150,13 +140,13 @@ impl ImagerInputs {
         format!("{secure}{profile}")
     }
 
-    /// Before Talos 1.10 the kernel's arguments of an installer came from the machine configuration.
+    /// Before Talos 1.10, an installer took kernel arguments from the machine configuration.
     fn passes_kernel_args(&self, output: ImagerOutput) -> bool {
         output != ImagerOutput::Installer || self.secure_boot || self.version.at_least(1, 10)
     }
 
-    /// Name of the file that a run leaves in its output directory; a disk image may have another
-    /// packing behind it.
+    /// The name of the file that a run writes to its output directory. Some versions compress disk
+    /// images differently.
     pub fn output_name(&self, output: ImagerOutput, platform: &str) -> String {
         let variant = Variant {
             version: self.version.clone(),
@@ -173,12 +163,12 @@ impl ImagerInputs {
     }
 }
 
-/// The imager of a version.
+/// The official imager image for `version`.
 pub fn default_imager(version: &TalosVersion) -> String {
     format!("ghcr.io/siderolabs/imager:{version}")
 }
 
-/// The installer that new ones of a version are made from.
+/// The official base installer for `version`.
 pub fn default_base_installer(version: &TalosVersion) -> String {
     let name = if version.at_least(1, 10) {
         "installer-base"

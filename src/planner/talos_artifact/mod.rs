@@ -1,4 +1,7 @@
-//! Talos images: what is in them, where they should be, and the steps that bring them there.
+//! Plans `talos_artifact` and `talos_artifact_copy`: the content of an image, its destinations, and
+//! the steps that put it there.
+
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 
 mod approval;
 mod attribute;
@@ -22,26 +25,27 @@ mod schematic;
 mod step;
 mod warnings;
 
-pub use approval::unannounced;
+pub use approval::first_unapproved_step;
 pub use attribute::attribute;
-pub use catalog::{Offer, check_offer};
+pub use catalog::{FactoryCatalog, check_catalog};
 pub use config::{
     BuilderConfig, Config, CopyConfig, Handle, InstallerConfig, OverlayConfig, ProxmoxConfig,
 };
 pub use desired::{Desired, Installer, Source, Tagged, Target, Transfer};
 pub use extension::{Lookup, look_up};
 pub use file::{ContentKind, Format, volid};
-pub use findings::{EXCHANGED, Wait, forget_unreachable};
+pub use findings::{MODIFIED_FILE, Wait, forget_unreachable};
 pub use imager::{
     ImagerInputs, ImagerLayout, ImagerOutput, ImagerOverlay, ImagerRun, default_base_installer,
     default_imager,
 };
 pub use observed::{
-    Absent, Begun, Bytes, LocalSeen, Observed, Refused, StorageSeen, TagSeen, schematic_at,
+    Absent, Bytes, Observed, ObservedLocalFile, ObservedStorage, ObservedTag, Refused, VolumeKey,
+    schematic_at,
 };
 pub use plan::{
-    Plan, Query, announce_creation, drift, left_by_removal, plan, plan_removal, queries, sentences,
-    status, tags,
+    Plan, Query, describe_creation, drift, kept_modified_files, plan, plan_removal, queries,
+    sentences, status, tags,
 };
 pub use platform::{Architecture, PLATFORMS, Platform};
 pub use recorded::{
@@ -52,6 +56,7 @@ pub use reference::{
 };
 pub use release::{InvalidVersion, KubernetesVersion, TalosVersion, mismatch, missing_version};
 pub use schematic::{
-    Bootloader, EnrollKeys, Fault, InvalidSchematic, Meta, Overlay, Schematic, SchematicId, Value,
+    Bootloader, EnrollKeys, InvalidSchematic, Meta, Overlay, ParseError, Schematic, SchematicId,
+    Value,
 };
-pub use step::{Done, FilePlace, Origin, Step, listed, wave};
+pub use step::{FilePlace, Origin, Step, StepOutcome, listed, wave};

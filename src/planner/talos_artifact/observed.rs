@@ -1,5 +1,5 @@
-//! An artifact as it was seen. What was not looked at is absent here, what did not answer is
-//! [`Fact::Unknown`]: neither is ever taken for a file or tag that is gone.
+//! The observed state of an artifact. Anything not queried is absent, and anything unreachable is
+//! [`Fact::Unknown`]. Neither is ever treated as a missing file or tag.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,112 +16,107 @@ use crate::{
     stored::{self, TooNew},
 };
 
-/// Facts, and what our applies wrote.
+/// The latest observation, together with the record of earlier applies. Stored in private state.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Observed {
-    /// Whether a factory knows a schematic, by [`schematic_at`].
+    /// Whether a factory has a schematic, keyed by [`schematic_at`].
     pub schematics: BTreeMap<String, Fact<bool>>,
-    /// Which Proxmox cluster answered: fingerprint of the CA that it made for itself. `None` if it did
-    /// not tell.
+    /// Identifies the Proxmox cluster by the fingerprint of its self-signed CA. `None` if the
+    /// cluster did not report it.
     #[serde(default)]
     pub cluster: Option<String>,
-    /// Storages by id, as seen from nodes by name.
-    pub storages: BTreeMap<String, BTreeMap<String, Fact<StorageSeen>>>,
-    /// Where tags lead, by `REPOSITORY:TAG`; `None` if there is no such tag.
-    pub tags: BTreeMap<String, Fact<Option<TagSeen>>>,
-    /// Recorded images that their registry still has, by `REPOSITORY@DIGEST`.
-    pub kept: BTreeSet<String>,
-    /// Digest of the factory's own installer, if it was asked for.
+    /// Keyed by storage ID, then by node name.
+    pub storages: BTreeMap<String, BTreeMap<String, Fact<ObservedStorage>>>,
+    /// Keyed by `REPOSITORY:TAG`. `None` if the tag does not exist.
+    pub tags: BTreeMap<String, Fact<Option<ObservedTag>>>,
+    /// Recorded manifests that still exist in their registry, as `REPOSITORY@DIGEST`.
+    #[serde(rename = "kept")]
+    pub existing_manifests: BTreeSet<String>,
+    /// The digest of the factory's installer, if it was queried.
     pub source_installer: Option<Fact<String>>,
     /// Files on this machine by path; `None` if there is no such file.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub local: BTreeMap<String, Fact<Option<LocalSeen>>>,
-    /// The image that lies ready on this machine in this run; by its SHA-256.
+    pub local: BTreeMap<String, Fact<Option<ObservedLocalFile>>>,
+    /// The SHA-256 of the image that this run has in the local cache.
     #[serde(skip)]
-    pub at_hand: Option<String>,
-    /// The installer that lies ready on this machine in this run; by its content.
+    pub cached_image: Option<String>,
+    /// The content key of the installer that this run has in the local cache.
     #[serde(skip)]
-    pub installer_at_hand: Option<String>,
-    /// Files that a run on this machine began to write and of which it could not keep a record, because
-    /// it was killed.
-    #[serde(default)]
-    pub begun: BTreeSet<Begun>,
-    /// Why nothing can be seen of the Proxmox cluster this time, though it answers.
+    pub cached_installer: Option<String>,
+    /// Files that an interrupted run on this machine started to write but never recorded.
+    #[serde(default, rename = "begun")]
+    pub unfinished_uploads: BTreeSet<VolumeKey>,
+    /// Set if the Proxmox cluster is reachable but the login or its certificate was rejected.
     #[serde(skip)]
     pub refused: Option<Refused>,
-    /// What the login lacks to put the image on storages where it is not, as a fragment, by storage and
-    /// node.
+    /// The privileges that are missing for writing the image, keyed by storage ID, then by node
+    /// name.
     #[serde(skip)]
-    pub lacking: BTreeMap<String, BTreeMap<String, String>>,
-    /// What our applies wrote.
+    pub missing_privileges: BTreeMap<String, BTreeMap<String, String>>,
     pub recorded: Recorded,
 }
 
-/// Why nothing can be seen of a Proxmox cluster that answers: no silence, and it does not pass.
+/// A permanent reason why a reachable Proxmox cluster cannot be observed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refused {
-    /// It does not let the login in, with the reason.
+    /// The cluster rejected the credentials.
     Login(String),
-    /// Its certificate is not trusted, with the reason.
+    /// The cluster's certificate is not trusted.
     Certificate(String),
 }
 
-/// A file on a storage that was begun.
+/// The location of a file on a Proxmox storage.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Begun {
-    /// Id of the storage.
+pub struct VolumeKey {
     pub storage: String,
-    /// Name of the node; empty on a storage that all share.
+    /// Empty on a shared storage.
     pub node: String,
     /// `iso/NAME`.
     pub volume: String,
 }
 
-/// What a Proxmox cluster is known not to have.
+/// An object that the Proxmox cluster reports as nonexistent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Absent {
-    /// The storage.
     Storage,
-    /// The node.
     Node,
-    /// The storage on this node: it is disabled, or limited to others.
-    Here,
+    /// The storage exists, but it is disabled or restricted to other nodes.
+    #[serde(rename = "Here")]
+    StorageOnNode,
 }
 
-/// A storage from one node.
+/// A storage as observed from one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StorageSeen {
-    /// The cluster answered that there is no such thing: surely, other than silence.
+pub struct ObservedStorage {
+    /// Set only on a definite answer from the cluster, never because of an outage.
     #[serde(default)]
     pub absent: Option<Absent>,
     /// All nodes see the same files.
     pub is_shared: bool,
-    /// Its type: `dir`, `nfs`, `rbd`, …; empty if an older build looked.
+    /// The storage type, such as `dir`, `nfs` or `rbd`. Empty in older private state.
     #[serde(default)]
     pub kind: String,
-    /// Kinds of content that it takes, such as `iso`.
+    /// The allowed content types, such as `iso`.
     pub content: Vec<String>,
-    /// Bytes that are free.
     pub available_bytes: Option<u64>,
-    /// Bytes of the files that were asked for and are there, by `iso/NAME`.
+    /// The sizes in bytes of the queried files that exist, keyed by `iso/NAME`.
     pub files: BTreeMap<String, u64>,
 }
 
-/// A tag.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TagSeen {
+pub struct ObservedTag {
     /// Digest of the manifest.
     pub digest: String,
-    /// What our annotation in the manifest says it is.
+    /// The content key from the provider's annotation in the manifest.
     pub content: Option<String>,
-    /// SHA-256 of the image, if it is one of our artifacts.
+    /// The SHA-256 of the image, if the provider published the artifact.
     pub sha256: Option<String>,
-    /// Bytes of the image, if it is one of our artifacts.
+    /// The size of the image, if the provider published the artifact.
     pub size_bytes: Option<u64>,
 }
 
-impl TagSeen {
-    /// The bytes of the image, if it is one of our artifacts.
+impl ObservedTag {
+    /// The checksum and size of the image, if the provider published the artifact.
     fn bytes(&self) -> Option<Bytes> {
         Some(Bytes {
             sha256: self.sha256.clone()?,
@@ -132,11 +127,10 @@ impl TagSeen {
 
 /// A file on the machine that runs the provider.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LocalSeen {
+pub struct ObservedLocalFile {
     /// The path is a directory.
     #[serde(default)]
     pub is_directory: bool,
-    /// Length of the file.
     pub size_bytes: u64,
     /// `None` for a directory, and in states of builds that compared only sizes during a refresh.
     pub sha256: Option<String>,
@@ -145,7 +139,7 @@ pub struct LocalSeen {
     pub changed_at: Option<(i64, i64)>,
 }
 
-impl LocalSeen {
+impl ObservedLocalFile {
     /// Whether the file has these bytes, as far as it was observed.
     pub(super) fn matches(&self, bytes: &Bytes) -> bool {
         let sha256 = self.sha256.as_ref();
@@ -155,58 +149,62 @@ impl LocalSeen {
     }
 }
 
-/// An image by its bytes.
+/// The checksum and size that identify one build of an image.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bytes {
-    /// SHA-256 of the file.
     pub sha256: String,
-    /// Length of the file.
     pub size_bytes: u64,
 }
 
-/// What a schematic at a factory is called.
+/// The key of a schematic in [`Observed::schematics`].
 pub fn schematic_at(url: &FactoryUrl, id: &SchematicId) -> String {
     format!("{id} at {}", url.as_str())
 }
 
 impl Observed {
-    /// Whether a factory knows a schematic; `None` if it was not asked.
+    /// Whether the factory has the schematic. `None` if it was not queried.
     pub(super) fn schematic(&self, url: &FactoryUrl, id: &SchematicId) -> Option<&Fact<bool>> {
         self.schematics.get(&schematic_at(url, id))
     }
 
-    /// As private bytes.
+    /// Serializes the observation for private state.
     pub fn store(&self) -> Vec<u8> {
         stored::store(self)
     }
 
-    /// From private bytes; `None` if there are none or they cannot be read.
+    /// Parses private state. Returns `None` if it is empty or unreadable.
     ///
     /// # Errors
-    /// [`TooNew`] if a newer provider wrote them.
+    ///
+    /// [`TooNew`] if a newer provider wrote it.
     pub fn load(bytes: &[u8]) -> Result<Option<Self>, TooNew> {
         stored::load(bytes)
     }
 
-    /// Whether another Proxmox cluster answers than the one that has our files: names of nodes and
-    /// storages may well be the same there.
-    pub fn is_elsewhere(&self) -> bool {
-        let is_other = |recorded| self.cluster.as_ref().is_some_and(|seen| seen != recorded);
+    /// Whether the endpoint now belongs to a different Proxmox cluster than the recorded one. That
+    /// cluster may use the same node and storage names.
+    pub fn is_different_cluster(&self) -> bool {
+        let is_other = |recorded| {
+            self.cluster
+                .as_ref()
+                .is_some_and(|actual| actual != recorded)
+        };
         self.recorded.cluster.as_ref().is_some_and(is_other)
     }
 
-    /// What is known of a storage from a node; `None` if it was not looked at.
-    pub fn storage(&self, storage: &str, node: &str) -> Option<&Fact<StorageSeen>> {
+    /// `None` if the storage was not queried on this node.
+    pub fn storage(&self, storage: &str, node: &str) -> Option<&Fact<ObservedStorage>> {
         self.storages.get(storage)?.get(node)
     }
 
-    /// What the login lacks to write to a storage through a node, as far as it was asked.
-    pub(super) fn lacking(&self, storage: &str, node: &str) -> Option<&str> {
-        Some(self.lacking.get(storage)?.get(node)?)
+    /// The privileges that are missing for writing to a storage through a node, if they were
+    /// checked.
+    pub(super) fn missing_privileges(&self, storage: &str, node: &str) -> Option<&str> {
+        Some(self.missing_privileges.get(storage)?.get(node)?)
     }
 
-    /// The bytes that the wanted image has in all its places, as far as they are known: from the
-    /// artifact that is copied, from the registry, or from our record.
+    /// The build that every destination should have, if it is known from the copy's source, the
+    /// registry or the record.
     pub fn bytes(&self, desired: &Desired) -> Option<Bytes> {
         if let Source::Copy(handle) = &desired.source
             && let (Some(sha256), Some(size_bytes)) = (&handle.sha256, handle.size_bytes)
@@ -219,33 +217,33 @@ impl Observed {
         let registered = self.registered(desired);
         let there = || self.artifact(desired)?.bytes();
         let recorded = self.recorded.bytes(&desired.content());
-        // Where two ran the imager at once, the image is what came to the registry first.
+        // If two runs build concurrently, the first build to reach the registry wins.
         if matches!(desired.source, Source::Imager(_)) && !self.recorded.has_artifact(desired) {
             return there().or(recorded);
         }
         registered.or(recorded).or_else(there)
     }
 
-    /// The bytes in the registry, where ours are there, or were lost there and made anew by another
-    /// run: all users of the registry have them from there.
+    /// The registry's build, if it is the recorded one, or if the recorded one was deleted and
+    /// another run has rebuilt it. All users of the registry get that build.
     fn registered(&self, desired: &Desired) -> Option<Bytes> {
         let place = desired.artifact.as_ref()?;
         let recorded = self.recorded.tag(place)?;
-        let seen = self.artifact(desired)?;
+        let actual = self.artifact(desired)?;
         let is_kept = || {
             let reference = format!("{}@{}", place.repository, recorded.digest);
-            self.kept.contains(&reference)
+            self.existing_manifests.contains(&reference)
         };
-        let is_it = seen.digest == recorded.digest || !is_kept();
+        let is_it = actual.digest == recorded.digest || !is_kept();
         (recorded.content == desired.content() && is_it)
-            .then(|| seen.bytes())
+            .then(|| actual.bytes())
             .flatten()
     }
 
-    /// The wanted image in the registry, if it is there.
-    pub(super) fn artifact(&self, desired: &Desired) -> Option<&TagSeen> {
+    /// The OCI artifact with the desired content, if the registry has it.
+    pub(super) fn artifact(&self, desired: &Desired) -> Option<&ObservedTag> {
         let tag = self.tags.get(&desired.artifact.as_ref()?.to_string())?;
-        let seen = tag.known()?.as_ref()?;
-        (seen.content.as_deref() == Some(&desired.content())).then_some(seen)
+        let actual = tag.known()?.as_ref()?;
+        (actual.content.as_deref() == Some(&desired.content())).then_some(actual)
     }
 }

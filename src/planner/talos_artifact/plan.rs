@@ -1,38 +1,37 @@
-//! From findings to the next steps, to drift and to a status.
+//! Derives steps, drift and status from the findings.
 
 use super::{
     desired::{Desired, Tagged},
-    findings::{Finding, Wait, exchanged, findings, remove},
+    findings::{Finding, Wait, findings, modified_file, remove},
     observed::Observed,
     step::Step,
 };
 use crate::problem::{Place, Problem};
 
-/// What is to be done, and what stands against it.
+/// The steps of an apply, and whatever blocks them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Steps in order; [`wave`](super::wave) says which may run now.
+    /// In execution order. [`wave`](super::wave) selects those that may run now.
     pub steps: Vec<Step>,
-    /// What does not answer and is needed.
+    /// Unreachable services that the apply needs.
     pub waits: Vec<Wait>,
-    /// What a person has to decide, at the attribute where that is done.
+    /// Errors that the user must resolve.
     pub refusals: Vec<Problem>,
-    /// What is done and should be known.
     pub warnings: Vec<Problem>,
 }
 
 impl Plan {
-    /// What stands in the way, as fragments.
+    /// The reasons why the apply cannot finish, as sentence fragments.
     pub fn blocked(&self) -> Vec<String> {
         let refusals = self
             .refusals
             .iter()
             .map(|problem| format!("{}: {}", problem.summary, problem.detail));
-        let waits = self.waits.iter().map(|wait| wait.why.clone());
+        let waits = self.waits.iter().map(|wait| wait.reason.clone());
         waits.chain(refusals).collect()
     }
 
-    /// The attribute that names the first thing that stands in the way.
+    /// The attribute of the first blocker.
     pub fn blocked_at(&self) -> Option<&Place> {
         let refusals = self.refusals.iter().map(|problem| &problem.place);
         self.waits
@@ -43,7 +42,7 @@ impl Plan {
     }
 }
 
-/// Steps from `observed` to `desired`, in order; empty when nothing is left to do.
+/// Plans the steps from `observed` to `desired`. The plan is empty when they match.
 pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
     let mut plan = Plan::default();
     for finding in findings(desired, observed) {
@@ -52,8 +51,8 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
                 plan.steps.push(step);
             }
         }
-        // The same silence may stand against several things: the first is named.
-        let is_new = |wait: &Wait| !plan.waits.iter().any(|known| known.why == wait.why);
+        // One outage can block several steps. Report it once.
+        let is_new = |wait: &Wait| !plan.waits.iter().any(|known| known.reason == wait.reason);
         if let Some(wait) = finding.waits.filter(is_new) {
             plan.waits.push(wait);
         }
@@ -61,7 +60,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
             (finding.refusal, &mut plan.refusals),
             (finding.warning, &mut plan.warnings),
         ] {
-            // Once for all nodes: the first is named.
+            // Report a problem that affects several nodes only for the first one.
             let is_new = |found: &Problem| {
                 let is_same =
                     |known: &Problem| known.place == found.place && known.summary == found.summary;
@@ -74,7 +73,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
     plan
 }
 
-/// What differs from what the last apply left, sorted; never what does not answer.
+/// Sorted descriptions of what changed since the last apply. An outage is never drift.
 pub fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     let found = findings(desired, observed).into_iter();
     let mut sentences: Vec<String> = found
@@ -86,7 +85,7 @@ pub fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     sentences
 }
 
-/// `ready`, or the first thing that is not as it should be.
+/// `ready`, or a description of the most important finding.
 pub fn status(desired: &Desired, observed: &Observed) -> String {
     let found = findings(desired, observed);
     let first =
@@ -95,7 +94,7 @@ pub fn status(desired: &Desired, observed: &Observed) -> String {
         .or_else(|| {
             first(|finding| {
                 let wait = finding.waits.as_ref();
-                wait.map_or_else(String::new, |wait| wait.why.clone())
+                wait.map_or_else(String::new, |wait| wait.reason.clone())
             })
         })
         .or_else(|| {
@@ -106,8 +105,8 @@ pub fn status(desired: &Desired, observed: &Observed) -> String {
         })
         .or_else(|| {
             first(|finding| {
-                let text = if finding.is_open {
-                    finding.unseen.as_str()
+                let text = if finding.affects_status {
+                    finding.outage.as_str()
                 } else {
                     ""
                 };
@@ -123,21 +122,25 @@ pub fn status(desired: &Desired, observed: &Observed) -> String {
         .unwrap_or_else(|| "ready".to_owned())
 }
 
-/// What a creation is announced as, before any fact is known.
-pub fn announce_creation(desired: &Desired) -> Vec<String> {
+/// The `change_plan` of a create, before anything is observed.
+pub fn describe_creation(desired: &Desired) -> Vec<String> {
     sentences(&plan(desired, &Observed::default()).steps)
 }
 
-/// Steps in words.
+/// Formats steps for `change_plan`.
 pub fn sentences(steps: &[Step]) -> Vec<String> {
     steps.iter().map(ToString::to_string).collect()
 }
 
-/// Steps of a removal: the files that we wrote. Tags stay, because other clusters may install from
-/// them.
+/// The steps of a destroy, which removes only owned files. Tags are kept, because other clusters
+/// may install from them.
 pub fn plan_removal(observed: &Observed) -> Vec<Step> {
-    let files = observed.recorded.files.iter().filter(|file| file.is_ours);
-    let local = observed.recorded.local.iter().filter(|local| local.is_ours);
+    let files = observed.recorded.files.iter().filter(|file| file.is_owned);
+    let local = observed
+        .recorded
+        .local
+        .iter()
+        .filter(|local| local.is_owned);
     let local = local.map(|local| Step::RemoveLocal {
         path: local.path.clone(),
     });
@@ -145,24 +148,24 @@ pub fn plan_removal(observed: &Observed) -> Vec<Step> {
     files.chain(local).collect()
 }
 
-/// Files that a removal leaves because others were put in their places, as sentences.
-pub fn left_by_removal(observed: &Observed) -> Vec<String> {
-    let files = observed.recorded.files.iter().filter(|file| file.is_ours);
-    files.filter_map(|file| exchanged(observed, file)).collect()
+/// Describes the files that a destroy keeps because something else has overwritten them.
+pub fn kept_modified_files(observed: &Observed) -> Vec<String> {
+    let files = observed.recorded.files.iter().filter(|file| file.is_owned);
+    files
+        .filter_map(|file| modified_file(observed, file))
+        .collect()
 }
 
-/// A storage of a node, and the files to ask for there.
+/// The files to look up on one storage of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
-    /// Id of the storage.
     pub storage: String,
-    /// Name of the node.
     pub node: String,
     /// As `iso/NAME`.
     pub volumes: Vec<String>,
 }
 
-/// What has to be looked at on storages: what is wanted, and what was written before.
+/// The storage queries that cover the desired and the recorded files.
 pub fn queries(desired: &Desired, observed: &Observed) -> Vec<Query> {
     let mut queries: Vec<Query> = Vec::new();
     let mut ask = |storage: &str, node: &str, volume: &str| {
@@ -195,7 +198,7 @@ pub fn queries(desired: &Desired, observed: &Observed) -> Vec<Query> {
     queries
 }
 
-/// Tags that have to be looked at.
+/// The tags to observe.
 pub fn tags(desired: &Desired) -> Vec<Tagged> {
     let installer = desired.installer.as_ref().map(|installer| &installer.place);
     let artifact = desired.artifact.as_ref();

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::release::TalosVersion;
 
-/// Architecture of an image.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Architecture {
     /// `x86_64`.
@@ -17,15 +16,12 @@ pub enum Architecture {
 }
 
 impl Architecture {
-    /// Both.
     pub const ALL: [Self; 2] = [Self::Amd64, Self::Arm64];
 
-    /// Reads Talos' word for it.
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|known| known.as_str() == text)
     }
 
-    /// Talos' word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Amd64 => "amd64",
@@ -40,7 +36,6 @@ impl fmt::Display for Architecture {
     }
 }
 
-/// What is known of a platform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Platform {
     /// Its name in image names and in `talos.platform`.
@@ -49,7 +44,7 @@ pub struct Platform {
     pub arm64: bool,
     /// Whether images with secure boot exist.
     pub secure_boot: bool,
-    /// First minor line of Talos 1 that has it.
+    /// The first minor version of Talos 1 that supports it.
     pub since: u64,
 }
 
@@ -62,8 +57,8 @@ const fn platform(name: &'static str, arm64: bool, secure_boot: bool, since: u64
     }
 }
 
-/// Platforms of Talos (`pkg/machinery/platforms` at v1.13.0). Those of Proxmox are `nocloud` and
-/// `metal`; images of the others lie on a storage as well.
+/// The platforms of Talos (`pkg/machinery/platforms` at v1.13.0). Proxmox uses `nocloud` and
+/// `metal`, but a storage can hold images of any platform.
 pub const PLATFORMS: [Platform; 18] = [
     platform("nocloud", true, true, 0),
     platform("metal", true, true, 0),
@@ -86,13 +81,12 @@ pub const PLATFORMS: [Platform; 18] = [
 ];
 
 impl Platform {
-    /// Finds a platform by its name.
     pub fn find(name: &str) -> Option<Self> {
         PLATFORMS.into_iter().find(|known| known.name == name)
     }
 
-    /// Why there is no image of it, as a sentence.
-    pub fn refuses(
+    /// Explains why the platform has no image for this combination, if it has none.
+    pub fn unsupported_reason(
         self,
         version: &TalosVersion,
         architecture: Architecture,
@@ -103,9 +97,12 @@ impl Platform {
             return Some(format!("Platform {name} has no images for arm64."));
         }
         if secure_boot && !self.secure_boot {
-            return Some(format!("Platform {name} has no images with secure boot."));
+            return Some(format!("Platform {name} has no Secure Boot images."));
         }
-        (!version.at_least(1, since))
-            .then(|| format!("Platform {name} came with Talos 1.{since}, after {version}."))
+        (!version.at_least(1, since)).then(|| {
+            format!(
+                "Platform {name} requires Talos 1.{since} or later, but talos_version is {version}."
+            )
+        })
     }
 }

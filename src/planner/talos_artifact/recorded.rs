@@ -1,4 +1,5 @@
-//! What our applies wrote: the measure of drift, and the list of what may be removed.
+//! The record of what earlier applies wrote. Drift is measured against it, and only files in it may
+//! be removed.
 
 use std::collections::BTreeSet;
 
@@ -6,75 +7,69 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     desired::{Desired, Source, Tagged},
-    observed::{Begun, Bytes, Observed},
-    step::{Done, Step},
+    observed::{Bytes, Observed, VolumeKey},
+    step::{Step, StepOutcome},
 };
 use crate::facts::Fact;
 
-/// What our applies wrote.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Recorded {
-    /// Id of the schematic that a factory was given.
+    /// The ID of the registered schematic.
     pub schematic: Option<String>,
-    /// URL of that factory; `None` where only the id was noted.
+    /// The URL of the factory that has the schematic. `None` in older records.
     #[serde(default)]
     pub schematic_factory: Option<String>,
-    /// The image.
+    /// The most recently fetched or built image.
     pub image: Option<RecordedImage>,
-    /// Which Proxmox cluster has the files, as [`Observed::cluster`].
+    /// The Proxmox cluster that has the files. See [`Observed::cluster`].
     #[serde(default)]
     pub cluster: Option<String>,
-    /// Files on storages.
     pub files: Vec<RecordedFile>,
-    /// Tags in registries.
     pub tags: Vec<RecordedTag>,
     /// Files on the machine that ran the apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub local: Vec<RecordedLocal>,
-    /// The factory's own installer, where it is used as it is.
+    /// The factory's installer, if nodes use it directly.
     #[serde(default)]
     pub factory_installer: Option<RecordedInstaller>,
-    /// Steps that the last apply took, in words; `None` before the first one.
-    #[serde(default)]
-    pub done: Option<Vec<String>>,
+    /// Descriptions of the steps that the last apply took. `None` before the first apply.
+    #[serde(default, rename = "done")]
+    pub completed_steps: Option<Vec<String>>,
 }
 
-/// The factory's own installer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedInstaller {
-    /// By tag.
+    /// The reference by tag.
     pub reference: String,
-    /// Digest of its manifest; `None` if the factory did not tell it.
+    /// `None` if the factory did not report the digest.
     pub digest: Option<String>,
 }
 
 /// An image that was fetched or built.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedImage {
-    /// What it is.
+    /// The image's [`Desired::content`].
     pub content: String,
-    /// Its bytes.
     pub bytes: Bytes,
 }
 
 /// A file on a storage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedFile {
-    /// Id of the storage.
     pub storage: String,
-    /// The node through which it got there.
+    /// The node through which the file was written.
     pub node: String,
-    /// All nodes see it.
+    /// Whether the storage is shared between nodes.
     pub is_shared: bool,
     /// `iso/NAME`.
     pub volume: String,
-    /// What it is.
+    /// The image's [`Desired::content`].
     pub content: String,
-    /// Its bytes.
     pub bytes: Bytes,
-    /// Whether we wrote it; what was there before is never removed.
-    pub is_ours: bool,
-    /// Nodes that saw it on a storage that they share.
+    /// Whether this resource wrote it. An adopted file is never removed.
+    #[serde(rename = "is_ours")]
+    pub is_owned: bool,
+    /// The nodes that have seen the file on a shared storage.
     #[serde(default)]
     pub seen_from: BTreeSet<String>,
 }
@@ -89,66 +84,62 @@ pub struct RecordedLocal {
     /// Its checksum and size.
     pub bytes: Bytes,
     /// Whether this resource wrote it. An adopted file is never removed.
-    #[serde(default)]
-    pub is_ours: bool,
+    #[serde(default, rename = "is_ours")]
+    pub is_owned: bool,
 }
 
-/// A tag in a registry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedTag {
-    /// Where.
     pub place: Tagged,
-    /// What it is.
+    /// The content key of the image or the installer.
     pub content: String,
     /// Digest of the manifest.
     pub digest: String,
-    /// Whether we wrote it.
-    pub is_ours: bool,
+    /// Whether this resource pushed it.
+    #[serde(rename = "is_ours")]
+    pub is_owned: bool,
 }
 
 impl RecordedFile {
-    /// Where it lies.
-    pub fn begun(&self) -> Begun {
+    pub fn key(&self) -> VolumeKey {
         let node = if self.is_shared { "" } else { &*self.node };
-        Begun {
+        VolumeKey {
             storage: self.storage.clone(),
             node: node.to_owned(),
             volume: self.volume.clone(),
         }
     }
 
-    /// Whether it is what a node sees as this volume of this storage.
+    /// Whether this is the file that `node` sees as `volume` on `storage`.
     pub(super) fn is_at(&self, storage: &str, node: &str, volume: &str) -> bool {
         self.storage == storage && self.volume == volume && (self.is_shared || self.node == node)
     }
 }
 
 impl Recorded {
-    /// The file that a node sees as this volume.
+    /// The file that `node` sees as `volume` on `storage`.
     pub fn file(&self, storage: &str, node: &str, volume: &str) -> Option<&RecordedFile> {
         self.files
             .iter()
             .find(|file| file.is_at(storage, node, volume))
     }
 
-    /// The tag at this place.
     pub fn tag(&self, place: &Tagged) -> Option<&RecordedTag> {
         self.tags.iter().find(|tag| tag.place == *place)
     }
 
-    /// The local file at this path.
     pub fn local(&self, path: &str) -> Option<&RecordedLocal> {
         self.local.iter().find(|local| local.path == path)
     }
 
-    /// Whether an apply of ours left the image in the registry.
+    /// Whether an earlier apply recorded the desired image in the registry.
     pub(super) fn has_artifact(&self, desired: &Desired) -> bool {
         let tag = desired.artifact.as_ref().and_then(|place| self.tag(place));
         tag.is_some_and(|tag| tag.content == desired.content())
     }
 
-    /// The bytes of this content as they were fetched last, or as they still lie somewhere: also when
-    /// the content is changed back.
+    /// The checksum and size of `content`, from the last fetch or from a file that still has it.
+    /// The latter matters when a configuration is reverted.
     pub(super) fn bytes(&self, content: &str) -> Option<Bytes> {
         let image = self
             .image
@@ -164,9 +155,8 @@ impl Recorded {
         Some(bytes.clone())
     }
 
-    /// Writes down what the bytes of the image are by now. Files that have others are replaced by the
-    /// next apply.
-    pub fn note_bytes(&mut self, desired: &Desired, bytes: Bytes) {
+    /// Records the current build of the image. The next apply replaces files of other builds.
+    pub fn record_bytes(&mut self, desired: &Desired, bytes: Bytes) {
         let content = desired.content();
         // A tag from an earlier configuration holds an earlier build, and must not be restored over this one.
         if desired.artifact.is_none() && self.bytes(&content).as_ref() != Some(&bytes) {
@@ -175,12 +165,12 @@ impl Recorded {
         self.image = Some(RecordedImage { content, bytes });
     }
 
-    /// The wanted installer as `REPOSITORY@DIGEST`, once it is in its place.
+    /// The desired installer as `REPOSITORY@DIGEST`, once its digest is recorded.
     pub fn installer_digest(&self, desired: &Desired) -> Option<String> {
         if let Some(installer) = &desired.installer {
             let tag = self.tag(&installer.place)?;
-            let is_wanted = Some(&tag.content) == desired.installer_content().as_ref();
-            return is_wanted.then(|| format!("{}@{}", installer.place.repository, tag.digest));
+            let is_expected = Some(&tag.content) == desired.installer_content().as_ref();
+            return is_expected.then(|| format!("{}@{}", installer.place.repository, tag.digest));
         }
         let reference = desired.factory_installer()?;
         let known = self.factory_installer.as_ref();
@@ -189,8 +179,8 @@ impl Recorded {
         Some(format!("{repository}@{}", known.digest.as_ref()?))
     }
 
-    /// Writes down what a step did.
-    pub fn note(&mut self, desired: &Desired, step: &Step, done: &Done) {
+    /// Records the effect of a step.
+    pub fn record(&mut self, desired: &Desired, step: &Step, done: &StepOutcome) {
         match step {
             Step::EnsureSchematic { .. } => {
                 if let Source::Factory { url, id, .. } = &desired.source {
@@ -200,13 +190,13 @@ impl Recorded {
             }
             Step::FetchImage { .. } | Step::Build { .. } => {
                 if let Some(bytes) = &done.bytes {
-                    self.note_bytes(desired, bytes.clone());
+                    self.record_bytes(desired, bytes.clone());
                 }
             }
-            // One that a killed run had written is ours.
+            // A file from an interrupted run counts as owned.
             Step::AdoptFile(place) => self.placed(desired, place, done.is_changed, done),
             Step::Upload { place, .. } => self.placed(desired, place, true, done),
-            // A file that was there with our checksum was not written.
+            // The node writes nothing if a file with the right checksum exists.
             Step::DownloadByNode { place, .. } => {
                 self.placed(desired, place, done.is_changed, done);
             }
@@ -214,7 +204,7 @@ impl Recorded {
                 let content = desired.installer_content().unwrap_or_default();
                 self.tagged(place, content, done);
             }
-            Step::AskInstaller { from } => {
+            Step::ResolveInstallerDigest { from } => {
                 self.factory_installer = Some(RecordedInstaller {
                     reference: from.clone(),
                     digest: done.digest.clone(),
@@ -234,11 +224,11 @@ impl Recorded {
                 } else {
                     desired.content()
                 };
-                // Of an artifact that is only taken over, the registry told the bytes.
+                // For an adopted artifact, the checksum comes from the registry.
                 if let (false, Some(bytes)) = (is_installer, &done.bytes) {
-                    self.note_bytes(desired, bytes.clone());
+                    self.record_bytes(desired, bytes.clone());
                 }
-                let done = Done {
+                let done = StepOutcome {
                     digest: Some(digest.clone()),
                     is_changed: matches!(step, Step::RestoreTag { .. }),
                     ..done.clone()
@@ -252,12 +242,12 @@ impl Recorded {
                         path: path.clone(),
                         content: desired.content(),
                         bytes,
-                        is_ours: matches!(step, Step::WriteLocal { .. }),
+                        is_owned: matches!(step, Step::WriteLocal { .. }),
                     });
                 }
             }
             Step::RemoveLocal { path } => self.local.retain(|local| local.path != *path),
-            Step::RemoveOld {
+            Step::RemoveFile {
                 storage,
                 node,
                 volume,
@@ -266,35 +256,35 @@ impl Recorded {
         }
     }
 
-    /// Forgets files that are not wanted any more and are gone, or others by now; remembers which
-    /// nodes see one that they share, and whose they are.
-    pub fn reconcile(&mut self, desired: &Desired, seen: &Observed) {
+    /// Drops obsolete files that are missing or were overwritten. Records the Proxmox cluster, and
+    /// the nodes that see each shared file.
+    pub fn reconcile(&mut self, desired: &Desired, actual: &Observed) {
         self.files.retain(|file| {
-            let fact = seen.storage(&file.storage, &file.node);
-            let is_gone = matches!(fact, Some(Fact::Known(storage))
+            let fact = actual.storage(&file.storage, &file.node);
+            let is_missing_or_modified = matches!(fact, Some(Fact::Known(storage))
                 if storage.files.get(&file.volume) != Some(&file.bytes.size_bytes));
-            desired.wants(file) || !is_gone
+            desired.includes(file) || !is_missing_or_modified
         });
         self.local.retain(|local| {
-            let is_missing = matches!(seen.local.get(&local.path), Some(Fact::Known(None)));
-            desired.local_file.as_ref() == Some(&local.path) || (local.is_ours && !is_missing)
+            let is_missing = matches!(actual.local.get(&local.path), Some(Fact::Known(None)));
+            desired.local_file.as_ref() == Some(&local.path) || (local.is_owned && !is_missing)
         });
         if self.files.is_empty() {
             self.cluster = None;
         } else if self.cluster.is_none() {
-            self.cluster.clone_from(&seen.cluster);
+            self.cluster.clone_from(&actual.cluster);
         }
         for file in self.files.iter_mut().filter(|file| file.is_shared) {
-            let nodes = seen.storages.get(&file.storage).into_iter().flatten();
+            let nodes = actual.storages.get(&file.storage).into_iter().flatten();
             let viewers = nodes.filter(|(_, fact)| {
-                let seen = fact.known().filter(|seen| seen.is_shared);
-                seen.is_some_and(|seen| seen.files.contains_key(&file.volume))
+                let actual = fact.known().filter(|actual| actual.is_shared);
+                actual.is_some_and(|actual| actual.files.contains_key(&file.volume))
             });
             file.seen_from.extend(viewers.map(|(node, _)| node.clone()));
         }
     }
 
-    fn bytes_of(&self, desired: &Desired, done: &Done) -> Option<Bytes> {
+    fn bytes_of(&self, desired: &Desired, done: &StepOutcome) -> Option<Bytes> {
         let recorded = self.image.as_ref();
         let recorded = recorded.filter(|image| image.content == desired.content());
         done.bytes
@@ -306,8 +296,8 @@ impl Recorded {
         &mut self,
         desired: &Desired,
         place: &super::step::FilePlace,
-        is_ours: bool,
-        done: &Done,
+        is_owned: bool,
+        done: &StepOutcome,
     ) {
         let known = place.bytes.clone();
         let Some(bytes) = known.or_else(|| self.bytes_of(desired, done)) else {
@@ -335,7 +325,7 @@ impl Recorded {
                 volume: place.volume.clone(),
                 content: desired.content(),
                 bytes: bytes.clone(),
-                is_ours,
+                is_owned,
                 seen_from: BTreeSet::new(),
             });
         }
@@ -348,7 +338,8 @@ impl Recorded {
         });
     }
 
-    /// A storage that was shared is each node's own now: nodes that saw the file may have it.
+    /// Converts the record of a formerly shared file into one record for each node that has seen
+    /// it.
     fn split(&mut self, place: &super::step::FilePlace) {
         let (shared, mut files): (Vec<_>, Vec<_>) = self.files.drain(..).partition(|file| {
             file.is_shared && file.storage == place.storage && file.volume == place.volume
@@ -365,14 +356,14 @@ impl Recorded {
         self.files = files;
     }
 
-    fn tagged(&mut self, place: &Tagged, content: String, done: &Done) {
+    fn tagged(&mut self, place: &Tagged, content: String, done: &StepOutcome) {
         let Some(digest) = &done.digest else { return };
         self.tags.retain(|tag| tag.place != *place);
         self.tags.push(RecordedTag {
             place: place.clone(),
             content,
             digest: digest.clone(),
-            is_ours: done.is_changed,
+            is_owned: done.is_changed,
         });
         self.tags
             .sort_by(|left, right| left.place.cmp(&right.place));

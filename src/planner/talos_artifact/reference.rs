@@ -1,19 +1,19 @@
-//! References: paths at a factory, images and tags in registries.
+//! Factory URLs and paths, and registry references.
 
 use super::{file::Format, platform::Architecture, release::TalosVersion, schematic::SchematicId};
 
 /// The public factory.
 pub const PUBLIC_FACTORY: &str = "https://factory.talos.dev";
 
-/// Longest tag that registries take.
-const LONGEST_TAG: usize = 128;
+/// The longest tag that registries accept.
+const MAX_TAG_BYTES: usize = 128;
 
-/// A factory, by its URL.
+/// The base URL of an Image Factory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FactoryUrl(String);
 
 impl FactoryUrl {
-    /// Reads `https://HOST[:PORT]`; a slash at the end is dropped.
+    /// Parses `https://HOST[:PORT]`, ignoring a trailing slash.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim_end_matches('/');
         let rest = text
@@ -26,27 +26,23 @@ impl FactoryUrl {
         is_host.then(|| Self(text.to_owned()))
     }
 
-    /// The text, without a slash at the end.
+    /// The URL without a trailing slash.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Host and port, as image references begin.
+    /// The host and port, which are also the registry part of the factory's image references.
     pub fn host(&self) -> &str {
         self.0.split_once("://").map_or("", |(_, host)| host)
     }
 }
 
-/// What decides which image it is, at a factory as in a name.
+/// The properties that select one image of a schematic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variant {
-    /// Version of Talos.
     pub version: TalosVersion,
-    /// Platform.
     pub platform: String,
-    /// Architecture.
     pub architecture: Architecture,
-    /// Signed for secure boot.
     pub secure_boot: bool,
 }
 
@@ -57,25 +53,25 @@ impl Variant {
         format!("{}-{}{secure}", self.platform, self.architecture)
     }
 
-    /// Name that the factory and the imager give to a file of it: `nocloud-amd64.iso`.
+    /// The file name that the factory and the imager use, such as `nocloud-amd64.iso`.
     pub fn fetched_name(&self, format: Format) -> String {
         format!("{}.{}", self.stem(), format.fetched_suffix())
     }
 
-    /// Name of the file, when the configuration has none. It carries the beginning of the id, so
-    /// that other content has another name.
+    /// The default file name. It includes the ID prefix, so different content gets a different
+    /// name.
     pub fn file_name(&self, short: &str, format: Format) -> String {
         format!("talos-{}-{}-{short}.{format}", self.version, self.stem())
     }
 
-    /// Path of an image below a factory's URL.
+    /// The image's path relative to the factory URL.
     pub fn image_path(&self, id: &SchematicId, format: Format) -> String {
         format!("/image/{id}/{}/{}", self.version, self.fetched_name(format))
     }
 }
 
-/// The factory's own installer, by tag. From Talos 1.10 on the platform is fixed in it; before, there
-/// was one for all platforms, which older factories know under no other name.
+/// The tag reference of the factory's installer. Since Talos 1.10, each platform has its own
+/// installer. Earlier versions share one, which older factories serve only as `installer`.
 pub fn factory_installer(
     factory: &FactoryUrl,
     id: &SchematicId,
@@ -92,8 +88,8 @@ pub fn factory_installer(
     format!("{}/{image}/{id}:{version}", factory.host())
 }
 
-/// Tag of an installer, when the configuration has none. Secure boot and another platform than the
-/// image's make another installer of the same id, so they stand in it.
+/// The default installer tag. It includes Secure Boot and a platform that differs from the image's,
+/// because both change the installer without changing the ID.
 pub fn default_tag(image: &Variant, installer_platform: &str, short: &str) -> String {
     let platform = if installer_platform == image.platform {
         String::new()
@@ -104,48 +100,51 @@ pub fn default_tag(image: &Variant, installer_platform: &str, short: &str) -> St
     format!("{}-{short}{platform}{secure}", image.version)
 }
 
-/// Tag under which an image lies in a registry as an artifact: a function of its content alone, so
-/// that a run wanting the same finds it.
+/// The tag of the OCI artifact. It depends only on the content, so that other runs can find the
+/// image.
 pub fn artifact_tag(image: &Variant, id: &str, format: Format) -> String {
     let id = &id[..id.len().min(32)];
     let tag = format!("{}-{}-{format}-{id}", image.version, image.stem());
-    tag.chars().take(LONGEST_TAG).collect()
+    tag.chars().take(MAX_TAG_BYTES).collect()
 }
 
-/// Why a text is no tag, as a sentence.
-pub(super) fn tag_fault(tag: &str) -> Option<String> {
+/// Explains why a tag is invalid, if it is.
+pub(super) fn tag_error(tag: &str) -> Option<String> {
     if tag.contains('+') {
-        return Some(
-            "A tag has no plus sign: registries refuse it. Write \"-\" instead.".to_owned(),
-        );
+        return Some("Registries do not allow a plus sign in a tag. Use \"-\" instead.".to_owned());
     }
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-    let fits = tag.len() <= LONGEST_TAG
+    let fits = tag.len() <= MAX_TAG_BYTES
         && tag.bytes().next().is_some_and(is_plain)
         && tag
             .bytes()
             .all(|byte| is_plain(byte) || b".-".contains(&byte));
     (!fits).then(|| {
         format!(
-            "A tag is 1 to {LONGEST_TAG} letters, digits, \"_\", \".\" and \"-\", not beginning with \
-             the last two."
+            "A tag must consist of 1 to {MAX_TAG_BYTES} letters, digits, \"_\", \".\" and \"-\", \
+             and must not start with \".\" or \"-\"."
         )
     })
 }
 
-/// Why a text is no repository with its registry, as a sentence.
-pub(super) fn repository_fault(repository: &str) -> Option<String> {
+/// Explains why a repository is invalid, if it is. The registry host is required.
+pub(super) fn repository_error(repository: &str) -> Option<String> {
     let Some((host, path)) = repository.split_once('/') else {
         return Some(
-            "A repository is a registry and a path, such as ghcr.io/example/installer.".to_owned(),
+            "A repository must include a registry and a path, such as ghcr.io/example/installer."
+                .to_owned(),
         );
     };
     if repository.contains("://") {
-        return Some("A repository has no scheme: write ghcr.io/example/installer.".to_owned());
+        return Some(
+            "A repository must not include a scheme. Use the form ghcr.io/example/installer."
+                .to_owned(),
+        );
     }
     if path.contains([':', '@']) {
         return Some(
-            "A repository has no tag and no digest; the tag is an attribute of its own.".to_owned(),
+            "A repository must not include a tag or digest. The tag is a separate attribute."
+                .to_owned(),
         );
     }
     let is_host = host == "localhost" || host.contains(['.', ':']);
@@ -156,17 +155,17 @@ pub(super) fn repository_fault(repository: &str) -> Option<String> {
         && path.split('/').all(is_component);
     if fits && !is_host {
         return Some(format!(
-            "\"{host}\" is no registry: write the host in full, such as docker.io/{repository}."
+            "\"{host}\" is not a registry. Include the registry host, such as docker.io/{repository}."
         ));
     }
     (!fits).then(|| {
-        "Parts of a repository are lower-case letters and digits, separated by \".\", \"_\", \"__\" or \
-         \"-\"."
+        "Each path component must consist of lower-case letters and digits, separated by \".\", \
+         \"_\", \"__\" or \"-\"."
             .to_owned()
     })
 }
 
-/// A part of a repository's path, as the distribution specification has it.
+/// Whether `text` is a path component as defined by the OCI distribution specification.
 fn is_component(text: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     let ends = |byte: Option<u8>| byte.is_some_and(is_plain);
@@ -181,8 +180,8 @@ fn is_component(text: &str) -> bool {
             .all(|run| run.is_empty() || is_separator(run))
 }
 
-/// Why a text is no image reference with a tag or a digest, as a sentence.
-pub(super) fn image_fault(reference: &str) -> Option<String> {
+/// Explains why an image reference is invalid, if it is. A tag or a digest is required.
+pub(super) fn image_error(reference: &str) -> Option<String> {
     let (name, digest) = match reference.split_once('@') {
         Some((name, digest)) => (name, Some(digest)),
         None => (reference, None),
@@ -191,24 +190,24 @@ pub(super) fn image_fault(reference: &str) -> Option<String> {
         Some((repository, tag)) if !tag.contains('/') => (repository, Some(tag)),
         _ => (name, None),
     };
-    if let Some(fault) = repository_fault(repository) {
+    if let Some(fault) = repository_error(repository) {
         return Some(fault);
     }
     if let Some(digest) = digest
         && !is_digest(digest)
     {
-        return Some("A digest is sha256: and 64 hexadecimal digits.".to_owned());
+        return Some("A digest must be sha256: followed by 64 hexadecimal digits.".to_owned());
     }
     match tag {
-        Some(tag) => tag_fault(tag),
+        Some(tag) => tag_error(tag),
         None if digest.is_none() => {
-            Some("It has neither a tag nor a digest, so it could be any image.".to_owned())
+            Some("The reference must include a tag or a digest.".to_owned())
         }
         None => None,
     }
 }
 
-/// Whether a text is `sha256:` and 64 hexadecimal digits.
+/// Whether `text` is `sha256:` followed by 64 hexadecimal digits.
 pub fn is_digest(text: &str) -> bool {
     text.strip_prefix("sha256:")
         .is_some_and(|hex| SchematicId::parse(hex).is_some())

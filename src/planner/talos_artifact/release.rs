@@ -1,4 +1,4 @@
-//! Versions of Talos and Kubernetes, and which of them fit each other.
+//! Talos and Kubernetes versions, and their compatibility.
 
 use std::fmt;
 
@@ -7,16 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::near::nearest;
 
-/// A version of Talos; written with a `v`.
+/// A Talos version, displayed with a `v` prefix.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct TalosVersion(Version);
 
-/// A version of Kubernetes; written without a `v`.
+/// A Kubernetes version, displayed without a `v` prefix.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KubernetesVersion(Version);
 
-/// A text is no version.
+/// The rejected input, and an example of a valid version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("\"{0}\" is not a version such as {1}")]
 pub struct InvalidVersion(pub String, pub &'static str);
@@ -25,31 +25,25 @@ fn read(text: &str, example: &'static str) -> Result<Version, InvalidVersion> {
     let plain = text.strip_prefix('v').unwrap_or(text);
     Version::parse(plain)
         .ok()
-        // A plus sign can stand in no tag of a registry.
+        // Build metadata needs a plus sign, which registry tags cannot contain.
         .filter(|version| version.build == BuildMetadata::EMPTY)
         .ok_or_else(|| InvalidVersion(text.to_owned(), example))
 }
 
 impl TalosVersion {
-    /// Reads a version with or without `v`, with or without a pre-release.
-    ///
-    /// # Errors
-    /// [`InvalidVersion`].
+    /// Parses a version with an optional `v` prefix and an optional pre-release.
     pub fn parse(text: &str) -> Result<Self, InvalidVersion> {
         read(text, "v1.11.5").map(Self)
     }
 
-    /// Whether it is of this minor line or a later one; pre-releases count to their line.
+    /// Compares only major and minor, so a pre-release counts as its minor version.
     pub fn at_least(&self, major: u64, minor: u64) -> bool {
         (self.0.major, self.0.minor) >= (major, minor)
     }
 }
 
 impl KubernetesVersion {
-    /// Reads a version with or without `v`.
-    ///
-    /// # Errors
-    /// [`InvalidVersion`].
+    /// Parses a version with an optional `v` prefix.
     pub fn parse(text: &str) -> Result<Self, InvalidVersion> {
         read(text, "1.34.1").map(Self)
     }
@@ -80,8 +74,8 @@ impl fmt::Display for KubernetesVersion {
     }
 }
 
-/// Minor of Talos 1, and the first and last minor of Kubernetes 1 that it runs (Talos
-/// `pkg/machinery/compatibility` at v1.13.0).
+/// For each minor version of Talos 1, the first and last supported minor version of Kubernetes 1
+/// (Talos `pkg/machinery/compatibility` at v1.13.0).
 const KUBERNETES: [(u64, u64, u64); 12] = [
     (2, 23, 25),
     (3, 24, 26),
@@ -97,8 +91,8 @@ const KUBERNETES: [(u64, u64, u64); 12] = [
     (13, 31, 36),
 ];
 
-/// What is wrong with a pair of versions, as a sentence; `None` if it fits or the line is not known
-/// here.
+/// Explains why two versions are incompatible. `None` if they are compatible or the Talos version
+/// is not in the table.
 pub fn mismatch(talos: &TalosVersion, kubernetes: &KubernetesVersion) -> Option<String> {
     let (_, first, last) = KUBERNETES
         .iter()
@@ -106,36 +100,39 @@ pub fn mismatch(talos: &TalosVersion, kubernetes: &KubernetesVersion) -> Option<
     let fits = kubernetes.0.major == 1 && (*first..=*last).contains(&kubernetes.0.minor);
     (!fits).then(|| {
         format!(
-            "Talos {talos} runs Kubernetes 1.{first} to 1.{last}, not {kubernetes}. The image does \
-             not contain Kubernetes: the machine configuration decides."
+            "Talos {talos} supports Kubernetes 1.{first} to 1.{last}, not {kubernetes}. The \
+             image is not affected, because the machine configuration selects the Kubernetes \
+             version."
         )
     })
 }
 
-/// What a version that is not in a factory's list is answered with: the nearest one, or the newest
-/// of the same line; `None` if the version is in the list.
-pub fn missing_version(wanted: &TalosVersion, offered: &[String]) -> Option<String> {
-    let wanted_text = wanted.to_string();
-    if offered.contains(&wanted_text) {
+/// Suggests an alternative to a version that the factory does not offer: the latest patch release
+/// of the same minor version, or else the closest match. `None` if the version is offered.
+pub fn missing_version(expected: &TalosVersion, offered: &[String]) -> Option<String> {
+    let expected_text = expected.to_string();
+    if offered.contains(&expected_text) {
         return None;
     }
     let newest = offered
         .iter()
         .filter_map(|text| TalosVersion::parse(text).ok())
-        .filter(|version| version.0.major == wanted.0.major && version.0.minor == wanted.0.minor)
+        .filter(|version| {
+            version.0.major == expected.0.major && version.0.minor == expected.0.minor
+        })
         .max()
-        .map(|version| format!("the newest of its line there is {version}"));
-    let near = nearest(&wanted_text, offered.iter().map(String::as_str))
-        .map(|near| format!("the nearest there is {near}"));
+        .map(|version| format!("the latest available patch release is {version}"));
+    let near = nearest(&expected_text, offered.iter().map(String::as_str))
+        .map(|near| format!("the closest available version is {near}"));
     Some(
         newest
             .or(near)
             .or_else(|| {
                 offered
                     .last()
-                    .map(|last| format!("the newest there is {last}"))
+                    .map(|last| format!("the latest available version is {last}"))
             })
-            .unwrap_or_else(|| "it offers none at all".to_owned()),
+            .unwrap_or_else(|| "no versions are available".to_owned()),
     )
 }
 
@@ -144,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_versions_with_and_without_v() {
+    fn parses_versions_with_and_without_v() {
         for (text, version) in [
             ("v1.11.5", "v1.11.5"),
             ("1.11.5", "v1.11.5"),
@@ -171,13 +168,13 @@ mod tests {
     }
 
     #[test]
-    fn a_pre_release_counts_to_its_line() {
+    fn a_pre_release_counts_as_its_minor_version() {
         let at = |text| TalosVersion::parse(text).is_ok_and(|version| version.at_least(1, 10));
         assert!(at("v1.10.0-alpha.0") && at("v2.0.0") && at("v1.11.0") && !at("v1.9.9"));
     }
 
     #[test]
-    fn says_which_kubernetes_fits() {
+    fn checks_kubernetes_compatibility() {
         let check = |talos: &str, kubernetes: &str| {
             let talos = TalosVersion::parse(talos).expect("a version");
             let kubernetes = KubernetesVersion::parse(kubernetes).expect("a version");
@@ -190,7 +187,7 @@ mod tests {
             ("v1.11.5", "1.35.0", false),
             ("v1.9.2", "1.32.1", true),
             ("v1.9.2", "1.33.0", false),
-            // Of lines that this table does not know, nothing is said.
+            // Talos versions that are not in the table are accepted.
             ("v1.40.0", "1.2.3", true),
         ] {
             assert_eq!(check(talos, kubernetes), fits, "{talos} {kubernetes}");
@@ -198,22 +195,22 @@ mod tests {
     }
 
     #[test]
-    fn names_what_is_offered_instead() {
+    fn suggests_an_available_version() {
         let offered = ["v1.10.7", "v1.11.4", "v1.11.5", "v1.12.0"].map(str::to_owned);
         let ask = |text: &str| missing_version(&TalosVersion::parse(text).expect("one"), &offered);
         assert_eq!(ask("v1.11.5"), None);
         assert_eq!(
             ask("v1.11.9").as_deref(),
-            Some("the newest of its line there is v1.11.5")
+            Some("the latest available patch release is v1.11.5")
         );
         assert_eq!(
             ask("v1.21.5").as_deref(),
-            Some("the nearest there is v1.11.5")
+            Some("the closest available version is v1.11.5")
         );
-        let wanted = TalosVersion::parse("v1.11.5").expect("one");
+        let expected = TalosVersion::parse("v1.11.5").expect("one");
         assert_eq!(
-            missing_version(&wanted, &[]).as_deref(),
-            Some("it offers none at all")
+            missing_version(&expected, &[]).as_deref(),
+            Some("no versions are available")
         );
     }
 }

@@ -1,4 +1,4 @@
-//! What is done for an artifact, as data.
+//! The steps of an apply, and their descriptions.
 
 use std::fmt;
 
@@ -7,93 +7,70 @@ use serde::{Deserialize, Serialize};
 use super::{
     desired::Tagged,
     imager::ImagerOutput,
-    observed::{Begun, Bytes},
+    observed::{Bytes, VolumeKey},
 };
 
-/// One step. Each is safe to repeat and to be cut off.
+/// One action of an apply. Every step is safe to repeat and to interrupt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// Gives the schematic to the factory.
+    /// Registers the schematic with the factory.
     EnsureSchematic {
-        /// URL of the factory.
         factory: String,
-        /// The id that it should answer.
+        /// The ID that the factory is expected to return.
         id: String,
     },
     /// Fetches the image and computes its hash.
     FetchImage {
-        /// Where from.
         origin: Origin,
-        /// Whether the bytes are needed here; else the hash alone is.
+        /// Whether to cache the image. Otherwise only its checksum is kept.
         keeps_bytes: bool,
     },
     /// Runs the imager.
     Build {
-        /// What it makes.
         output: ImagerOutput,
-        /// Platform of the output.
         platform: String,
     },
-    /// Takes over a file that is there with the right size; writes nothing.
+    /// Adopts an existing file of the right size. Writes nothing.
     AdoptFile(FilePlace),
     /// Uploads the image.
     Upload {
-        /// Where to.
         place: FilePlace,
-        /// A file of this name is there and goes.
+        /// Whether an existing file is overwritten.
         replaces: bool,
     },
-    /// Lets a node fetch the image, checked by our hash. If a file with this hash is there, nothing
-    /// happens.
+    /// Has a node download the image and verify its checksum. Does nothing if a file with that
+    /// checksum exists.
     DownloadByNode {
-        /// Where to.
         place: FilePlace,
-        /// A file of this name is there and goes first.
+        /// Whether an existing file is deleted first.
         replaces: bool,
     },
-    /// Pushes the installer that the imager made.
+    /// Pushes the installer that the imager built.
     PushInstaller {
-        /// Where to.
         place: Tagged,
-        /// The tag leads to another image and is moved.
+        /// Whether an existing tag is overwritten.
         replaces: bool,
     },
     /// Copies the factory's installer.
     CopyInstaller {
-        /// The factory's reference.
         from: String,
-        /// Where to.
         place: Tagged,
-        /// A tag that leads to another image may be moved.
+        /// Whether an existing tag may be overwritten.
         replaces: bool,
     },
-    /// Asks for the digest of the factory's installer, which builds it on the first request. Writes
-    /// nothing.
-    AskInstaller {
-        /// The factory's reference.
-        from: String,
-    },
-    /// Puts the image in a registry, as an artifact.
+    /// Resolves the digest of the factory's installer, which the factory builds on the first
+    /// request. Writes nothing.
+    ResolveInstallerDigest { from: String },
+    /// Pushes the image to a registry as an OCI artifact.
     PublishArtifact {
-        /// Where to.
         place: Tagged,
-        /// The tag leads to another image and is moved.
+        /// Whether an existing tag is overwritten.
         replaces: bool,
     },
-    /// Takes over a tag that leads to the wanted image; writes nothing.
-    AdoptTag {
-        /// Which tag.
-        place: Tagged,
-        /// Where it leads.
-        digest: String,
-    },
-    /// Lets a tag lead again to the image that the registry still has.
-    RestoreTag {
-        /// Which tag.
-        place: Tagged,
-        /// Where it should lead.
-        digest: String,
-    },
+    /// Adopts a tag that points to the desired image. Writes nothing.
+    AdoptTag { place: Tagged, digest: String },
+    /// Points a tag back to the recorded manifest, which the registry still has.
+    RestoreTag { place: Tagged, digest: String },
     /// Writes the image to a file on this machine.
     WriteLocal {
         /// As configured in `local_file`.
@@ -109,89 +86,87 @@ pub enum Step {
         /// As it was configured in `local_file`.
         path: String,
     },
-    /// Removes a file that we wrote and no longer want.
-    RemoveOld {
-        /// Id of the storage.
+    /// Removes an owned file that is no longer configured.
+    RemoveFile {
         storage: String,
-        /// Through which node.
+        /// The node to send the request to.
         node: String,
         /// `iso/NAME`.
         volume: String,
-        /// It goes for all nodes.
+        /// Whether the removal affects all nodes.
         is_shared: bool,
     },
 }
 
-/// Where a file lies, or will.
+/// The destination of a file on a Proxmox storage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilePlace {
-    /// Id of the storage.
     pub storage: String,
-    /// Nodes that get it by this step. On a shared storage it gets there through the first.
+    /// The nodes that receive the file. A shared storage is written through the first one.
     pub nodes: Vec<String>,
     /// All nodes see the same files.
     pub is_shared: bool,
     /// `iso/NAME`.
     pub volume: String,
-    /// The bytes that should be there, as far as they are known; always when the step runs.
+    /// The expected build. It may be unknown at plan time, but is always known when the step runs.
     pub bytes: Option<Bytes>,
 }
 
 impl FilePlace {
-    /// How a run notes the file before it begins to write it.
-    pub fn begun(&self) -> Begun {
+    /// The location that a run records in its journal before it writes the file.
+    pub fn key(&self) -> VolumeKey {
         let node = self.nodes.first().filter(|_| !self.is_shared);
-        Begun {
+        VolumeKey {
             storage: self.storage.clone(),
             node: node.cloned().unwrap_or_default(),
             volume: self.volume.clone(),
         }
     }
 
-    /// `STORE:iso/NAME`.
+    /// `STORAGE:iso/NAME`.
     pub fn volid(&self) -> String {
         format!("{}:{}", self.storage, self.volume)
     }
 }
 
-/// Where an image is fetched.
+/// Where an image is fetched from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Origin {
-    /// A factory, by the whole URL.
+    /// The image's URL at a factory.
     Factory(String),
-    /// Our artifact in a registry, by `REPOSITORY@DIGEST`.
+    /// An OCI artifact, as `REPOSITORY@DIGEST`.
     Artifact(String),
     /// A file on this machine.
     Path(String),
-    /// What the handle of a copy names: its file, artifact or URL, whichever is there.
+    /// The source of a copy: its local file, OCI artifact or URL, whichever is available.
     Handle,
 }
 
-/// What a step did, for the record.
+/// The result of a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Done {
-    /// Whether something was written; false if it was there.
+pub struct StepOutcome {
+    /// Whether the step wrote anything.
     pub is_changed: bool,
-    /// Bytes of the image, after fetching or building it.
+    /// The checksum and size of a fetched or built image.
     pub bytes: Option<Bytes>,
-    /// Digest in the registry, after pushing, copying or publishing.
+    /// The manifest digest after a push or copy.
     pub digest: Option<String>,
 }
 
 impl Step {
-    /// Steps of one stage may run side by side, those of a later one wait until facts are new.
+    /// Steps of one stage may run concurrently. A later stage waits for a new observation.
     pub fn stage(&self) -> u8 {
         match self {
             Self::EnsureSchematic { .. } => 0,
             Self::FetchImage { .. } | Self::Build { .. } => 1,
-            // Where it lasts comes first: storages get what is there then.
+            // The registry comes first, so that storages receive the build that it ends up with.
             Self::PublishArtifact { .. } | Self::PushInstaller { .. } => 2,
-            Self::RemoveOld { .. } | Self::RemoveLocal { .. } => 4,
+            Self::RemoveFile { .. } | Self::RemoveLocal { .. } => 4,
             _ => 3,
         }
     }
 
-    /// Steps of one lane run one after the other: builds share a host, files a storage of a node.
+    /// Steps of one lane run sequentially, because they share a build host or a node's storage.
     pub fn lane(&self) -> String {
         match self {
             Self::EnsureSchematic { .. } | Self::FetchImage { .. } => "factory".to_owned(),
@@ -201,13 +176,13 @@ impl Step {
             | Self::DownloadByNode { place, .. } => {
                 format!("{} {}", place.storage, place.nodes.join(","))
             }
-            Self::RemoveOld { storage, node, .. } => format!("{storage} {node}"),
+            Self::RemoveFile { storage, node, .. } => format!("{storage} {node}"),
             Self::PushInstaller { place, .. }
             | Self::CopyInstaller { place, .. }
             | Self::PublishArtifact { place, .. }
             | Self::AdoptTag { place, .. }
             | Self::RestoreTag { place, .. } => place.to_string(),
-            Self::AskInstaller { from } => from.clone(),
+            Self::ResolveInstallerDigest { from } => from.clone(),
             Self::WriteLocal { path } | Self::AdoptLocal { path } | Self::RemoveLocal { path } => {
                 path.clone()
             }
@@ -215,7 +190,7 @@ impl Step {
     }
 }
 
-/// The steps that may run now: those of the first stage.
+/// The steps of the earliest stage, which may run now.
 pub fn wave(steps: &[Step]) -> Vec<Step> {
     let first = steps.iter().map(Step::stage).min();
     steps
@@ -252,7 +227,7 @@ impl fmt::Display for Origin {
             Self::Factory(url) => formatter.write_str(url),
             Self::Artifact(reference) => formatter.write_str(reference),
             Self::Path(path) => formatter.write_str(path),
-            Self::Handle => formatter.write_str("its source"),
+            Self::Handle => formatter.write_str("the source artifact"),
         }
     }
 }
@@ -261,14 +236,14 @@ impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let instead = |replaces: &bool| {
             if *replaces {
-                ", in place of another"
+                ", replacing the existing one"
             } else {
                 ""
             }
         };
         match self {
             Self::EnsureSchematic { factory, id } => {
-                write!(formatter, "give schematic {id} to {factory}")
+                write!(formatter, "register schematic {id} with {factory}")
             }
             Self::FetchImage {
                 origin,
@@ -286,10 +261,7 @@ impl fmt::Display for Step {
                 write!(formatter, "build the {what} for {platform}")
             }
             Self::AdoptFile(place) => {
-                write!(
-                    formatter,
-                    "take over {place}, if it has the size of the image"
-                )
+                write!(formatter, "adopt {place} if its size matches the image")
             }
             Self::Upload { place, replaces } => {
                 write!(formatter, "upload {place}{}", instead(replaces))
@@ -297,7 +269,7 @@ impl fmt::Display for Step {
             Self::DownloadByNode { place, replaces } => {
                 write!(
                     formatter,
-                    "let the node download {place}{}",
+                    "download {place} directly from the factory{}",
                     instead(replaces)
                 )
             }
@@ -311,22 +283,24 @@ impl fmt::Display for Step {
             Self::CopyInstaller { from, place, .. } => {
                 write!(formatter, "copy the installer {from} to {place}")
             }
-            Self::AskInstaller { from } => {
-                write!(formatter, "ask for the digest of the installer {from}")
+            Self::ResolveInstallerDigest { from } => {
+                write!(formatter, "resolve the digest of installer {from}")
             }
             Self::PublishArtifact { place, replaces } => {
-                write!(formatter, "put the image in {place}{}", instead(replaces))
+                write!(formatter, "push the image to {place}{}", instead(replaces))
             }
             Self::AdoptTag { place, digest } => {
-                write!(formatter, "take over {place}, which leads to {digest}")
+                write!(formatter, "adopt tag {place}, which points to {digest}")
             }
             Self::RestoreTag { place, digest } => {
-                write!(formatter, "let {place} lead to {digest} again")
+                write!(formatter, "restore tag {place} to {digest}")
             }
             Self::WriteLocal { path } => write!(formatter, "write the image to {path}"),
-            Self::AdoptLocal { path } => write!(formatter, "adopt {path}, if it is the image"),
+            Self::AdoptLocal { path } => {
+                write!(formatter, "adopt {path} if its checksum matches the image")
+            }
             Self::RemoveLocal { path } => write!(formatter, "remove {path}"),
-            Self::RemoveOld {
+            Self::RemoveFile {
                 storage,
                 node,
                 volume,

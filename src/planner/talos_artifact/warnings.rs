@@ -1,4 +1,4 @@
-//! What is allowed and yet probably not what was meant, and combinations that cannot boot.
+//! Checks for settings that have no effect or that produce an image that cannot boot.
 
 use super::{
     config::Config,
@@ -9,20 +9,20 @@ use super::{
 };
 use crate::problem::Problems;
 
-/// Collects warnings about a configuration that can be fulfilled, and errors about content that cannot boot.
+/// Adds warnings for probable mistakes, and errors for content that cannot boot.
 pub(super) fn config(config: &Config, desired: &Desired, problems: &mut Problems) {
     if let Some(kubernetes) = &desired.kubernetes
         && let Some(mismatch) = release::mismatch(&desired.variant.version, kubernetes)
     {
         problems.warning(
             &["kubernetes_version"],
-            "The versions do not fit each other",
+            "Incompatible Talos and Kubernetes versions",
             mismatch,
         );
     }
     kernel_args(config, desired, problems);
     bootloader(desired, problems);
-    reach(config, desired, problems);
+    ineffective_content(config, desired, problems);
     installer(config, desired, problems);
     unpublished_build(desired, problems);
 }
@@ -41,7 +41,7 @@ fn unpublished_build(desired: &Desired, problems: &mut Problems) {
     }
 }
 
-/// Arguments with the place where the user wrote them.
+/// The kernel arguments, each with its attribute path.
 fn arguments<'a>(config: &'a Config, desired: &'a Desired) -> Vec<([String; 2], &'a String)> {
     match &desired.source {
         Source::Factory { schematic, .. } if config.schematic.is_some() => schematic
@@ -71,29 +71,29 @@ fn kernel_args(config: &Config, desired: &Desired, problems: &mut Problems) {
             if other == platform {
                 problems.warning(
                     place,
-                    "talos.platform is set already",
-                    format!("Images of platform {platform} say so themselves: remove {argument}."),
+                    "Redundant talos.platform argument",
+                    format!("Images for platform {platform} already set this argument. Remove {argument}."),
                 );
             } else {
                 problems.error(
                     place,
-                    "talos.platform contradicts the platform",
+                    "talos.platform conflicts with platform",
                     format!(
-                        "{argument} would overwrite the {platform} of the image: the node would not \
-                         read what it is given there, such as its address. Remove it, or set platform."
+                        "{argument} would override the image's platform, {platform}, so the \
+                         node would ignore that platform's metadata, such as its IP address. \
+                         Remove the argument, or change platform."
                     ),
                 );
             }
         }
-        // What it is set to otherwise holds anyway: that is harmless.
+        // Any other value matches the default and is harmless.
         if argument == "talos.unified_cgroup_hierarchy=0" && desired.variant.version.at_least(1, 11)
         {
             problems.warning(
                 place,
-                "An argument without effect",
-                "From Talos 1.11 on there is one hierarchy of control groups, and a node only logs that \
-                 this asks for another. It is part of the id all the same: without it, the image has \
-                 another one.",
+                "Kernel argument has no effect",
+                "Talos 1.11 and later always use the unified cgroup hierarchy, and only log \
+                 this argument. Removing it still changes the image ID.",
             );
         }
     }
@@ -108,25 +108,26 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
     if desired.variant.secure_boot && is_grub {
         problems.error(
             &["bootloader"],
-            "Secure boot needs sd-boot",
+            "Secure Boot requires sd-boot",
             format!(
-                "Images with secure boot are started by sd-boot; {} cannot be verified.",
+                "Secure Boot images boot with sd-boot, because {} cannot be verified. Set \
+                 bootloader to sd-boot, or remove it.",
                 chosen.as_str()
             ),
         );
     }
     let version = &desired.variant.version;
-    let reaches = match desired.format {
+    let has_effect = match desired.format {
         Format::Iso => version.at_least(1, 12),
         Format::Qcow2 | Format::Raw => true,
         Format::None => false,
     };
-    if chosen != Bootloader::Automatic && !reaches {
+    if chosen != Bootloader::Automatic && !has_effect {
         problems.warning(
             &["bootloader"],
-            "The boot loader reaches nothing",
-            "It is chosen for disk images, and for ISOs from Talos 1.12 on. It is part of the id all \
-             the same.",
+            "bootloader has no effect",
+            "It applies only to disk images, and to ISOs since Talos 1.12. It still changes the \
+             schematic ID.",
         );
     }
     if schematic.overlay.name.is_empty() || version.at_least(1, 7) {
@@ -134,13 +135,13 @@ fn bootloader(desired: &Desired, problems: &mut Problems) {
     }
     problems.error(
         &["overlay"],
-        "No overlays in this version",
-        "Overlays came with Talos 1.7.",
+        "Overlays not supported",
+        "Overlays require Talos 1.7 or later.",
     );
 }
 
-/// Whether arguments and META get into anything that is wanted.
-fn reach(config: &Config, desired: &Desired, problems: &mut Problems) {
+/// Warns if kernel arguments or META values do not end up in the configured outputs.
+fn ineffective_content(config: &Config, desired: &Desired, problems: &mut Problems) {
     let (has_arguments, has_meta) = match &desired.source {
         Source::Factory { schematic, .. } => (
             !schematic.kernel_args.is_empty(),
@@ -158,25 +159,25 @@ fn reach(config: &Config, desired: &Desired, problems: &mut Problems) {
     };
     let in_installer = desired.variant.secure_boot || desired.variant.version.at_least(1, 10);
     if has_arguments && !in_installer {
-        let where_to = if desired.has_image() {
-            "They are in the image, and gone after the installation"
+        let effect = if desired.has_image() {
+            "The arguments apply to the boot image but are lost after installation"
         } else {
-            "They reach nothing"
+            "The arguments have no effect"
         };
         problems.warning(
             &at("kernel_args"),
-            "Arguments of the kernel are not in the installer",
+            "The installer ignores kernel arguments",
             format!(
-                "{where_to}: before Talos 1.10 an installer takes them from machine.install.\
-                 extraKernelArgs of the machine configuration."
+                "{effect}. Before Talos 1.10, the installer reads them from \
+                 machine.install.extraKernelArgs in the machine configuration."
             ),
         );
     }
     if has_meta && !desired.has_image() {
         problems.warning(
             &at("meta"),
-            "META reaches nothing",
-            "Only images hold META, installers do not, and image_format is \"none\".",
+            "meta has no effect",
+            "Only boot images contain META values, and image_format is \"none\".",
         );
     }
 }
@@ -184,8 +185,8 @@ fn reach(config: &Config, desired: &Desired, problems: &mut Problems) {
 fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     let version = &desired.variant.version;
     let image = &desired.variant.platform;
-    // With the imager, the named platform chooses what is built. From a factory comes an installer
-    // not otherwise made for these machines.
+    // With the imager, the user deliberately builds an installer for that platform. A factory's
+    // installer for another platform is more likely a mistake.
     if let Some(installer) = &desired.installer
         && matches!(desired.source, Source::Factory { .. })
         && installer.platform != *image
@@ -194,12 +195,12 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     {
         problems.warning(
             &["installer", "platform"],
-            "Image and installer are of different platforms",
+            "Image and installer have different platforms",
             format!(
-                "From Talos 1.10 on the installer fixes the platform: a node that boots the {image} \
-                 image and is installed with the {} installer reads no {image} data (host name, \
-                 addresses) after the installation. Put its network into the machine configuration, \
-                 or leave installer.platform out.",
+                "Since Talos 1.10, the installer sets the platform. A node that boots the \
+                 {image} image and installs the {} installer no longer reads {image} metadata, \
+                 such as its hostname and addresses. Configure its network in the machine \
+                 configuration, or remove installer.platform.",
                 installer.platform
             ),
         );
@@ -212,8 +213,8 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     if has_base && desired.installer.is_none() {
         problems.warning(
             &["builder", "base_installer"],
-            "The base installer reaches nothing",
-            "Only an installer is made from it, and there is no installer block.",
+            "base_installer has no effect",
+            "It is used only to build an installer, and there is no installer block.",
         );
     }
     let tag = inputs.imager.split('@').next().unwrap_or_default();
@@ -222,9 +223,9 @@ fn installer(config: &Config, desired: &Desired, problems: &mut Problems) {
     if is_other {
         problems.warning(
             &["builder", "imager"],
-            "The imager is of another version",
+            "Imager version differs from talos_version",
             format!(
-                "The imager decides which kernel is in the image: {} makes Talos {tag}, while \
+                "The imager determines the kernel in the image. {} builds Talos {tag}, but \
                  talos_version is {version}.",
                 inputs.imager
             ),

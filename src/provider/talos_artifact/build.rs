@@ -1,4 +1,4 @@
-//! The imager in a container on a build host: has it run, and takes what it makes.
+//! Runs the imager in a container on a build host and downloads its output.
 
 use std::{collections::BTreeMap, io, path::Path, sync::Arc, time::Duration};
 
@@ -18,7 +18,7 @@ use tonic::{Response, Status};
 use super::{
     cache::{self, IMAGE_LIMIT_BYTES},
     config::BuildHost,
-    error::Fault,
+    error::ArtifactError,
     factory::Fetched,
     progress::Progress,
 };
@@ -32,8 +32,7 @@ pub(super) struct Builder {
 }
 
 impl Builder {
-    /// # Errors
-    /// The block names what is not there; at its host.
+    /// Fails with diagnostics at `builder.host` if the block's connection settings are invalid.
     pub(super) fn new(context: &Arc<Context>, host: BuildHost) -> Result<Self, Diagnostics> {
         let name = "builder";
         let nodes = BTreeMap::from([(name.to_owned(), host.node)]);
@@ -52,8 +51,8 @@ impl Builder {
         })
     }
 
-    /// Has the imager make `output` and writes it to `to`; nothing stays on the host. The second is whether
-    /// it is packed with zstd.
+    /// Builds `output` and writes it to `to`, leaving nothing on the host. Also returns whether the
+    /// file is compressed with zstd.
     pub(super) async fn build(
         &self,
         inputs: &ImagerInputs,
@@ -61,7 +60,7 @@ impl Builder {
         platform: &str,
         limit: Duration,
         to: &Path,
-    ) -> Result<(Fetched, bool), Fault> {
+    ) -> Result<(Fetched, bool), ArtifactError> {
         let run = inputs.run(output, platform);
         let layouts = run.layouts.into_iter().map(|layout| OciLayout {
             name: layout.name,
@@ -74,11 +73,11 @@ impl Builder {
             standard_input: run.input.into_bytes(),
             output: inputs.output_name(output, platform),
             layouts: layouts.collect(),
-            // Until 1.11 the imager mounted disk images by loop devices.
+            // Up to Talos 1.11, the imager mounts disk images through loop devices.
             privileged: output == ImagerOutput::Disk && !inputs.version.at_least(1, 12),
             timeout_ms: u32::try_from(limit.as_millis()).unwrap_or(u32::MAX).max(1),
         };
-        let is_packed = Path::new(&request.output)
+        let is_compressed = Path::new(&request.output)
             .extension()
             .is_some_and(|extension| extension == "zst");
         let failed = |source| cache::Error::File {
@@ -91,7 +90,7 @@ impl Builder {
             .call(&self.key, "BuildImage", |mut client| async move {
                 let what = request.output.clone();
                 let mut events = client.build_image(request).await?.into_inner();
-                let mut image = Arriving::new(file, &what);
+                let mut image = ImageWriter::new(file, &what);
                 while let Some(BuildImageEvent { event: Some(event) }) = events.message().await? {
                     match event {
                         Event::Phase(phase) => {
@@ -99,17 +98,18 @@ impl Builder {
                                 Phase::Pulling => "pulling the imager",
                                 Phase::Building => "building",
                             };
-                            tracing::info!(what, phase, "build goes on");
+                            tracing::info!(what, phase, "build progress");
                         }
-                        Event::Percent(percent) => tracing::info!(what, percent, "build goes on"),
-                        Event::Line(line) => tracing::debug!(what, line, "the imager says"),
+                        Event::Percent(percent) => tracing::info!(what, percent, "build progress"),
+                        Event::Line(line) => tracing::debug!(what, line, "imager output"),
                         Event::SizeBytes(size_bytes) => {
-                            if image.announced > 0 || size_bytes > IMAGE_LIMIT_BYTES {
+                            if image.expected_bytes > 0 || size_bytes > IMAGE_LIMIT_BYTES {
                                 return Err(Status::internal(
-                                    "it announced an image of more than 16 GiB, or two",
+                                    "the build host reported more than one image, or one larger \
+                                     than 16 GiB",
                                 ));
                             }
-                            image.announced = size_bytes;
+                            image.expected_bytes = size_bytes;
                         }
                         Event::Chunk(chunk) => {
                             if let Err(error) = image.take(&chunk).await {
@@ -117,22 +117,22 @@ impl Builder {
                             }
                         }
                     }
-                    if image.size_bytes > image.announced {
+                    if image.size_bytes > image.expected_bytes {
                         break;
                     }
                 }
-                if image.size_bytes != image.announced {
+                if image.size_bytes != image.expected_bytes {
                     return Err(Status::internal(
-                        "it sent another number of bytes than it announced",
+                        "the number of bytes received differs from the size that the build host reported",
                     ));
                 }
                 Ok(Response::new(image.end().await))
             });
-        Ok((built.await?.map_err(failed)?, is_packed))
+        Ok((built.await?.map_err(failed)?, is_compressed))
     }
 
-    /// Looks whether the host could build now, and changes nothing there.
-    pub(super) async fn probe(&self) -> Result<(), Fault> {
+    /// Checks that the host can run a build, without changing it.
+    pub(super) async fn probe(&self) -> Result<(), ArtifactError> {
         let request = ProbeEngineRequest {
             engine: self.engine.clone(),
         };
@@ -145,33 +145,33 @@ impl Builder {
         Ok(())
     }
 
-    /// Whether the same can succeed soon. A host that is away is waited for, but not forever.
+    /// Whether to retry. An unreachable host is retried for a limited time.
     pub(super) fn retry(&self, error: &HostError) -> Retry {
         self.hosts.retry(error)
     }
 
-    /// The host, as it was named.
+    /// The configured host name or address.
     pub(super) fn host(&self) -> &str {
         &self.hosts.target(&self.key).host
     }
 }
 
-/// An image on its way to a file.
-struct Arriving {
+/// Writes a streamed image to a file and hashes it.
+struct ImageWriter {
     file: File,
     digest: Sha256,
     size_bytes: u64,
-    announced: u64,
+    expected_bytes: u64,
     progress: Progress,
 }
 
-impl Arriving {
+impl ImageWriter {
     fn new(file: File, what: &str) -> Self {
         Self {
             file,
             digest: Sha256::new(),
             size_bytes: 0,
-            announced: 0,
+            expected_bytes: 0,
             progress: Progress::new(format!("fetching {what} from the build host")),
         }
     }
@@ -179,7 +179,7 @@ impl Arriving {
     async fn take(&mut self, chunk: &[u8]) -> io::Result<()> {
         self.digest.update(chunk);
         self.size_bytes += chunk.len() as u64;
-        self.progress.at(self.size_bytes, Some(self.announced));
+        self.progress.at(self.size_bytes, Some(self.expected_bytes));
         self.file.write_all(chunk).await
     }
 

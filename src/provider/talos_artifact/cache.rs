@@ -1,5 +1,5 @@
-//! Images on this machine on their way from a factory to storages: fetched once for all resources,
-//! unpacked where needed, and gone when they have arrived.
+//! The local image cache. An image is fetched once for all resources, decompressed if necessary,
+//! and deleted after it has reached its destinations.
 
 use std::{
     collections::BTreeSet,
@@ -9,47 +9,45 @@ use std::{
     time::Duration,
 };
 
-use planner::talos_artifact::Begun;
+use planner::talos_artifact::VolumeKey;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::factory::Fetched;
 use crate::download;
 
-/// Why an image cannot be kept here.
+/// A failed operation on a local image file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// No place is known.
-    #[error("no directory for images is known: neither XDG_CACHE_HOME nor HOME is set")]
-    NoPlace,
-    /// The system refuses.
-    #[error("using {path} failed", path = path.display())]
+    #[error("cannot locate the image cache: neither XDG_CACHE_HOME nor HOME is set")]
+    NoDirectory,
+    /// An I/O error in the cache.
+    #[error("accessing {path} failed", path = path.display())]
     File { path: PathBuf, source: io::Error },
     /// A file that the user configured cannot be read, written or removed.
     #[error("accessing {path} failed", path = path.display())]
     Local { path: PathBuf, source: io::Error },
-    /// Another process has it in hand.
-    #[error("{by} works with the same image on this machine")]
-    Busy {
-        /// The holder.
-        by: String,
-    },
-    /// The bytes are not those that were wanted.
-    #[error("SHA-256 of {place} is {found}, wanted {wanted}")]
+    /// Another process holds the lock.
+    #[error("{by} is using the same image on this machine")]
+    Busy { by: String },
+    #[error("the SHA-256 of {place} is {found}, expected {expected}")]
     Checksum {
         place: String,
         found: String,
-        wanted: String,
+        expected: String,
     },
 }
 
 impl Error {
-    /// What to do next, as a sentence.
+    /// What the user should do next.
     pub(crate) fn hint(&self) -> String {
         match self {
-            Self::NoPlace => "set XDG_CACHE_HOME to a directory with space for images.".to_owned(),
+            Self::NoDirectory => {
+                "set XDG_CACHE_HOME to a directory with space for images.".to_owned()
+            }
             Self::File { path, .. } => format!(
-                "see that there is space and permission at {}; XDG_CACHE_HOME names another place.",
+                "check the permissions and the free space at {}, or set XDG_CACHE_HOME to \
+                 another directory.",
                 path.display()
             ),
             Self::Local { path, .. } => {
@@ -58,22 +56,23 @@ impl Error {
                     path.display()
                 )
             }
-            Self::Busy { .. } => "wait until that is done, or end it.".to_owned(),
+            Self::Busy { .. } => "wait for that operation to finish, or stop it.".to_owned(),
             Self::Checksum { place, .. } => {
                 format!(
-                    "do not use {place} before you know why it was changed since it was recorded. If a \
-                     factory has built it anew, have its artifact recorded again: apply \
-                     -replace=ADDRESS."
+                    "{place} has changed since its checksum was recorded. Do not use it until \
+                     you know why. If the factory rebuilt the image, record the new checksum by \
+                     applying the source artifact with -replace=ADDRESS."
                 )
             }
         }
     }
 }
 
-/// Name of the notes of files that were begun, a line each.
-const BEGUN: &str = "begun";
+/// The file name of the upload journal, which has one JSON line per started upload.
+/// Earlier releases read and write it under this name.
+const JOURNAL: &str = "begun";
 
-/// Where an image lies while it is on its way.
+/// The cache directory for one content key.
 fn directory(content: &str) -> Option<PathBuf> {
     let key = hex::encode(Sha256::digest(content.as_bytes()));
     Some(
@@ -83,30 +82,31 @@ fn directory(content: &str) -> Option<PathBuf> {
     )
 }
 
-/// That a file on a storage was begun.
+/// Records that an upload has started.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Note {
-    /// Which Proxmox cluster has the storage, if it told.
+pub(super) struct JournalEntry {
+    /// The Proxmox cluster that has the storage, if it reported its identity.
     #[serde(default)]
     pub(super) cluster: Option<String>,
     #[serde(flatten)]
-    pub(super) file: Begun,
+    pub(super) file: VolumeKey,
 }
 
-/// Files of this content that a process on this machine began to write to this Proxmox cluster, and
-/// never finished with.
-pub(super) fn begun(content: &str, cluster: Option<&str>) -> BTreeSet<Begun> {
-    let notes = directory(content).map_or_else(BTreeSet::new, |directory| notes_in(&directory));
-    let of_cluster = notes
+/// The uploads of this content to this Proxmox cluster that a process on this machine started but
+/// never finished.
+pub(super) fn unfinished_uploads(content: &str, cluster: Option<&str>) -> BTreeSet<VolumeKey> {
+    let entries =
+        directory(content).map_or_else(BTreeSet::new, |directory| read_journal(&directory));
+    let of_cluster = entries
         .into_iter()
-        .filter(|note| note.cluster.as_deref() == cluster);
-    of_cluster.map(|note| note.file).collect()
+        .filter(|entry| entry.cluster.as_deref() == cluster);
+    of_cluster.map(|entry| entry.file).collect()
 }
 
-/// Images of configurations that were given up go after so long.
+/// Cache entries that are unused for this long are deleted.
 const ABANDONED: Duration = Duration::from_hours(7 * 24);
 
-/// Clears away what no run has used for long. That something stays is no fault of this run.
+/// Deletes abandoned cache entries. Errors are ignored, because they do not affect this run.
 fn prune(images: &Path) {
     let is_old = |path: &Path| {
         let age = fs::metadata(path).and_then(|lock| lock.modified());
@@ -117,47 +117,48 @@ fn prune(images: &Path) {
         let path = entry.path().join("lock");
         let lock = File::open(&path).ok().filter(|_| is_old(&path));
         if lock.is_some_and(|lock| lock.try_lock().is_ok()) {
-            // Its files were written when it was in hand.
+            // Files are written only under the lock, so the entry is not in use.
             let _ = fs::remove_dir_all(entry.path());
         }
     }
 }
 
-/// Whether something of this content is kept on this machine.
+/// Whether the cache has an entry for this content.
 pub(super) fn has(content: &str) -> bool {
     directory(content).is_some_and(|directory| directory.exists())
 }
 
-fn notes_in(directory: &Path) -> BTreeSet<Note> {
-    let text = fs::read_to_string(directory.join(BEGUN)).unwrap_or_default();
-    // A line that was cut off was not synchronised, so nothing was begun after it.
+fn read_journal(directory: &Path) -> BTreeSet<JournalEntry> {
+    let text = fs::read_to_string(directory.join(JOURNAL)).unwrap_or_default();
+    // A truncated line was never synced, so its upload never started.
     text.lines()
         .filter_map(|line| serde_json::from_str(line).ok())
         .collect()
 }
 
-/// What is written beside a whole image.
+/// The metadata file beside a complete image.
 #[derive(Serialize, Deserialize)]
 struct Record {
     sha256: String,
     size_bytes: u64,
 }
 
-/// The place of one image, held by one process at a time.
+/// A cache entry, locked by one process at a time.
 #[derive(Debug)]
 pub(super) struct LockedImage {
     directory: PathBuf,
-    // Closing the file gives the lock back, however this process ends.
+    // The lock is released when the file is closed, even if the process is killed.
     _lock: File,
 }
 
 impl LockedImage {
-    /// Takes the place of this content for `operator`.
+    /// Locks the entry for `content` on behalf of `operator`.
     ///
     /// # Errors
-    /// [`Error::Busy`] while another process has it.
+    ///
+    /// [`Error::Busy`] while another process holds the lock.
     pub(super) async fn lock(content: &str, operator: &str) -> Result<Self, Error> {
-        let directory = directory(content).ok_or(Error::NoPlace)?;
+        let directory = directory(content).ok_or(Error::NoDirectory)?;
         if let Some(all) = directory.parent().map(Path::to_owned) {
             tokio::task::spawn_blocking(move || prune(&all));
         }
@@ -181,7 +182,7 @@ impl LockedImage {
                     .open(&path);
                 let mut lock = match opened {
                     Ok(lock) => lock,
-                    // Its former holder was just clearing it away.
+                    // The previous holder has just deleted the entry.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                     Err(error) => return Err(failed(error)),
                 };
@@ -211,21 +212,21 @@ impl LockedImage {
         .await
     }
 
-    /// Where the image is written before it is whole.
+    /// The path of the image while it is being written.
     pub(super) fn unfinished(&self) -> PathBuf {
         self.directory.join("unfinished")
     }
 
-    /// Where the whole image is.
+    /// The path of the complete image.
     pub(super) fn image(&self) -> PathBuf {
         self.directory.join("image")
     }
 
-    /// Notes that a file on a storage is being written, before it is: if this process dies, the next
-    /// one knows whose that file is.
-    pub(super) async fn note(&self, note: &Note) -> Result<(), Error> {
-        let path = self.directory.join(BEGUN);
-        let line = line(note);
+    /// Records an upload before it starts, so that the next run knows that it owns the file if this
+    /// process dies.
+    pub(super) async fn journal(&self, entry: &JournalEntry) -> Result<(), Error> {
+        let path = self.directory.join(JOURNAL);
+        let line = line(entry);
         blocking(move || {
             let failed = |source| Error::File {
                 path: path.clone(),
@@ -247,9 +248,9 @@ impl LockedImage {
         self.directory.join("image.json")
     }
 
-    /// The image, if a former run got it here whole and it is still that: one that was damaged since
-    /// would be refused by each storage, and never be fetched anew.
-    pub(super) async fn found(&self) -> Option<Fetched> {
+    /// The image that an earlier run cached, if its checksum still matches. Without the check,
+    /// every storage would reject a corrupted image and it would never be fetched again.
+    pub(super) async fn cached(&self) -> Option<Fetched> {
         let text = fs::read(self.record()).ok()?;
         let record: Record = serde_json::from_slice(&text).ok()?;
         let image = self.image();
@@ -262,13 +263,17 @@ impl LockedImage {
         (found.size_bytes == record.size_bytes && found.sha256 == record.sha256).then_some(found)
     }
 
-    /// Takes what was written as the image, unpacked if it is packed with zstd.
-    pub(super) async fn finish(&self, fetched: Fetched, is_packed: bool) -> Result<Fetched, Error> {
+    /// Commits the written file as the cached image, decompressing it if necessary.
+    pub(super) async fn finish(
+        &self,
+        fetched: Fetched,
+        is_compressed: bool,
+    ) -> Result<Fetched, Error> {
         let (from, to, record) = (self.unfinished(), self.image(), self.record());
         blocking(move || {
-            let image = if is_packed {
+            let image = if is_compressed {
                 let plain = from.with_extension("plain");
-                let image = unpack(&from, &plain).map_err(|source| Error::File {
+                let image = decompress(&from, &plain).map_err(|source| Error::File {
                     path: plain.clone(),
                     source,
                 })?;
@@ -293,30 +298,30 @@ impl LockedImage {
         .await
     }
 
-    /// Clears the image away with the notes of these files, because it has arrived there. What others
-    /// began and were killed over stays, with the image that they go on with.
-    pub(super) fn clear(self, settled: &BTreeSet<Note>) {
-        let notes = notes_in(&self.directory);
-        let left: BTreeSet<_> = notes.difference(settled).collect();
+    /// Removes the `settled` uploads from the journal, and deletes the entry if none is left. Other
+    /// interrupted uploads stay, together with the image that they need to resume.
+    pub(super) fn clear(self, finished: &BTreeSet<JournalEntry>) {
+        let entries = read_journal(&self.directory);
+        let left: BTreeSet<_> = entries.difference(finished).collect();
         let cleared = if left.is_empty() {
             fs::remove_dir_all(&self.directory)
         } else {
             let text: Vec<u8> = left.into_iter().flat_map(line).collect();
-            fs::write(self.directory.join(BEGUN), text)
+            fs::write(self.directory.join(JOURNAL), text)
         };
         if let Err(error) = cleared {
-            tracing::warn!(path = %self.directory.display(), error = %error, "an image stays in the cache");
+            tracing::warn!(path = %self.directory.display(), error = %error, "cannot delete a cached image");
         }
     }
 }
 
-fn line(note: &Note) -> Vec<u8> {
-    let mut line = serde_json::to_vec(note).expect("texts are JSON");
+fn line(entry: &JournalEntry) -> Vec<u8> {
+    let mut line = serde_json::to_vec(entry).expect("strings serialize to JSON");
     line.push(b'\n');
     line
 }
 
-/// Whether a lock file is still the one at its path.
+/// Whether the open lock file is still the file at `path`.
 fn is_same(lock: &File, path: &Path) -> bool {
     use std::os::unix::fs::MetadataExt;
     match (lock.metadata(), fs::metadata(path)) {
@@ -332,7 +337,7 @@ fn rename(from: &Path, to: &Path) -> Result<(), Error> {
     })
 }
 
-/// Hashes what it passes on.
+/// A writer that hashes what it forwards.
 pub(super) struct Hashing<W> {
     inner: W,
     digest: Sha256,
@@ -348,7 +353,7 @@ impl<W> Hashing<W> {
         }
     }
 
-    /// Size and hash of all that was written.
+    /// The size and checksum of everything written.
     pub(super) fn end(self) -> Fetched {
         Fetched {
             size_bytes: self.size_bytes,
@@ -370,15 +375,16 @@ impl<W: Write> Write for Hashing<W> {
     }
 }
 
-/// Largest image. Those of Talos have a few GiB; a host or a mirror may send without end.
+/// The size limit of an image. Talos images have a few GiB, but a host or mirror could send data
+/// endlessly.
 pub(super) const IMAGE_LIMIT_BYTES: u64 = 16 << 30;
 
-fn unpack(from: &Path, to: &Path) -> io::Result<Fetched> {
+fn decompress(from: &Path, to: &Path) -> io::Result<Fetched> {
     let file = BufWriter::with_capacity(256 * 1024, File::create(to)?);
     let mut writer = Hashing::new(file);
-    let packed = zstd::Decoder::new(File::open(from)?)?;
-    if io::copy(&mut packed.take(IMAGE_LIMIT_BYTES), &mut writer)? == IMAGE_LIMIT_BYTES {
-        return Err(io::Error::other("an image of more than 16 GiB"));
+    let compressed = zstd::Decoder::new(File::open(from)?)?;
+    if io::copy(&mut compressed.take(IMAGE_LIMIT_BYTES), &mut writer)? == IMAGE_LIMIT_BYTES {
+        return Err(io::Error::other("the image is larger than 16 GiB"));
     }
     writer.flush()?;
     Ok(writer.end())
@@ -403,31 +409,31 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_image_is_found_again_until_it_is_cleared_away() {
+    async fn reuses_an_image_until_it_is_cleared() {
         let directory = tempfile::tempdir().expect("a directory");
         let first = slot(directory.path()).await;
-        assert_eq!(first.found().await, None);
+        assert_eq!(first.cached().await, None);
         fs::write(
             first.unfinished(),
-            zstd::encode_all(&b"image"[..], 3).expect("packed"),
+            zstd::encode_all(&b"image"[..], 3).expect("compressed"),
         )
         .expect("a file");
-        let packed = Fetched {
+        let compressed = Fetched {
             size_bytes: 0,
             sha256: String::new(),
         };
-        let image = first.finish(packed, true).await.expect("an image");
+        let image = first.finish(compressed, true).await.expect("an image");
         assert_eq!(image.size_bytes, 5);
         assert_eq!(image.sha256, hex::encode(Sha256::digest(b"image")));
         drop(first);
         let second = slot(directory.path()).await;
-        assert_eq!(second.found().await, Some(image.clone()));
+        assert_eq!(second.cached().await, Some(image.clone()));
         second.clear(&BTreeSet::new());
-        assert_eq!(slot(directory.path()).await.found().await, None);
+        assert_eq!(slot(directory.path()).await.cached().await, None);
     }
 
     #[tokio::test]
-    async fn images_that_nobody_wants_any_more_go_in_the_end() {
+    async fn prunes_abandoned_images() {
         let directory = tempfile::tempdir().expect("a directory");
         let images = directory.path().join("images");
         let held = slot(directory.path()).await;
@@ -436,9 +442,9 @@ mod tests {
             .open(held.directory.join("lock"))
             .expect("it is there");
         let then = std::time::SystemTime::now() - 2 * ABANDONED;
-        lock.set_modified(then).expect("it is ours");
+        lock.set_modified(then).expect("the test owns the file");
         prune(&images);
-        assert!(held.directory.exists(), "it is in hand");
+        assert!(held.directory.exists(), "it is locked");
         let place = held.directory.clone();
         drop(held);
         prune(&images);
@@ -449,7 +455,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_has_an_image_in_hand_is_told_to_others() {
+    async fn busy_error_names_the_lock_holder() {
         let directory = tempfile::tempdir().expect("a directory");
         let first = slot(directory.path()).await;
         let place = directory.path().join("images/1");
@@ -460,7 +466,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_cut_off_is_not_an_image() {
+    async fn ignores_a_truncated_image() {
         let directory = tempfile::tempdir().expect("a directory");
         let first = slot(directory.path()).await;
         fs::write(first.unfinished(), "image").expect("a file");
@@ -470,15 +476,15 @@ mod tests {
         };
         first.finish(image, false).await.expect("an image");
         fs::write(first.image(), "im").expect("a file");
-        assert_eq!(first.found().await, None);
+        assert_eq!(first.cached().await, None);
     }
 
     #[tokio::test]
-    async fn what_was_begun_is_known_until_the_image_has_arrived() {
+    async fn keeps_journal_entries_until_their_uploads_finish() {
         let directory = tempfile::tempdir().expect("a directory");
-        let begun = |node: &str| Note {
+        let entry = |node: &str| JournalEntry {
             cluster: Some("AB:CD".to_owned()),
-            file: Begun {
+            file: VolumeKey {
                 storage: "local".to_owned(),
                 node: node.to_owned(),
                 volume: "iso/x.iso".to_owned(),
@@ -487,18 +493,21 @@ mod tests {
         let first = slot(directory.path()).await;
         let place = first.directory.clone();
         for node in ["pve01", "pve02", "pve01"] {
-            first.note(&begun(node)).await.expect("noted");
+            first.journal(&entry(node)).await.expect("noted");
         }
         drop(first);
-        assert_eq!(notes_in(&place), [begun("pve01"), begun("pve02")].into());
-        // Another artifact of the same content arrived at its own place.
-        let mut elsewhere = begun("pve02");
+        assert_eq!(
+            read_journal(&place),
+            [entry("pve01"), entry("pve02")].into()
+        );
+        // Another artifact with the same content has finished its own uploads.
+        let mut elsewhere = entry("pve02");
         elsewhere.cluster = None;
-        let settled = [begun("pve01"), begun("pve03"), elsewhere].into();
-        slot(directory.path()).await.clear(&settled);
-        assert_eq!(notes_in(&place), [begun("pve02")].into());
-        let settled = [begun("pve02")].into();
-        slot(directory.path()).await.clear(&settled);
+        let finished = [entry("pve01"), entry("pve03"), elsewhere].into();
+        slot(directory.path()).await.clear(&finished);
+        assert_eq!(read_journal(&place), [entry("pve02")].into());
+        let finished = [entry("pve02")].into();
+        slot(directory.path()).await.clear(&finished);
         assert!(!place.exists());
     }
 }

@@ -1,15 +1,15 @@
-//! Which objects of this run want a file, and which have it.
+//! Tracks which resources of this run claim or hold each image file.
 //!
-//! Two artifacts of one content share a file, and Core knows nothing of that: it makes, replaces and
-//! deletes them in any order. Of other states, and of objects that Core does not mention in a run,
-//! nothing is known here.
+//! Two artifacts with the same content share a file. Core does not know that, and creates, replaces
+//! and deletes them in any order. Other states, and resources that Core does not pass to this
+//! process, are not tracked.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Mutex, MutexGuard},
 };
 
-use planner::talos_artifact::{Begun, Desired, Observed, Recorded};
+use planner::talos_artifact::{Desired, Observed, Recorded, VolumeKey};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
 use crate::common::held;
@@ -18,117 +18,121 @@ use crate::common::held;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Place {
     /// On a Proxmox storage.
-    Volume(Begun),
+    Volume(VolumeKey),
     /// At a path on this machine.
     Local(String),
 }
 
-/// What an object has at a place.
+/// A resource's hold on a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Has {
+struct Holding {
     content: String,
-    is_ours: bool,
+    is_owned: bool,
 }
 
 #[derive(Debug, Default)]
 struct Table {
-    /// Content that is wanted at a place, by resource.
-    wanted: BTreeMap<Place, BTreeMap<String, String>>,
-    /// Files that objects have, by their ids.
-    had: BTreeMap<Place, BTreeMap<String, Has>>,
+    /// The desired content at each location, by resource.
+    claimed: BTreeMap<Place, BTreeMap<String, String>>,
+    /// The holders of each file, by resource ID.
+    held_by: BTreeMap<Place, BTreeMap<String, Holding>>,
 }
 
-/// Files by the objects of this run.
+/// The file claims of all resources in this run.
 #[derive(Debug, Default)]
-pub(crate) struct Places {
+pub(crate) struct Claims {
     table: Mutex<Table>,
-    /// Read while a file is removed, written for a moment when one is wanted: what is found at a
-    /// place after it was claimed is not about to go.
+    /// Read-locked during a removal, and briefly write-locked by a claim. A file that is found
+    /// after a claim is therefore not about to be removed.
     removals: RwLock<()>,
 }
 
-impl Places {
+impl Claims {
     fn table(&self) -> MutexGuard<'_, Table> {
         held(&self.table)
     }
 
-    /// Says what `who` wants, in place of what it wanted before. Gives a place where another
-    /// one wants other content.
-    pub(super) async fn want(
+    /// Replaces the claims of `who`. Returns a location that another resource claims for different
+    /// content.
+    pub(super) async fn claim(
         &self,
-        who: &str,
+        owner: &str,
         content: &str,
         places: BTreeSet<Place>,
     ) -> Option<Place> {
-        let _nothing_goes = self.removals.write().await;
+        let _no_removals = self.removals.write().await;
         let mut table = self.table();
-        for wanted in table.wanted.values_mut() {
-            wanted.remove(who);
+        for claimed in table.claimed.values_mut() {
+            claimed.remove(owner);
         }
         let is_taken = |place: &&Place| {
-            let wanted = table.wanted.get(*place).into_iter().flatten();
-            wanted.into_iter().any(|(_, other)| other != content)
+            let claimed = table.claimed.get(*place).into_iter().flatten();
+            claimed.into_iter().any(|(_, other)| other != content)
         };
         if let Some(taken) = places.iter().find(is_taken) {
             return Some(taken.clone());
         }
         for place in places {
-            let wanted = table.wanted.entry(place).or_default();
-            wanted.insert(who.to_owned(), content.to_owned());
+            let claimed = table.claimed.entry(place).or_default();
+            claimed.insert(owner.to_owned(), content.to_owned());
         }
         None
     }
 
-    /// Remembers the files of an object, in place of what was known of it. Those that another
-    /// object left to it, or wrote, are its own too from now on: the last one removes them.
-    pub(super) fn note(&self, id: &str, recorded: &mut Recorded) {
+    /// Replaces the files registered for a resource. A file that another resource wrote or handed
+    /// over becomes owned by this one too, and the last holder removes it.
+    pub(super) fn register(&self, id: &str, recorded: &mut Recorded) {
         let mut table = self.table();
         let mut inherited = BTreeSet::new();
-        for (place, had) in &mut table.had {
-            if had.remove(id).is_some_and(|has| has.is_ours) {
+        for (place, held_by) in &mut table.held_by {
+            if held_by.remove(id).is_some_and(|holding| holding.is_owned) {
                 inherited.insert(place.clone());
             }
         }
         let files = recorded.files.iter_mut();
-        let files = files.map(|file| {
-            (
-                Place::Volume(file.begun()),
-                &file.content,
-                &mut file.is_ours,
-            )
-        });
+        let files =
+            files.map(|file| (Place::Volume(file.key()), &file.content, &mut file.is_owned));
         let local = recorded.local.iter_mut();
         let local = local.map(|file| {
             (
                 Place::Local(file.path.clone()),
                 &file.content,
-                &mut file.is_ours,
+                &mut file.is_owned,
             )
         });
-        for (place, content, is_ours) in files.chain(local) {
-            let had = table.had.get(&place).into_iter().flat_map(BTreeMap::values);
-            let mut same = had.filter(|has| has.is_ours && has.content == *content);
-            *is_ours |= inherited.contains(&place) || same.next().is_some();
-            let has = Has {
+        for (place, content, is_owned) in files.chain(local) {
+            let held_by = table
+                .held_by
+                .get(&place)
+                .into_iter()
+                .flat_map(BTreeMap::values);
+            let mut same =
+                held_by.filter(|holding| holding.is_owned && holding.content == *content);
+            *is_owned |= inherited.contains(&place) || same.next().is_some();
+            let holding = Holding {
                 content: content.clone(),
-                is_ours: *is_ours,
+                is_owned: *is_owned,
             };
             table
-                .had
+                .held_by
                 .entry(place)
                 .or_default()
-                .insert(id.to_owned(), has);
+                .insert(id.to_owned(), holding);
         }
     }
 
-    /// Files of this content that other objects of this run wrote.
-    pub(super) fn written(&self, id: &str, content: &str) -> BTreeSet<Begun> {
+    /// The files with this content that other resources of this run wrote.
+    pub(super) fn written(&self, id: &str, content: &str) -> BTreeSet<VolumeKey> {
         let table = self.table();
-        let is_written = |had: &BTreeMap<String, Has>| {
-            had.iter()
-                .any(|(other, has)| other != id && has.is_ours && has.content == content)
+        let is_written = |held_by: &BTreeMap<String, Holding>| {
+            held_by.iter().any(|(other, holding)| {
+                other != id && holding.is_owned && holding.content == content
+            })
         };
-        let written = table.had.iter().filter(|(_, had)| is_written(had));
+        let written = table
+            .held_by
+            .iter()
+            .filter(|(_, held_by)| is_written(held_by));
         let volumes = written.filter_map(|(place, _)| match place {
             Place::Volume(volume) => Some(volume.clone()),
             Place::Local(_) => None,
@@ -136,28 +140,28 @@ impl Places {
         volumes.collect()
     }
 
-    /// Gives up what an object has at a place. True if another object of this run has it or wants it:
-    /// then the file stays, and is that one's.
-    pub(super) fn leave(&self, id: &str, place: &Place) -> bool {
+    /// Releases a resource's hold on a file. Returns true if another resource of this run holds or
+    /// claims the file, which is then kept and handed over.
+    pub(super) fn release(&self, id: &str, place: &Place) -> bool {
         let mut table = self.table();
-        let is_wanted = table
-            .wanted
+        let is_claimed = table
+            .claimed
             .get(place)
-            .is_some_and(|wanted| wanted.keys().any(|who| who != id));
-        let Some(had) = table.had.get_mut(place) else {
-            return is_wanted;
+            .is_some_and(|claimed| claimed.keys().any(|owner| owner != id));
+        let Some(held_by) = table.held_by.get_mut(place) else {
+            return is_claimed;
         };
-        let was_ours = had.get(id).is_some_and(|has| has.is_ours);
-        let is_had = had.keys().any(|other| other != id);
-        if is_had {
-            had.remove(id);
-            for has in had.values_mut() {
-                has.is_ours |= was_ours;
+        let was_owned = held_by.get(id).is_some_and(|holding| holding.is_owned);
+        let is_held = held_by.keys().any(|other| other != id);
+        if is_held {
+            held_by.remove(id);
+            for holding in held_by.values_mut() {
+                holding.is_owned |= was_owned;
             }
-        } else if !is_wanted {
-            had.remove(id);
+        } else if !is_claimed {
+            held_by.remove(id);
         }
-        is_had || is_wanted
+        is_held || is_claimed
     }
 
     /// Held while a file is removed.
@@ -166,15 +170,15 @@ impl Places {
     }
 }
 
-/// Where the wanted files lie, as far as storages told which of them are shared.
-pub(super) fn places(desired: &Desired, seen: &Observed) -> BTreeSet<Place> {
+/// The locations of the desired files. A storage counts as shared only if it was observed to be.
+pub(super) fn locations(desired: &Desired, actual: &Observed) -> BTreeSet<Place> {
     let mut places = BTreeSet::new();
     for target in desired.targets.iter().filter(|_| desired.has_image()) {
         for node in &target.nodes {
-            let seen = seen.storage(&target.storage, node);
-            let is_shared = seen.is_some_and(|fact| fact.known().is_some_and(|it| it.is_shared));
+            let actual = actual.storage(&target.storage, node);
+            let is_shared = actual.is_some_and(|fact| fact.known().is_some_and(|it| it.is_shared));
             let on = |node: &str| {
-                Place::Volume(Begun {
+                Place::Volume(VolumeKey {
                     storage: target.storage.clone(),
                     node: node.to_owned(),
                     volume: desired.volume(),
@@ -197,10 +201,10 @@ mod tests {
     use super::*;
 
     fn place() -> Place {
-        Place::Volume(file(true).begun())
+        Place::Volume(file(true).key())
     }
 
-    fn file(is_ours: bool) -> RecordedFile {
+    fn file(is_owned: bool) -> RecordedFile {
         RecordedFile {
             storage: "resources".to_owned(),
             node: "pve01".to_owned(),
@@ -211,53 +215,53 @@ mod tests {
                 sha256: String::new(),
                 size_bytes: 1,
             },
-            is_ours,
+            is_owned,
             seen_from: BTreeSet::new(),
         }
     }
 
-    fn has(is_ours: bool) -> Recorded {
+    fn holding(is_owned: bool) -> Recorded {
         Recorded {
-            files: vec![file(is_ours)],
+            files: vec![file(is_owned)],
             ..Recorded::default()
         }
     }
 
     #[test]
-    fn the_last_of_those_who_share_a_file_removes_it() {
-        let places = Places::default();
-        places.note("1", &mut has(true));
-        places.note("2", &mut has(false));
-        assert!(places.leave("1", &place()), "2 has it");
-        let mut second = has(false);
-        places.note("2", &mut second);
-        assert!(second.files[0].is_ours, "1 left it to 2");
-        assert!(!places.leave("2", &place()), "nobody is left");
+    fn the_last_holder_removes_a_shared_file() {
+        let claims = Claims::default();
+        claims.register("1", &mut holding(true));
+        claims.register("2", &mut holding(false));
+        assert!(claims.release("1", &place()), "2 has it");
+        let mut second = holding(false);
+        claims.register("2", &mut second);
+        assert!(second.files[0].is_owned, "1 handed it over to 2");
+        assert!(!claims.release("2", &place()), "no holder is left");
     }
 
     #[test]
-    fn what_another_object_wrote_is_owned_by_both() {
-        let places = Places::default();
-        places.note("1", &mut has(true));
-        assert_eq!(places.written("2", "a"), [file(true).begun()].into());
-        assert_eq!(places.written("1", "a"), [].into());
-        assert_eq!(places.written("2", "b"), [].into());
-        let mut second = has(false);
-        places.note("2", &mut second);
-        assert!(second.files[0].is_ours);
+    fn a_file_written_by_another_resource_is_owned_by_both() {
+        let claims = Claims::default();
+        claims.register("1", &mut holding(true));
+        assert_eq!(claims.written("2", "a"), [file(true).key()].into());
+        assert_eq!(claims.written("1", "a"), [].into());
+        assert_eq!(claims.written("2", "b"), [].into());
+        let mut second = holding(false);
+        claims.register("2", &mut second);
+        assert!(second.files[0].is_owned);
     }
 
     #[tokio::test]
-    async fn one_place_holds_one_content() {
-        let places = Places::default();
+    async fn rejects_conflicting_claims() {
+        let claims = Claims::default();
         let here = || BTreeSet::from([place()]);
-        assert_eq!(places.want("new a", "a", here()).await, None);
-        assert_eq!(places.want("new b", "b", here()).await, Some(place()));
-        assert_eq!(places.want("3", "a", here()).await, None, "the same image");
-        // Planned again, with other content, and then elsewhere.
-        assert_eq!(places.want("3", "b", here()).await, Some(place()));
-        assert_eq!(places.want("3", "b", BTreeSet::new()).await, None);
-        // A file stays for one that is about to find it.
-        assert!(places.leave("3", &place()));
+        assert_eq!(claims.claim("new a", "a", here()).await, None);
+        assert_eq!(claims.claim("new b", "b", here()).await, Some(place()));
+        assert_eq!(claims.claim("3", "a", here()).await, None, "the same image");
+        // The resource is planned again with different content, and then with no location.
+        assert_eq!(claims.claim("3", "b", here()).await, Some(place()));
+        assert_eq!(claims.claim("3", "b", BTreeSet::new()).await, None);
+        // A file is kept for a resource that has claimed it.
+        assert!(claims.release("3", &place()));
     }
 }

@@ -1,4 +1,4 @@
-//! From a configuration, plan or state to what the planner knows.
+//! Converts a Terraform configuration, plan or state to the planner's types.
 
 use planner::{
     node::NodeConfig,
@@ -16,13 +16,12 @@ use crate::{
     services::Services,
 };
 
-/// A configuration that was read.
+/// A parsed configuration.
 pub(super) struct Read {
-    /// `None` if something is wrong or unknown.
+    /// `None` if the configuration is invalid or not fully known.
     pub(super) desired: Option<Desired>,
-    /// What the person wrote, where it is an artifact.
+    /// The unvalidated configuration. `None` for a copy.
     pub(super) config: Option<Config>,
-    /// The build host, if there is one.
     pub(super) builder: Option<BuildHost>,
 }
 
@@ -33,7 +32,7 @@ pub(super) struct BuildHost {
     pub(super) engine: Option<String>,
 }
 
-/// Attributes and blocks of which some only say where things go: all must be known.
+/// The attributes and blocks that may be unknown when the configuration is parsed.
 const COMPUTED: [&str; 14] = [
     "id",
     "schematic_id",
@@ -51,21 +50,21 @@ const COMPUTED: [&str; 14] = [
     "timeouts",
 ];
 
-/// Whether everything that a person gives is known.
-fn is_given(values: &Value) -> bool {
+/// Whether all configured values are known.
+fn is_fully_known(values: &Value) -> bool {
     let members = values.as_map().into_iter().flatten();
     members
         .filter(|(name, _)| !COMPUTED.contains(&name.as_str()))
         .all(|(_, value)| value.is_wholly_known())
 }
 
-/// Unless a person says otherwise, nothing goes that machines may boot from: what uses the ids of the
-/// files is changed after the files are.
-fn keeps(values: &Value) -> bool {
+/// `keep_previous` defaults to true, because VMs boot from the old file until the resources that
+/// use its ID are updated.
+fn keeps_previous(values: &Value) -> bool {
     values.get("keep_previous").as_bool() != Some(false)
 }
 
-/// Reads an artifact. `services` are those of the provider, once it is configured.
+/// Parses a `talos_artifact`. `services` is `None` until the provider is configured.
 pub(super) fn artifact(
     values: &Value,
     services: Option<&Services>,
@@ -73,14 +72,14 @@ pub(super) fn artifact(
     diagnostics: &mut Diagnostics,
 ) -> Read {
     let builder = builder(values.get("builder"));
-    if !is_given(values) {
+    if !is_fully_known(values) {
         return Read {
             desired: None,
             config: None,
             builder,
         };
     }
-    if nulls(values, diagnostics) {
+    if reject_nulls(values, diagnostics) {
         return Read {
             desired: None,
             config: None,
@@ -110,7 +109,7 @@ pub(super) fn artifact(
         local_file: text(values, "local_file"),
         artifact_repository: text(values, "artifact_repository"),
         overwrite: flag(values, "overwrite"),
-        keep_previous: keeps(values),
+        keep_previous: keeps_previous(values),
         proxmox: targets(values.get("proxmox")),
         installer: installer(values.get("installer")),
     };
@@ -124,11 +123,12 @@ pub(super) fn artifact(
     }
 }
 
-/// Reads a copy.
+/// Parses a `talos_artifact_copy`.
 pub(super) fn copy(values: &Value, diagnostics: &mut Diagnostics) -> Read {
     let source = values.get("source");
-    // What is known only after the source was made does not decide what is configured.
-    let is_known = is_given(&without(values, "source")) && !source.get("artifact_id").is_unknown();
+    // Attributes of the source that are unknown until its apply do not affect the desired state.
+    let is_known =
+        is_fully_known(&without(values, "source")) && !source.get("artifact_id").is_unknown();
     if !is_known || source.is_unknown() {
         return Read {
             desired: None,
@@ -136,7 +136,7 @@ pub(super) fn copy(values: &Value, diagnostics: &mut Diagnostics) -> Read {
             builder: None,
         };
     }
-    if nulls(values, diagnostics) {
+    if reject_nulls(values, diagnostics) {
         return Read {
             desired: None,
             config: None,
@@ -148,7 +148,7 @@ pub(super) fn copy(values: &Value, diagnostics: &mut Diagnostics) -> Read {
         local_file: text(values, "local_file"),
         file_name: text(values, "file_name"),
         overwrite: flag(values, "overwrite"),
-        keep_previous: keeps(values),
+        keep_previous: keeps_previous(values),
         proxmox: targets(values.get("proxmox")),
     };
     let mut problems = Problems::default();
@@ -169,10 +169,10 @@ fn without(values: &Value, name: &str) -> Value {
 
 fn handle(source: &Value) -> Handle {
     let member = |name: &str| text(source, name);
-    // That the image will be in a registry is known before its digest is.
+    // The plan knows that the image will be in a registry before it knows the digest.
     let place = |name: &str| {
-        let is_open = source.get(name).is_unknown();
-        text(source, name).or_else(|| is_open.then(|| Handle::OPEN.to_owned()))
+        let is_unknown = source.get(name).is_unknown();
+        text(source, name).or_else(|| is_unknown.then(|| Handle::UNKNOWN.to_owned()))
     };
     Handle {
         artifact_id: member("artifact_id").unwrap_or_default(),
@@ -195,8 +195,8 @@ fn handle(source: &Value) -> Handle {
     }
 }
 
-/// Refuses null elements: what is meant to be there would be left out in silence.
-fn nulls(values: &Value, diagnostics: &mut Diagnostics) -> bool {
+/// Rejects null elements, which would otherwise be silently dropped. Returns whether there are any.
+fn reject_nulls(values: &Value, diagnostics: &mut Diagnostics) -> bool {
     let mut found = Vec::new();
     let mut list = |path: &Path, value: &Value| {
         for (index, element) in value.as_list().unwrap_or_default().iter().enumerate() {
@@ -225,7 +225,11 @@ fn nulls(values: &Value, diagnostics: &mut Diagnostics) -> bool {
     let is_refused = !found.is_empty();
     for path in found {
         diagnostics.push(
-            Diagnostic::error("An element is null", "Give it a value, or leave it out.").at(path),
+            Diagnostic::error(
+                "Null element not allowed",
+                "Set a value, or remove the element.",
+            )
+            .at(path),
         );
     }
     is_refused

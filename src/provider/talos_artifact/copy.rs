@@ -5,7 +5,7 @@ use tf_plugin::{Attribute, Block, Schema, Type};
 use super::{handle, shared};
 use crate::{common, timeouts};
 
-/// Outputs that follow from the source.
+/// The outputs that are derived from `source`.
 pub(super) const FROM_SOURCE: [&str; 6] = [
     "talos_image_file_ids",
     "talos_image_file_name",
@@ -17,34 +17,40 @@ pub(super) const FROM_SOURCE: [&str; 6] = [
 
 pub(super) fn schema() -> Schema {
     let mut attributes = vec![
-        Attribute::computed("id", Type::String, "Uid, made at creation."),
+        Attribute::computed(
+            "id",
+            Type::String,
+            "Unique identifier of the resource, generated on creation.",
+        ),
         Attribute::required(
             "source",
             handle::source_ty(),
-            "The image: what `image` of a `talos_artifact` says, here or in another unit. `path` may be omitted.",
+            "The `image` attribute of the `talos_artifact` to copy, from this configuration or \
+             from another state. Its `path` attribute may be omitted.",
         ),
     ];
     attributes.extend(shared::target_attributes());
     attributes.push(Attribute::computed(
         "talos_version",
         Type::String,
-        "Version of Talos, with `v`.",
+        "Talos version of the image, with the `v` prefix.",
     ));
     attributes.push(Attribute::computed(
         "kubernetes_version",
         Type::String,
-        "Version of Kubernetes that goes with it, without `v`.",
+        "Kubernetes version from the source, without the `v` prefix.",
     ));
     attributes.extend(shared::outputs());
     attributes.extend(common::account_attributes());
     Schema {
         version: 0,
         block: Block {
-            description: "Brings an image that a `talos_artifact` made to storages of a Proxmox cluster. \
-                          Building works while Proxmox is down, and one image serves several Proxmox \
-                          clusters. The block needs `provider = etcd`, because its name does not begin \
-                          with `etcd_`."
-                .to_owned(),
+            description:
+                "Copies an image that a `talos_artifact` built to the storages of a Proxmox VE \
+             cluster. Use it to build images independently of Proxmox, or to share one image \
+             between several Proxmox clusters.\n\n-> Set `provider = etcd` in the resource \
+             block, because the type name does not start with `etcd_`."
+                    .to_owned(),
             attributes,
             blocks: vec![shared::proxmox_block(), timeouts::block()],
         },

@@ -1,4 +1,4 @@
-//! Why a step or an observation failed, and how to say so.
+//! Errors of steps and observations, and their diagnostics.
 
 use std::sync::Arc;
 
@@ -12,61 +12,56 @@ use crate::{
     report::{self, HostError, ToDiagnostic, sentence},
 };
 
-/// Why something could not be done for an artifact.
+/// A failed operation on an artifact.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Fault {
-    /// The factory.
-    #[error("the factory did not give what was asked for")]
+pub(crate) enum ArtifactError {
+    #[error("the Image Factory request failed")]
     Factory(#[from] factory::Error),
-    /// The Proxmox cluster.
-    #[error("Proxmox did not do what was asked")]
+    #[error("the Proxmox request failed")]
     Proxmox(#[from] proxmox::Error),
-    /// A registry.
-    #[error("the registry did not do what was asked")]
+    #[error("the registry request failed")]
     Registry(#[from] Arc<registry::Error>),
-    /// This machine.
-    #[error("the image cannot be kept here")]
+    #[error("the image cannot be stored on this machine")]
     Image(#[from] cache::Error),
-    /// The build host.
-    #[error("the build host did not do what was asked")]
+    #[error("the operation on the build host failed")]
     Builder(#[from] HostError),
-    /// The configuration names no Proxmox cluster.
     #[error(
-        "the provider has no proxmox block, and the environment has no PROXMOX_VE_ENDPOINT with a login"
+        "the provider has no proxmox block, and the environment does not set \
+         PROXMOX_VE_ENDPOINT and credentials"
     )]
     NoProxmox,
-    /// Something is as it must not be.
-    #[error("{why}")]
+    /// A precondition does not hold.
+    #[error("{reason}")]
     Refused {
-        /// A fragment.
-        why: String,
-        /// What to do next, as a sentence.
+        /// A lowercase sentence fragment.
+        reason: String,
+        /// What the user should do next.
         hint: String,
-        /// The attribute where that is done.
+        /// The attribute to change.
         place: Option<&'static str>,
     },
-    /// Another run is at it.
+    /// A temporary condition. The step is retried.
     #[error("{0}")]
     Wait(String),
 }
 
-impl From<registry::Error> for Fault {
+impl From<registry::Error> for ArtifactError {
     fn from(error: registry::Error) -> Self {
         Self::Registry(Arc::new(error))
     }
 }
 
-impl Fault {
-    /// Whether a file of the name and of this size, in bytes, was there before the transfer began.
-    pub(super) fn is_there_with(&self, size_bytes: u64) -> bool {
+impl ArtifactError {
+    /// Whether the transfer failed because a file with this name and size already exists.
+    pub(super) fn exists_with_size(&self, size_bytes: u64) -> bool {
         let Self::Proxmox(error) = self else {
             return false;
         };
         matches!(error.kind(), proxmox::Kind::Exists { size_bytes: Some(found), .. } if *found == size_bytes)
     }
 
-    /// SHA-256 of what a node got, where it was another one than announced.
-    pub(super) fn arrived(&self) -> Option<&str> {
+    /// The SHA-256 of the file that a node received, if the error is a checksum mismatch.
+    pub(super) fn received_sha256(&self) -> Option<&str> {
         match self {
             Self::Proxmox(error) => match error.kind() {
                 proxmox::Kind::Checksum { got, .. } => Some(got),
@@ -76,16 +71,15 @@ impl Fault {
         }
     }
 
-    /// Whether trying again helps.
     pub(super) fn retry(&self) -> Retry {
         match self {
             Self::Wait(_) | Self::Image(cache::Error::Busy { .. }) => Retry::NotYet,
-            // The clients have tried again already, as often as it makes sense.
+            // The clients have already retried transient errors.
             _ => Retry::Permanent,
         }
     }
 
-    /// In one line, without what comes next.
+    /// The error chain on one line, without the hint.
     pub(super) fn line(&self) -> String {
         match self {
             Self::Factory(error) => report::chain(error),
@@ -97,7 +91,7 @@ impl Fault {
         }
     }
 
-    /// Whether nothing can be seen of a Proxmox cluster, though it answers.
+    /// Classifies a rejected Proxmox login or an untrusted certificate.
     pub(super) fn refused(&self) -> Option<Refused> {
         let Self::Proxmox(error) = self else {
             return None;
@@ -105,16 +99,16 @@ impl Fault {
         match error.kind() {
             proxmox::Kind::Unauthorized { .. }
             | proxmox::Kind::Expired { .. }
-            | proxmox::Kind::SecondFactor => Some(Refused::Login(self.of_look())),
+            | proxmox::Kind::SecondFactor => Some(Refused::Login(self.observation_error())),
             proxmox::Kind::Fingerprint { .. } | proxmox::Kind::Certificate { .. } => {
-                Some(Refused::Certificate(self.of_look()))
+                Some(Refused::Certificate(self.observation_error()))
             }
             _ => None,
         }
     }
 
-    /// What the login to a Proxmox cluster lacks, where that is the fault.
-    pub(super) fn lacking(&self) -> Option<String> {
+    /// The missing Proxmox privilege, if that is the error.
+    pub(super) fn missing_privileges(&self) -> Option<String> {
         let Self::Proxmox(error) = self else {
             return None;
         };
@@ -124,9 +118,9 @@ impl Fault {
         }
     }
 
-    /// Why nothing was seen, in one line with what to do next. It does not name what was looked at,
-    /// which others do: so it is the same for all that have the same reason.
-    pub(super) fn of_look(&self) -> String {
+    /// Why an observation failed, with the hint, on one line. It omits the observed object, so that
+    /// callers can group objects by reason.
+    pub(super) fn observation_error(&self) -> String {
         let line = match self {
             Self::Proxmox(error) => {
                 format!("{}: {}", error.endpoint(), report::chain(error.kind()))
@@ -147,23 +141,24 @@ impl Fault {
             Self::Factory(error) => error.hint(),
             Self::Proxmox(error) => match error.kind() {
                 proxmox::Kind::Fingerprint { seen } => format!(
-                    "compare it with the fingerprint in the node's own web interface; if it is the right \
-                     one, set fingerprint = \"{seen}\" in the proxmox block of the provider."
+                    "compare it with the fingerprint in the node's web interface. If they \
+                     match, set fingerprint = \"{seen}\" in the provider's proxmox block."
                 ),
                 _ => error.hint(),
             },
             Self::Registry(error) => error.hint().unwrap_or_default(),
             Self::Image(error) => error.hint(),
             Self::NoProxmox => {
-                "give the provider a proxmox block with endpoint and api_token.".to_owned()
+                "add a proxmox block with endpoint and api_token to the provider.".to_owned()
             }
             Self::Refused { hint, .. } => hint.clone(),
             Self::Builder(_) | Self::Wait(_) => String::new(),
         }
     }
 
-    /// The user's attribute, where the fault alone tells it. Logins, and what of a server is trusted, stand
-    /// in the provider's block, where Core lets no resource point: the block that needs them is named.
+    /// The attribute to blame, if the error alone determines it. Credentials and trust settings are
+    /// in the provider block, to which a resource's diagnostic cannot point, so the block that
+    /// needs them is used.
     fn place(&self) -> Option<Path> {
         match self {
             Self::Factory(_) => Some(Path::attribute("factory_url")),
@@ -174,17 +169,21 @@ impl Fault {
         }
     }
 
-    /// The user's attribute that is at fault when a step fails in this way.
+    /// The attribute to blame when `step` fails with this error.
     pub(super) fn place_in(&self, desired: &Desired, step: &Step) -> Option<Path> {
         let of_step = || report::path(attribute_of_step(desired, step));
         match self {
-            Self::Factory(error) if error.is_configured() => Some(Path::attribute(match step {
-                Step::EnsureSchematic { .. } => "schematic",
-                Step::FetchImage { .. } if matches!(desired.source, Source::Copy(_)) => "source",
-                // Most factories that refuse such an image have no keys to sign it with.
-                _ if desired.variant.secure_boot => "secure_boot",
-                _ => "talos_version",
-            })),
+            Self::Factory(error) if error.is_configuration_error() => {
+                Some(Path::attribute(match step {
+                    Step::EnsureSchematic { .. } => "schematic",
+                    Step::FetchImage { .. } if matches!(desired.source, Source::Copy(_)) => {
+                        "source"
+                    }
+                    // The usual cause is that the factory has no Secure Boot signing keys.
+                    _ if desired.variant.secure_boot => "secure_boot",
+                    _ => "talos_version",
+                }))
+            }
             Self::Factory(factory::Error::Write { .. }) => None,
             Self::Factory(_)
             | Self::Refused { place: None, .. }
@@ -206,13 +205,14 @@ impl Fault {
     }
 }
 
-/// The first storage: where a fault of the whole cluster is told. Core does not find the line of a block.
+/// The attribute for errors that concern the whole Proxmox cluster. Core cannot resolve the source
+/// line of a block, so this is the first block's `storage`.
 pub(super) fn storage() -> Path {
     Path::attribute("proxmox").index(0).member("storage")
 }
 
-/// The attribute that names the registry, or the tag in it. What is copied from a factory comes from a
-/// registry too, that of the factory.
+/// The attribute that names the failing registry or tag. When an installer is copied, that registry
+/// may be the factory's.
 fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Option<Path> {
     use registry::Error;
     if let (Source::Factory { url, .. }, Some(host)) = (&desired.source, error.host())
@@ -229,7 +229,7 @@ fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Op
     Some(Path::attribute("installer").member(member))
 }
 
-/// The attribute that decides about a failure on the build host: which host it is, or what runs there.
+/// `builder.host` for a problem with the host, and `builder.imager` for a failed build.
 fn builder_place(error: &HostError) -> Path {
     let builder = Path::attribute("builder");
     let is_host = match error {
@@ -243,7 +243,7 @@ fn builder_place(error: &HostError) -> Path {
     builder.member(if is_host { "host" } else { "imager" })
 }
 
-impl ToDiagnostic for Fault {
+impl ToDiagnostic for ArtifactError {
     fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { .. })
     }
@@ -279,10 +279,10 @@ mod tests {
             }),
             ..Config::default()
         };
-        Desired::read(&config, &mut Problems::default()).expect("it can be wanted")
+        Desired::read(&config, &mut Problems::default()).expect("a valid configuration")
     }
 
-    fn denied(host: &str) -> Fault {
+    fn denied(host: &str) -> ArtifactError {
         let context = registry::RequestContext {
             host: host.to_owned(),
             what: "push".to_owned(),
@@ -295,19 +295,24 @@ mod tests {
         .into()
     }
 
-    fn status(status: StatusCode) -> Fault {
+    fn status(status: StatusCode) -> ArtifactError {
         let url = "https://factory.example/x".to_owned();
-        let said = String::new();
-        factory::Error::Status { url, status, said }.into()
+        let message = String::new();
+        factory::Error::Status {
+            url,
+            status,
+            message,
+        }
+        .into()
     }
 
     #[test]
-    fn a_fault_is_at_the_attribute_that_names_what_failed() {
+    fn errors_point_to_the_responsible_attribute() {
         let desired = desired();
         let installer = desired
             .installer
             .as_ref()
-            .map(|wanted| wanted.place.clone());
+            .map(|expected| expected.place.clone());
         let installer: Tagged = installer.expect("there is one");
         let image = desired.artifact.clone().expect("there is one");
         let copy = Step::CopyInstaller {
@@ -327,7 +332,7 @@ mod tests {
             origin: Origin::Factory("https://factory.example/x".to_owned()),
             keeps_bytes: true,
         };
-        let immutable = || -> Fault {
+        let immutable = || -> ArtifactError {
             let reference = "ghcr.io/x/installer:v1".parse().expect("a reference");
             registry::Error::Immutable {
                 reference: Box::new(reference),
@@ -335,18 +340,18 @@ mod tests {
             }
             .into()
         };
-        let checksum = || -> Fault {
+        let checksum = || -> ArtifactError {
             cache::Error::Checksum {
                 place: "x".to_owned(),
                 found: "a".to_owned(),
-                wanted: "b".to_owned(),
+                expected: "b".to_owned(),
             }
             .into()
         };
-        for (fault, step, wanted) in [
+        for (fault, step, expected) in [
             (denied("ghcr.io"), &copy, "installer.repository"),
             (immutable(), &copy, "installer.tag"),
-            // What is copied is fetched from the factory first.
+            // The copy reads from the factory first.
             (denied("factory.example"), &copy, "factory_url"),
             (denied("ghcr.io"), &publish, "artifact_repository"),
             (status(StatusCode::BAD_REQUEST), &ensure, "schematic"),
@@ -357,7 +362,7 @@ mod tests {
         ] {
             let place = fault.place_in(&desired, step);
             let place = place.map(|place| place.to_string());
-            assert_eq!(place.as_deref(), Some(wanted), "{fault} in {step}");
+            assert_eq!(place.as_deref(), Some(expected), "{fault} in {step}");
         }
     }
 }

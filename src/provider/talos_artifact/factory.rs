@@ -1,7 +1,5 @@
-//! Client of an Image Factory: schematics, versions, extensions, images.
-//!
-//! What it answers was read off image-factory v1.0.3 (`internal/frontend/http`); later versions add to
-//! it.
+//! A client for the Image Factory API, based on image-factory v1.0.3 (`internal/frontend/http`).
+//! Later versions only extend that API.
 
 use std::{
     fmt::Write as _,
@@ -20,137 +18,136 @@ use tokio::{fs::File, io::AsyncWriteExt};
 use super::{cache::Hashing, progress::Progress};
 use store::web as http;
 
-/// How a factory is reached.
+/// The connection settings of a factory.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
-    /// Where it is.
     pub(crate) url: FactoryUrl,
-    /// The login, where it needs one. Sent to this factory only.
+    /// Sent only to this factory.
     pub(crate) credentials: Option<Credentials>,
-    /// Certificates to trust beside the system's, in PEM.
+    /// PEM certificates to trust in addition to the system's.
     pub(crate) ca: Option<String>,
 }
 
-/// A login.
 #[derive(Clone, Debug)]
 pub(crate) enum Credentials {
     /// HTTP Basic.
-    Basic { user: String, password: Secret },
-    /// A bearer token.
+    Basic {
+        user: String,
+        password: Secret,
+    },
     Token(Secret),
 }
 
-/// Why a factory did not give what was asked for.
+/// A failed request to a factory.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// It cannot be asked at all.
+    /// The HTTP client cannot be created.
     #[error(transparent)]
     Client(#[from] http::Error),
-    /// It does not answer, or stops in the middle.
-    #[error("asking {url} failed")]
+    /// The factory is unreachable, or the connection was lost.
+    #[error("the request to {url} failed")]
     Send { url: String, source: reqwest::Error },
-    /// It answers with an error of its own.
-    #[error("{url} answered {status}: {said}")]
+    /// The factory returned an error status.
+    #[error("{url} returned {status}: {message}")]
     Status {
         url: String,
         status: StatusCode,
-        /// Its words.
-        said: String,
+        /// The start of the response body.
+        message: String,
     },
-    /// The answer has another form than it should.
-    #[error("the answer of {url} is not understood: {why}")]
-    Answer { url: String, why: String },
-    /// It gave fewer or more bytes than it announced.
-    #[error("{url} gave {got} bytes of {announced}")]
-    Short {
+    #[error("invalid response from {url}: {reason}")]
+    InvalidResponse { url: String, reason: String },
+    /// The body length differs from `Content-Length`.
+    #[error("{url} returned {got} of {expected} bytes")]
+    Truncated {
         url: String,
         got: u64,
-        announced: u64,
+        expected: u64,
     },
-    /// What was fetched cannot be kept.
     #[error("writing {path} failed")]
     Write { path: String, source: io::Error },
 }
 
 impl Error {
-    /// Whether the same request may succeed a moment later: outages show as 500 and 503.
+    /// Whether a retry may succeed. A factory reports outages as 500 or 503.
     pub(crate) fn is_transient(&self) -> bool {
         match self {
             Self::Send { source, .. } => !source.is_builder(),
             Self::Status { status, .. } => {
                 status.is_server_error() || *status == StatusCode::TOO_MANY_REQUESTS
             }
-            Self::Short { .. } => true,
-            Self::Client(_) | Self::Answer { .. } | Self::Write { .. } => false,
+            Self::Truncated { .. } => true,
+            Self::Client(_) | Self::InvalidResponse { .. } | Self::Write { .. } => false,
         }
     }
 
-    /// Whether the factory is well and does not have, or does not take, what was asked for.
-    pub(crate) fn is_configured(&self) -> bool {
+    /// Whether a healthy factory rejected the request, which points to the configuration.
+    pub(crate) fn is_configuration_error(&self) -> bool {
         match self {
             Self::Status { status, .. } => {
-                status.is_client_error() && !is_refusal(*status) && !self.is_transient()
+                status.is_client_error() && !is_auth_failure(*status) && !self.is_transient()
             }
             _ => false,
         }
     }
 
-    /// What to do next, as a sentence.
+    /// What the user should do next.
     pub(crate) fn hint(&self) -> String {
         let hint = match self {
-            Self::Client(_) => "see that ca_file of the provider's factory block is in PEM.",
+            Self::Client(_) => "check that ca_file in the provider's factory block is a PEM file.",
             Self::Send { .. } => {
-                "see that this machine reaches the factory; factory { url = … } of the provider or \
-                 factory_url names another one."
+                "check that this machine can reach the factory, or select another one with \
+                 factory_url or with url in the provider's factory block."
             }
-            Self::Status { status, .. } if is_refusal(*status) => {
-                "the factory wants a login: set username and password or token in the provider's factory \
-                 block."
+            Self::Status { status, .. } if is_auth_failure(*status) => {
+                "the factory requires authentication: set username and password or token in the \
+                 provider's factory block."
             }
             Self::Status { status, .. } if status.is_server_error() => {
-                "the factory has a fault of its own; run apply again later."
+                "the factory had an internal error. Run apply again later."
             }
             Self::Status { .. } => {
-                "compare version, platform and extensions with what the factory offers."
+                "check that the factory offers this version, platform and these extensions."
             }
-            Self::Answer { .. } => "see that the URL leads to an Image Factory.",
-            Self::Short { .. } => "run apply again: the image is fetched anew.",
-            Self::Write { .. } => "see that there is space; XDG_CACHE_HOME names another place.",
+            Self::InvalidResponse { .. } => "check that the URL points to an Image Factory.",
+            Self::Truncated { .. } => "run apply again to retry the download.",
+            Self::Write { .. } => {
+                "check the free disk space, or set XDG_CACHE_HOME to another directory."
+            }
         };
         hint.to_owned()
     }
 }
 
-fn is_refusal(status: StatusCode) -> bool {
+fn is_auth_failure(status: StatusCode) -> bool {
     matches!(
         status,
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN | StatusCode::PAYMENT_REQUIRED
     )
 }
 
-/// An image on this machine.
+/// The size and checksum of a fetched image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fetched {
-    /// Bytes.
     pub(crate) size_bytes: u64,
-    /// Lower-case hex.
+    /// Lowercase hexadecimal.
     pub(crate) sha256: String,
 }
 
-/// What becomes of the bytes that are fetched.
+/// What to do with a downloaded image.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Keep<'a> {
-    /// They are written to this file as they come; what is there is replaced. The size and the hash are
-    /// those of the file.
+    /// Write it to this file, replacing any existing content. The size and checksum are those of
+    /// the file.
     File(&'a Path),
-    /// None of them is kept: only the hash is wanted.
+    /// Discard it after hashing.
     Nothing {
-        /// They are packed with zstd, and what they hold is hashed.
-        is_packed: bool,
+        /// Whether to decompress it with zstd before hashing.
+        is_compressed: bool,
     },
 }
 
-/// Where bytes go as they come.
+/// The sink of a download.
 enum Output {
     File {
         file: File,
@@ -159,7 +156,7 @@ enum Output {
         size_bytes: u64,
     },
     Plain(Hashing<io::Sink>),
-    Packed(Box<zstd::stream::write::Decoder<'static, Hashing<io::Sink>>>),
+    Compressed(Box<zstd::stream::write::Decoder<'static, Hashing<io::Sink>>>),
 }
 
 impl Output {
@@ -179,17 +176,21 @@ impl Output {
                     size_bytes: 0,
                 })
             }
-            Keep::Nothing { is_packed: false } => Ok(Self::Plain(hashing())),
-            Keep::Nothing { is_packed: true } => {
+            Keep::Nothing {
+                is_compressed: false,
+            } => Ok(Self::Plain(hashing())),
+            Keep::Nothing {
+                is_compressed: true,
+            } => {
                 let decoder = zstd::stream::write::Decoder::new(hashing());
-                Ok(Self::Packed(Box::new(
+                Ok(Self::Compressed(Box::new(
                     decoder.expect("a decoder needs memory only"),
                 )))
             }
         }
     }
 
-    async fn take(&mut self, piece: &[u8], url: &str) -> Result<(), Error> {
+    async fn take(&mut self, chunk: &[u8], url: &str) -> Result<(), Error> {
         match self {
             Self::File {
                 file,
@@ -197,21 +198,25 @@ impl Output {
                 digest,
                 size_bytes,
             } => {
-                digest.update(piece);
-                *size_bytes += piece.len() as u64;
-                file.write_all(piece).await.map_err(|source| Error::Write {
+                digest.update(chunk);
+                *size_bytes += chunk.len() as u64;
+                file.write_all(chunk).await.map_err(|source| Error::Write {
                     path: path.clone(),
                     source,
                 })
             }
             Self::Plain(hashing) => {
-                hashing.write_all(piece).expect("nothing is written");
+                hashing.write_all(chunk).expect("nothing is written");
                 Ok(())
             }
-            Self::Packed(decoder) => decoder.write_all(piece).map_err(|error| Error::Answer {
-                url: url.to_owned(),
-                why: format!("it is not packed with zstd: {error}"),
-            }),
+            Self::Compressed(decoder) => {
+                decoder
+                    .write_all(chunk)
+                    .map_err(|error| Error::InvalidResponse {
+                        url: url.to_owned(),
+                        reason: format!("the image is not valid zstd data: {error}"),
+                    })
+            }
         }
     }
 
@@ -232,7 +237,7 @@ impl Output {
                 })
             }
             Self::Plain(hashing) => Ok(hashing.end()),
-            Self::Packed(mut decoder) => {
+            Self::Compressed(mut decoder) => {
                 decoder.flush().expect("nothing is written");
                 Ok(decoder.into_inner().end())
             }
@@ -240,24 +245,23 @@ impl Output {
     }
 }
 
-/// One factory.
 #[derive(Clone, Debug)]
 pub(crate) struct Factory {
     client: reqwest::Client,
     settings: Settings,
 }
 
-/// Silence that a question bears.
-const ANSWER: Duration = Duration::from_secs(20);
-/// Silence that an image bears: the factory builds it first, for up to 20 minutes (v1.0.3,
-/// `internal/asset/builder.go`).
-const BUILD: Duration = Duration::from_mins(21);
-/// Tries of a question, and the pause after the first one; each further pause is twice as long.
-const TRIES: (u32, Duration) = (4, Duration::from_millis(250));
-/// Longest error text that is repeated, in bytes.
-const SAID: usize = 500;
-/// Longest answer that is read, in bytes. The lists of a factory have some ten thousand.
-const ANSWERED: usize = 8 * 1024 * 1024;
+/// The timeout of an API request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// The read timeout of an image download. The factory first builds the image, for up to 20 minutes
+/// (v1.0.3, `internal/asset/builder.go`).
+const BUILD_TIMEOUT: Duration = Duration::from_mins(21);
+/// The number of attempts and the first backoff, which doubles after each attempt.
+const RETRIES: (u32, Duration) = (4, Duration::from_millis(250));
+/// How much of an error response is quoted.
+const MAX_ERROR_BYTES: usize = 500;
+/// The size limit of a JSON response. A factory's lists have some tens of kilobytes.
+const MAX_RESPONSE_BYTES: usize = 8 * 1024 * 1024;
 
 #[derive(Deserialize)]
 struct Created {
@@ -271,39 +275,39 @@ struct Named {
 }
 
 impl Factory {
-    /// # Errors
-    /// The certificates cannot be read.
+    /// Fails if the CA certificates cannot be parsed.
     pub(crate) fn new(settings: &Settings) -> Result<Self, Error> {
         Ok(Self {
-            client: http::client(BUILD, settings.ca.as_deref())?,
+            client: http::client(BUILD_TIMEOUT, settings.ca.as_deref())?,
             settings: settings.clone(),
         })
     }
 
-    /// Registers a schematic; the factory's id of it, which is not ours where it knows the account.
+    /// Registers a schematic and returns its ID. A factory with accounts returns a different ID
+    /// than the one computed locally.
     pub(crate) async fn ensure_schematic(&self, canonical: &str) -> Result<String, Error> {
         let (url, response) = self
-            .ask(Method::POST, "/schematics", Some(canonical))
+            .request(Method::POST, "/schematics", Some(canonical))
             .await?;
         let created: Created = json(&url, response).await?;
         Ok(created.id)
     }
 
-    /// Whether it knows a schematic.
-    pub(crate) async fn knows(&self, id: &str) -> Result<bool, Error> {
-        let asked = self
-            .ask(Method::GET, &format!("/schematics/{id}"), None)
+    /// Whether the factory has the schematic.
+    pub(crate) async fn has_schematic(&self, id: &str) -> Result<bool, Error> {
+        let response = self
+            .request(Method::GET, &format!("/schematics/{id}"), None)
             .await;
-        match asked {
+        match response {
             Ok(_) => Ok(true),
             Err(Error::Status { status, .. }) if status == StatusCode::NOT_FOUND => Ok(false),
             Err(error) => Err(error),
         }
     }
 
-    /// Talos versions that it offers, ascending.
+    /// The available Talos versions, in ascending order.
     pub(crate) async fn versions(&self) -> Result<Vec<String>, Error> {
-        let (url, response) = self.ask(Method::GET, "/versions", None).await?;
+        let (url, response) = self.request(Method::GET, "/versions", None).await?;
         json(&url, response).await
     }
 
@@ -319,27 +323,27 @@ impl Factory {
 
     async fn official(&self, what: &str, version: &str) -> Result<Vec<String>, Error> {
         let path = format!("/version/{version}/{what}/official");
-        let (url, response) = self.ask(Method::GET, &path, None).await?;
+        let (url, response) = self.request(Method::GET, &path, None).await?;
         let found: Vec<Named> = json(&url, response).await?;
         Ok(found.into_iter().map(|found| found.name).collect())
     }
 
-    /// Fetches an image, which the factory builds on the first request. A transfer that breaks off is
-    /// begun anew.
+    /// Downloads an image, which the factory builds on the first request. An interrupted download
+    /// restarts from the beginning.
     pub(crate) async fn fetch(
         &self,
         path: &str,
         to: Keep<'_>,
         progress: &Progress,
     ) -> Result<Fetched, Error> {
-        let (most, mut pause) = TRIES;
-        let mut tried = 1;
+        let (max_attempts, mut pause) = RETRIES;
+        let mut attempt = 1;
         loop {
             match self.fetch_once(path, to, progress).await {
-                Err(error) if error.is_transient() && tried < most => {
-                    tracing::warn!(attempt = tried, error = %error, "the image is fetched anew");
+                Err(error) if error.is_transient() && attempt < max_attempts => {
+                    tracing::warn!(attempt = attempt, error = %error, "retrying the image download");
                     tokio::time::sleep(pause).await;
-                    tried += 1;
+                    attempt += 1;
                     pause *= 2;
                 }
                 result => return result,
@@ -354,48 +358,51 @@ impl Factory {
         progress: &Progress,
     ) -> Result<Fetched, Error> {
         let (url, mut response) = self.send(Method::GET, path, None, None).await?;
-        let announced = response.content_length();
-        let mut place = Output::open(to).await?;
+        let expected = response.content_length();
+        let mut output = Output::open(to).await?;
         let mut size_bytes = 0;
-        while let Some(piece) = response.chunk().await.map_err(|source| Error::Send {
+        while let Some(chunk) = response.chunk().await.map_err(|source| Error::Send {
             url: url.clone(),
             source: source.without_url(),
         })? {
-            size_bytes += piece.len() as u64;
-            place.take(&piece, &url).await?;
-            progress.at(size_bytes, announced);
+            size_bytes += chunk.len() as u64;
+            output.take(&chunk, &url).await?;
+            progress.at(size_bytes, expected);
         }
-        match announced {
-            // A factory whose own work was cut off answers with nothing.
-            None if size_bytes == 0 => Err(Error::Short {
+        match expected {
+            // A factory whose build was interrupted returns an empty body.
+            None if size_bytes == 0 => Err(Error::Truncated {
                 url,
                 got: 0,
-                announced: 0,
+                expected: 0,
             }),
-            Some(announced) if announced != size_bytes => Err(Error::Short {
+            Some(expected) if expected != size_bytes => Err(Error::Truncated {
                 url,
                 got: size_bytes,
-                announced,
+                expected,
             }),
-            _ => place.end().await,
+            _ => output.end().await,
         }
     }
 
-    /// A question with an answer at once; asked again while the factory has a fault of its own.
-    async fn ask(
+    /// Sends an API request, and retries transient errors.
+    async fn request(
         &self,
         method: Method,
         path: &str,
         body: Option<&str>,
     ) -> Result<(String, Response), Error> {
-        let (most, mut pause) = TRIES;
-        let mut tried = 1;
+        let (max_attempts, mut pause) = RETRIES;
+        let mut attempt = 1;
         loop {
-            match self.send(method.clone(), path, body, Some(ANSWER)).await {
-                Err(error) if error.is_transient() && tried < most => {
-                    tracing::debug!(attempt = tried, error = %error, "the factory is asked again");
+            match self
+                .send(method.clone(), path, body, Some(REQUEST_TIMEOUT))
+                .await
+            {
+                Err(error) if error.is_transient() && attempt < max_attempts => {
+                    tracing::debug!(attempt = attempt, error = %error, "retrying the factory request");
                     tokio::time::sleep(pause).await;
-                    tried += 1;
+                    attempt += 1;
                     pause *= 2;
                 }
                 result => return result,
@@ -426,10 +433,14 @@ impl Factory {
         if status.is_success() {
             return Ok((url, response));
         }
-        // Whatever it goes on to say: the status has said enough.
-        let (said, _) = http::beginning(response, SAID).await;
-        let said = String::from_utf8_lossy(&said).trim().to_owned();
-        Err(Error::Status { url, status, said })
+        // The status is enough, so an error while reading the body is ignored.
+        let (message, _) = http::beginning(response, MAX_ERROR_BYTES).await;
+        let message = String::from_utf8_lossy(&message).trim().to_owned();
+        Err(Error::Status {
+            url,
+            status,
+            message,
+        })
     }
 
     fn login(&self, request: RequestBuilder) -> RequestBuilder {
@@ -444,19 +455,19 @@ impl Factory {
 }
 
 async fn json<T: serde::de::DeserializeOwned>(url: &str, response: Response) -> Result<T, Error> {
-    let not_understood = |why: &dyn std::fmt::Display| {
+    let invalid = |reason: &dyn std::fmt::Display| {
         let mut text = String::new();
-        let _ = write!(text, "{why}");
-        Error::Answer {
+        let _ = write!(text, "{reason}");
+        Error::InvalidResponse {
             url: url.to_owned(),
-            why: text,
+            reason: text,
         }
     };
-    let (text, end) = http::beginning(response, ANSWERED).await;
+    let (text, end) = http::beginning(response, MAX_RESPONSE_BYTES).await;
     match end {
         http::End::Whole => {}
-        http::End::Cut => return Err(not_understood(&"it is too long")),
-        http::End::Broken(error) => return Err(not_understood(&error.without_url())),
+        http::End::Cut => return Err(invalid(&"the response is too large")),
+        http::End::Broken(error) => return Err(invalid(&error.without_url())),
     }
-    serde_json::from_slice(&text).map_err(|error| not_understood(&error))
+    serde_json::from_slice(&text).map_err(|error| invalid(&error))
 }

@@ -1,4 +1,4 @@
-//! `schematic_id`: the id that an Image Factory gives to a schematic.
+//! The `schematic_id` provider function.
 
 use async_trait::async_trait;
 use planner::talos_artifact::Schematic;
@@ -7,7 +7,6 @@ use tf_plugin::{
     provider::{Function, Signature},
 };
 
-/// The function.
 pub(crate) struct SchematicId;
 
 #[async_trait]
@@ -18,14 +17,14 @@ impl Function for SchematicId {
             parameters: vec![(
                 "yaml",
                 Type::String,
-                "A schematic as the factory takes it, in YAML.",
+                "The schematic, in the YAML format that an Image Factory accepts.",
             )],
             result: Type::String,
-            summary: "The id that an Image Factory gives to a schematic",
-            description: "Computes the id of a schematic without asking a factory. What a factory refuses \
-                          (an unknown field, a value of another type) is refused here too. A factory \
-                          that authenticates its users gives other ids, because it writes the owner into the \
-                          schematic.",
+            summary: "Computes the ID of an Image Factory schematic",
+            description: "Computes the ID of a schematic locally, without contacting an Image Factory. The \
+             function fails on input that a factory would reject, such as an unknown field or a \
+             value of the wrong type. A factory that authenticates its users assigns different \
+             IDs, because it adds the owner to the schematic.",
         }
     }
 

@@ -1,15 +1,16 @@
-//! `image`: what another unit needs to know to bring the same image elsewhere.
+//! The `image` attribute, which holds everything that a copy needs to fetch the image.
 
 use std::collections::BTreeMap;
 
 use tf_plugin::{Object, Type, Value};
 
-pub(super) const DESCRIPTION: &str = "The image for `source` of `talos_artifact_copy`: an object with \
-    `artifact_id`, `talos_version`, `kubernetes_version`, `platform`, `architecture`, `format`, \
-    `file_name`, `url` (at a factory), `oci` (artifact by digest), `path` (`local_file`, on the machine that \
-    applied it), `sha256`, `size_bytes`, `installer_image` and `installer_image_digest`.";
+pub(super) const DESCRIPTION: &str = "Describes the image, for use as the `source` of a `talos_artifact_copy`. The object has the \
+ attributes `artifact_id` (same as `talos_image_id`), `talos_version`, `kubernetes_version`, \
+ `platform`, `architecture`, `format`, `file_name`, `url` (download URL at the factory), `oci` \
+ (OCI artifact reference by digest), `path` (`local_file` on the machine that ran the apply), \
+ `sha256`, `size_bytes`, `installer_image` and `installer_image_digest`.";
 
-/// Members that are text.
+/// The attributes of type string.
 const TEXTS: [&str; 13] = [
     "artifact_id",
     "talos_version",
@@ -43,7 +44,7 @@ fn object(optional: Vec<String>) -> Type {
     Type::Object(Object { members, optional })
 }
 
-/// A handle; what is not given is null.
+/// Builds the object. Attributes that are not in `members` are null.
 pub(super) fn value(members: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
     let empty = TEXTS.into_iter().chain(["size_bytes"]);
     let mut handle = Value::object(empty.map(|name| (name, Value::Null)));

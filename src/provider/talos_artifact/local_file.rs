@@ -10,7 +10,7 @@ use std::{
 
 use planner::{
     facts::Fact,
-    talos_artifact::{Desired, LocalSeen, Observed},
+    talos_artifact::{Desired, Observed, ObservedLocalFile},
 };
 use rustix::fs::Access;
 
@@ -23,7 +23,7 @@ use super::{
 pub(super) async fn observe(
     desired: &Desired,
     before: &Observed,
-) -> BTreeMap<String, Fact<Option<LocalSeen>>> {
+) -> BTreeMap<String, Fact<Option<ObservedLocalFile>>> {
     let recorded = before.recorded.local.iter().map(|local| &local.path);
     let configured = desired.local_file.iter().chain(desired.only_source_path());
     let mut found = BTreeMap::new();
@@ -52,15 +52,18 @@ pub(super) async fn observe(
 }
 
 /// Hashes the file unless it is unchanged since `previous`: an image can have several GiB.
-fn inspect(path: &Path, previous: Option<LocalSeen>) -> io::Result<Option<LocalSeen>> {
+fn inspect(
+    path: &Path,
+    previous: Option<ObservedLocalFile>,
+) -> io::Result<Option<ObservedLocalFile>> {
     let metadata = match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         metadata => metadata?,
     };
     if metadata.is_dir() {
-        return Ok(Some(LocalSeen {
+        return Ok(Some(ObservedLocalFile {
             is_directory: true,
-            ..LocalSeen::default()
+            ..ObservedLocalFile::default()
         }));
     }
     // Reading a device or a pipe may never end, and a write would replace the node, not fill it.
@@ -76,7 +79,7 @@ fn inspect(path: &Path, previous: Option<LocalSeen>) -> io::Result<Option<LocalS
     let mut writer = Hashing::new(io::sink());
     io::copy(&mut File::open(path)?, &mut writer)?;
     let Fetched { size_bytes, sha256 } = writer.end();
-    Ok(Some(LocalSeen {
+    Ok(Some(ObservedLocalFile {
         is_directory: false,
         size_bytes,
         sha256: Some(sha256),

@@ -1,5 +1,5 @@
-//! `talos_artifact` and `talos_artifact_copy`: images of Talos Linux, made once and brought to where
-//! they are booted and installed from.
+//! `talos_artifact` and `talos_artifact_copy`: build Talos Linux images once, and distribute them
+//! to Proxmox storages, registries and local files.
 
 mod build;
 mod cache;
@@ -31,10 +31,10 @@ use tf_plugin::{
 use crate::{provider::Shared, timeouts};
 use lifecycle::Kind;
 
-pub(crate) use claims::Places;
+pub(crate) use claims::Claims;
 pub(crate) use function::SchematicId;
 
-/// Either resource.
+/// Implements both resource types.
 pub(crate) struct TalosArtifact {
     shared: Arc<Shared>,
     kind: Kind,

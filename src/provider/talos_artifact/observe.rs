@@ -1,4 +1,4 @@
-//! Looking at what is there: the factory, storages, tags, files. Nothing here changes anything.
+//! Observes the factory, storages, tags and local files. Read-only.
 
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
@@ -6,31 +6,31 @@ use futures::future::join_all;
 use planner::{
     facts::Fact,
     talos_artifact::{
-        self as planner_artifact, Absent, Desired, Observed, Query, RecordedFile, Refused, Source,
-        StorageSeen, TagSeen, Tagged, Target, Transfer, listed,
+        self as planner_artifact, Absent, Desired, Observed, ObservedStorage, ObservedTag, Query,
+        RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
     },
 };
 use registry::{Reference, Registries};
 
 use super::{
     cache,
-    error::Fault,
+    error::ArtifactError,
     factory::Factory,
     local_file,
     publish::{CONTENT, content_of},
 };
 use crate::{context::Context, services::Services};
 
-/// How closely to look.
+/// How much to observe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Depth {
-    /// For a plan: nothing that takes long or makes a factory build something.
+    /// Skips whatever is slow or makes the factory build something.
     Plan,
-    /// For an apply: a factory's installer is asked for.
+    /// Also resolves the digest of the factory's installer.
     Apply,
 }
 
-/// What holds now; `before` says what our applies wrote.
+/// Observes the current state. `before` supplies the record of earlier applies.
 pub(super) async fn all(
     context: &Context,
     desired: &Desired,
@@ -39,12 +39,19 @@ pub(super) async fn all(
 ) -> Observed {
     let services = &context.services;
     let tags = planner_artifact::tags(desired);
-    let (schematics, cluster, (storages, lacking, refused), tags, kept, local) = tokio::join!(
+    let (
+        schematics,
+        cluster,
+        (storages, missing_privileges, refused),
+        tags,
+        existing_manifests,
+        local,
+    ) = tokio::join!(
         schematics(services, desired),
         cluster(services, desired, before),
         storages(services, desired, before),
-        look_at_tags(services, &tags),
-        kept(services, desired, before),
+        observe_tags(services, &tags),
+        existing_manifests(services, desired, before),
         local_file::observe(desired, before),
     );
     let source_installer = match depth {
@@ -55,33 +62,35 @@ pub(super) async fn all(
         schematics,
         storages,
         tags,
-        kept,
+        existing_manifests,
         source_installer,
         local,
-        at_hand: before.at_hand.clone(),
-        installer_at_hand: before.installer_at_hand.clone(),
-        begun: cache::begun(&desired.content(), cluster.as_deref()),
+        cached_image: before.cached_image.clone(),
+        cached_installer: before.cached_installer.clone(),
+        unfinished_uploads: cache::unfinished_uploads(&desired.content(), cluster.as_deref()),
         cluster,
         refused,
-        lacking,
+        missing_privileges,
         recorded: before.recorded.clone(),
     }
 }
 
-fn unknown<T>(fault: impl Into<Fault>) -> Fact<T> {
-    Fact::Unknown(fault.into().of_look())
+fn unknown<T>(fault: impl Into<ArtifactError>) -> Fact<T> {
+    Fact::Unknown(fault.into().observation_error())
 }
 
-/// Longest wait for a server that is only looked at: one that takes the connection and is silent must
-/// not hold a plan.
-const LOOK: Duration = Duration::from_secs(20);
+/// The timeout of one query, so that a server that accepts the connection but never responds cannot
+/// block a plan.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What a query found, or why nothing is known.
-pub(super) async fn found<T>(query: impl Future<Output = Result<T, Fault>>) -> Fact<T> {
-    match tokio::time::timeout(LOOK, query).await {
-        Ok(Ok(seen)) => Fact::Known(seen),
+/// Runs a query with a timeout, and converts a failure to [`Fact::Unknown`].
+pub(super) async fn try_observe<T>(
+    query: impl Future<Output = Result<T, ArtifactError>>,
+) -> Fact<T> {
+    match tokio::time::timeout(QUERY_TIMEOUT, query).await {
+        Ok(Ok(actual)) => Fact::Known(actual),
         Ok(Err(fault)) => unknown(fault),
-        Err(_) => Fact::Unknown(format!("no answer within {} s", LOOK.as_secs())),
+        Err(_) => Fact::Unknown(format!("no response within {} s", QUERY_TIMEOUT.as_secs())),
     }
 }
 
@@ -91,131 +100,139 @@ async fn schematics(services: &Services, desired: &Desired) -> BTreeMap<String, 
     };
     let known = async {
         let factory = Factory::new(&services.factory_at(Some(url)))?;
-        Ok(factory.knows(id.as_str()).await?)
+        Ok(factory.has_schematic(id.as_str()).await?)
     };
-    BTreeMap::from([(planner_artifact::schematic_at(url, id), found(known).await)])
+    BTreeMap::from([(
+        planner_artifact::schematic_at(url, id),
+        try_observe(known).await,
+    )])
 }
 
-/// Which Proxmox cluster it is, if something is or was on its storages.
+/// Identifies the Proxmox cluster, if any file is configured or recorded on it.
 async fn cluster(services: &Services, desired: &Desired, before: &Observed) -> Option<String> {
     if planner_artifact::queries(desired, before).is_empty() {
         return None;
     }
-    let asked = async {
-        let client = services.proxmox().ok_or(Fault::NoProxmox)?;
+    let request = async {
+        let client = services.proxmox().ok_or(ArtifactError::NoProxmox)?;
         Ok(client.map_err(Clone::clone)?.cluster_ca().await?)
     };
-    found(asked).await.known().cloned().flatten()
+    try_observe(request).await.known().cloned().flatten()
 }
 
-/// What was seen of storages, by nodes.
-type Storages = BTreeMap<String, BTreeMap<String, Fact<StorageSeen>>>;
+/// Observations by storage ID, then by node name.
+type Storages = BTreeMap<String, BTreeMap<String, Fact<ObservedStorage>>>;
 
-/// What the login lacks, by storages and nodes.
-type Lacking = BTreeMap<String, BTreeMap<String, String>>;
+/// Missing privileges by storage ID, then by node name.
+type MissingPrivileges = BTreeMap<String, BTreeMap<String, String>>;
 
-/// Storages, what the login lacks there, and why nothing can be seen of the cluster though it answers.
+/// Observes the storages and missing privileges, and detects a rejected login or certificate.
 async fn storages(
     services: &Services,
     desired: &Desired,
     before: &Observed,
-) -> (Storages, Lacking, Option<Refused>) {
+) -> (Storages, MissingPrivileges, Option<Refused>) {
     let refused = Mutex::new(None);
     let queries = planner_artifact::queries(desired, before);
-    let seen = queries.into_iter().map(|query| async {
+    let actual = queries.into_iter().map(|query| async {
         let mut hidden = None;
-        let seen = async {
-            let seen = storage(services, &query).await;
-            let seen = seen.and_then(|seen| not_lost(before, &query, seen));
-            if let Err(fault) = &seen {
-                if let Some(why) = fault.refused() {
+        let actual = async {
+            let actual = storage(services, &query).await;
+            let actual = actual.and_then(|actual| absent_as_outage(before, &query, actual));
+            if let Err(fault) = &actual {
+                if let Some(reason) = fault.refused() {
                     let mut refused = refused.lock().expect("no holder panics");
-                    refused.get_or_insert(why);
+                    refused.get_or_insert(reason);
                 }
-                hidden = fault.lacking();
+                hidden = fault.missing_privileges();
             }
-            seen
+            actual
         };
-        let fact = found(seen).await;
-        let lacks = match fact.known() {
-            Some(seen) => lacking(services, desired, before, &query, seen).await,
+        let fact = try_observe(actual).await;
+        let missing_here = match fact.known() {
+            Some(actual) => missing_privileges(services, desired, before, &query, actual).await,
             None => hidden,
         };
-        (query.storage, query.node, fact, lacks)
+        (query.storage, query.node, fact, missing_here)
     });
-    let (mut storages, mut lacking) = (Storages::new(), Lacking::new());
-    for (storage, node, fact, lacks) in join_all(seen).await {
-        if let Some(lacks) = lacks {
-            let nodes = lacking.entry(storage.clone()).or_default();
-            nodes.insert(node.clone(), lacks);
+    let (mut storages, mut missing_privileges) = (Storages::new(), MissingPrivileges::new());
+    for (storage, node, fact, missing_here) in join_all(actual).await {
+        if let Some(missing_here) = missing_here {
+            let nodes = missing_privileges.entry(storage.clone()).or_default();
+            nodes.insert(node.clone(), missing_here);
         }
         storages.entry(storage).or_default().insert(node, fact);
     }
     let refused = refused.into_inner().expect("no holder panics");
-    (storages, lacking, refused)
+    (storages, missing_privileges, refused)
 }
 
-/// Files of ours on a storage that is switched off are as they were, and come back with it: a storage
-/// that does not show them says nothing of them.
-fn not_lost(before: &Observed, query: &Query, seen: StorageSeen) -> Result<StorageSeen, Fault> {
+/// Treats an absent storage with recorded files as unreachable. The files of a disabled storage
+/// come back when it is enabled again.
+fn absent_as_outage(
+    before: &Observed,
+    query: &Query,
+    actual: ObservedStorage,
+) -> Result<ObservedStorage, ArtifactError> {
     let (storage, node) = (&query.storage, &query.node);
-    let is_ours = |file: &RecordedFile| {
+    let is_owned = |file: &RecordedFile| {
         file.storage == *storage && (file.node == *node || file.seen_from.contains(node))
     };
-    match seen.absent {
-        Some(absent) if before.recorded.files.iter().any(is_ours) => {
-            let why = match absent {
-                Absent::Storage => "the cluster has no such storage any more",
-                Absent::Node => "the cluster has no such node any more",
-                Absent::Here => "the storage is disabled, or limited to other nodes",
+    match actual.absent {
+        Some(absent) if before.recorded.files.iter().any(is_owned) => {
+            let reason = match absent {
+                Absent::Storage => "the storage no longer exists in the cluster",
+                Absent::Node => "the node no longer exists in the cluster",
+                Absent::StorageOnNode => "the storage is disabled or restricted to other nodes",
             };
-            Err(Fault::Wait(why.to_owned()))
+            Err(ArtifactError::Wait(reason.to_owned()))
         }
-        _ => Ok(seen),
+        _ => Ok(actual),
     }
 }
 
-/// What the login lacks to put the image on a storage. Asked only where the image is not there as our
-/// record says: nothing is written otherwise. A cluster that does not tell lets an apply try.
-async fn lacking(
+/// The privileges that are missing for writing the image to a storage. They are checked only if a
+/// write is needed. If the check itself fails, the apply attempts the write.
+async fn missing_privileges(
     services: &Services,
     desired: &Desired,
     before: &Observed,
     query: &Query,
-    seen: &StorageSeen,
+    actual: &ObservedStorage,
 ) -> Option<String> {
-    let has_look =
+    let is_queried =
         |target: &&Target| target.storage == query.storage && target.nodes.contains(&query.node);
-    let target = desired.targets.iter().find(has_look)?;
+    let target = desired.targets.iter().find(is_queried)?;
     let volume = desired.volume();
     let recorded = before.recorded.file(&query.storage, &query.node, &volume);
-    let is_there = recorded.is_some_and(|file| {
-        file.content == desired.content() && seen.files.get(&volume) == Some(&file.bytes.size_bytes)
+    let has_image = recorded.is_some_and(|file| {
+        file.content == desired.content()
+            && actual.files.get(&volume) == Some(&file.bytes.size_bytes)
     });
-    if is_there || seen.absent.is_some() {
+    if has_image || actual.absent.is_some() {
         return None;
     }
     let action = match target.transfer {
         Transfer::Upload => proxmox::Action::Upload,
         Transfer::Download => proxmox::Action::Download,
     };
-    let asked = async {
-        let client = services.proxmox().ok_or(Fault::NoProxmox)?;
+    let request = async {
+        let client = services.proxmox().ok_or(ArtifactError::NoProxmox)?;
         let client = client.map_err(Clone::clone)?;
         Ok(client
             .missing(&query.node, &query.storage, &[action])
             .await?)
     };
-    let missing = found(asked).await;
+    let missing = try_observe(request).await;
     let missing = missing.known()?.iter();
     let missing: Vec<String> = missing.map(ToString::to_string).collect();
     (!missing.is_empty()).then(|| listed(&missing))
 }
 
-async fn storage(services: &Services, query: &Query) -> Result<StorageSeen, Fault> {
+async fn storage(services: &Services, query: &Query) -> Result<ObservedStorage, ArtifactError> {
     let client = services
         .proxmox()
-        .ok_or(Fault::NoProxmox)?
+        .ok_or(ArtifactError::NoProxmox)?
         .map_err(Clone::clone)?;
     let status = client.storage_status(&query.node, &query.storage);
     let list = client.list(&query.node, &query.storage, None);
@@ -224,29 +241,33 @@ async fn storage(services: &Services, query: &Query) -> Result<StorageSeen, Faul
         Ok(status) => status,
         Err(error) => {
             let absent = absent(client, query, &error).await.ok_or(error)?;
-            return Ok(StorageSeen {
+            return Ok(ObservedStorage {
                 absent: Some(absent),
-                ..StorageSeen::default()
+                ..ObservedStorage::default()
             });
         }
     };
     if !status.is_enabled {
-        return Ok(StorageSeen {
-            absent: Some(Absent::Here),
-            ..StorageSeen::default()
+        return Ok(ObservedStorage {
+            absent: Some(Absent::StorageOnNode),
+            ..ObservedStorage::default()
         });
     }
     if !status.is_active {
-        return Err(Fault::Wait("the storage is not active there".to_owned()));
+        return Err(ArtifactError::Wait(
+            "the storage is not active on the node".to_owned(),
+        ));
     }
     let mut files = BTreeMap::new();
     for volume in list? {
         let name = volume.volume_id.split_once(':').map(|(_, name)| name);
-        if let Some(name) = name.filter(|name| query.volumes.iter().any(|wanted| wanted == name)) {
+        if let Some(name) =
+            name.filter(|name| query.volumes.iter().any(|expected| expected == name))
+        {
             files.insert(name.to_owned(), volume.size_bytes);
         }
     }
-    Ok(StorageSeen {
+    Ok(ObservedStorage {
         absent: None,
         is_shared: status.is_shared,
         kind: status.kind,
@@ -256,8 +277,8 @@ async fn storage(services: &Services, query: &Query) -> Result<StorageSeen, Faul
     })
 }
 
-/// What the cluster does not have, if that is why it answers so: a node that is not in its list, or,
-/// as it says of nothing else, a storage. It tells that only users that may see the storage.
+/// Interprets a "not found" error: the node is missing if the cluster does not list it, and
+/// otherwise the storage is. Proxmox returns this error only to users who may see the storage.
 async fn absent(client: &proxmox::Client, query: &Query, error: &proxmox::Error) -> Option<Absent> {
     if !error.is_not_found() {
         return None;
@@ -270,85 +291,89 @@ async fn absent(client: &proxmox::Client, query: &Query, error: &proxmox::Error)
     })
 }
 
-async fn look_at_tags(
+async fn observe_tags(
     services: &Services,
     tags: &[Tagged],
-) -> BTreeMap<String, Fact<Option<TagSeen>>> {
-    let seen = tags
+) -> BTreeMap<String, Fact<Option<ObservedTag>>> {
+    let actual = tags
         .iter()
-        .map(|place| async move { (place.to_string(), found(tag(services, place)).await) });
-    join_all(seen).await.into_iter().collect()
+        .map(|place| async move { (place.to_string(), try_observe(tag(services, place)).await) });
+    join_all(actual).await.into_iter().collect()
 }
 
-/// A reference as the registry's client takes it.
-pub(super) fn reference(text: &str) -> Result<Reference, Fault> {
+/// Parses a reference for the registry client.
+pub(super) fn reference(text: &str) -> Result<Reference, ArtifactError> {
     Ok(text.parse::<Reference>().map_err(registry::Error::from)?)
 }
 
-pub(super) async fn tag(services: &Services, place: &Tagged) -> Result<Option<TagSeen>, Fault> {
+pub(super) async fn tag(
+    services: &Services,
+    place: &Tagged,
+) -> Result<Option<ObservedTag>, ArtifactError> {
     let registries = services.registries()?;
     let at = reference(&place.to_string())?;
     let Some(manifest) = registries.read(&at).await? else {
         return Ok(None);
     };
-    let mut seen = TagSeen {
+    let mut actual = ObservedTag {
         digest: manifest.digest().to_string(),
-        ..TagSeen::default()
+        ..ObservedTag::default()
     };
     if let registry::Body::Image(body) = &manifest.body {
-        seen.content = content_of(&body.annotations);
+        actual.content = content_of(&body.annotations);
         let is_artifact = body.annotations.contains_key(CONTENT) && body.layers.len() == 1;
         if let (true, Some(file)) = (is_artifact, body.layers.first()) {
-            seen.sha256 = Some(file.digest.hex());
-            seen.size_bytes = Some(file.size);
+            actual.sha256 = Some(file.digest.hex());
+            actual.size_bytes = Some(file.size);
         }
     }
-    Ok(Some(seen))
+    Ok(Some(actual))
 }
 
-/// Recorded digests that their registry still has, asked for only where a tag may have to be restored.
-async fn kept(
+/// The recorded digests that their registry still has. Only those of tags that may need restoring
+/// are queried.
+async fn existing_manifests(
     services: &Services,
     desired: &Desired,
     before: &Observed,
 ) -> std::collections::BTreeSet<String> {
-    let wanted = planner_artifact::tags(desired);
+    let expected = planner_artifact::tags(desired);
     let recorded = before.recorded.tags.iter();
-    let recorded = recorded.filter(|tag| wanted.contains(&tag.place));
+    let recorded = recorded.filter(|tag| expected.contains(&tag.place));
     let queries = recorded.map(|tag| async move {
         let text = format!("{}@{}", tag.place.repository, tag.digest);
         let query = async { Ok(services.registries()?.find(&reference(&text)?).await?) };
-        // What does not answer is not gone.
-        (!matches!(found(query).await, Fact::Known(None))).then_some(text)
+        // An unreachable registry does not mean that the manifest was deleted.
+        (!matches!(try_observe(query).await, Fact::Known(None))).then_some(text)
     });
     join_all(queries).await.into_iter().flatten().collect()
 }
 
-/// The digest of the factory's installer, where a tag that we did not make may lead to it.
+/// The digest of the factory's installer, if an unmanaged tag exists that may point to it.
 async fn source_installer(
     services: &Services,
     desired: &Desired,
     before: &Observed,
-    tags: &BTreeMap<String, Fact<Option<TagSeen>>>,
+    tags: &BTreeMap<String, Fact<Option<ObservedTag>>>,
 ) -> Option<Fact<String>> {
     let place = &desired.installer.as_ref()?.place;
-    let is_foreign = before.recorded.tag(place).is_none();
-    if !is_foreign || !matches!(tags.get(&place.to_string()), Some(Fact::Known(Some(_)))) {
+    let is_unmanaged = before.recorded.tag(place).is_none();
+    if !is_unmanaged || !matches!(tags.get(&place.to_string()), Some(Fact::Known(Some(_)))) {
         return None;
     }
     let from = desired.factory_installer()?;
     Some(match digest(services.registries(), &from).await {
         Ok(Some(digest)) => Fact::Known(digest),
-        Ok(None) => Fact::Unknown(format!("there is no {from}")),
+        Ok(None) => Fact::Unknown(format!("{from} does not exist")),
         Err(fault) => unknown(fault),
     })
 }
 
-/// Where a reference leads now.
+/// Resolves a reference to its current digest.
 pub(super) async fn digest(
     registries: Result<&Registries, std::sync::Arc<registry::Error>>,
     text: &str,
-) -> Result<Option<String>, Fault> {
+) -> Result<Option<String>, ArtifactError> {
     let found = registries?.find(&reference(text)?).await?;
     Ok(found.map(|found| found.digest.to_string()))
 }

@@ -1,32 +1,32 @@
-//! How far a long transfer is, in the log at info.
+//! Logs the progress of long transfers at level info.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// One transfer. Says each tenth once, or each 100 MB where the size is not known.
+/// Logs every 10 percent, or every 100 MB if the size is unknown.
 #[derive(Debug)]
 pub(crate) struct Progress {
     what: String,
-    told: AtomicU64,
+    reported: AtomicU64,
 }
 
-/// Bytes between two words about a transfer of unknown size.
+/// The bytes between two log lines if the size is unknown.
 const STRIDE: u64 = 100_000_000;
 
 impl Progress {
     pub(crate) fn new(what: impl Into<String>) -> Self {
         Self {
             what: what.into(),
-            told: AtomicU64::new(0),
+            reported: AtomicU64::new(0),
         }
     }
 
-    /// `done` bytes are through, of `all` if that is known.
+    /// Reports that `done` of `all` bytes are transferred.
     pub(crate) fn at(&self, done: u64, all: Option<u64>) {
         let reached = match all {
             Some(all) if all > 0 => done.saturating_mul(10) / all,
             _ => done / STRIDE,
         };
-        if self.told.fetch_max(reached, Ordering::Relaxed) >= reached {
+        if self.reported.fetch_max(reached, Ordering::Relaxed) >= reached {
             return;
         }
         let what = &self.what;
@@ -38,10 +38,10 @@ impl Progress {
                     percent,
                     done_bytes = done,
                     size_bytes = all,
-                    "transfer goes on"
+                    "transfer progress"
                 );
             }
-            _ => tracing::info!(what, done_bytes = done, "transfer goes on"),
+            _ => tracing::info!(what, done_bytes = done, "transfer progress"),
         }
     }
 }

@@ -1,20 +1,19 @@
-//! What manifests say of our artifacts, so that a run wanting the same image finds it.
+//! The media types and annotations by which other runs recognise a published image.
 
 use std::collections::BTreeMap;
 
-/// Type of an artifact that holds an image.
+/// The `artifactType` of the manifest.
 pub(super) const TYPE: &str = "application/vnd.etcd-fleet.talos-image.v1";
-/// Type of the file in it.
+/// The media type of the image layer.
 pub(super) const FILE: &str = "application/octet-stream";
-/// Annotation that says which image it is, in the planner's one word.
+/// The annotation that holds the planner's content key.
 pub(super) const CONTENT: &str = "dev.etcd-fleet.talos.content";
 
-/// Which image it is, if it is one of ours.
+/// The content key, if this provider published the manifest.
 pub(super) fn content_of(annotations: &BTreeMap<String, String>) -> Option<String> {
     annotations.get(CONTENT).cloned()
 }
 
-/// Annotations of the artifact of an image.
 pub(super) fn annotations(content: &str) -> BTreeMap<String, String> {
     BTreeMap::from([(CONTENT.to_owned(), content.to_owned())])
 }

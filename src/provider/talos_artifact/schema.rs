@@ -6,18 +6,22 @@ use super::{handle, shared};
 use crate::{common, timeouts};
 
 /// Computed attributes that are known only after an apply.
-pub(super) const MADE: [&str; 4] = ["id", "installer_image_digest", "sha256", "size_bytes"];
+pub(super) const KNOWN_AFTER_APPLY: [&str; 4] =
+    ["id", "installer_image_digest", "sha256", "size_bytes"];
 
 pub(super) fn schema() -> Schema {
     Schema {
         version: 0,
         block: Block {
-            description: "An image of Talos Linux for Proxmox: made once, by an Image Factory or by the \
-                          imager on a host of yours, and brought to storages and a registry. The block \
-                          needs `provider = etcd`, because its name does not begin with `etcd_`. There is no \
-                          import: after the loss of a state, the files that are there are taken over by \
-                          their size, and never removed, because only the state recorded which resource wrote them."
-                .to_owned(),
+            description:
+                "Builds a Talos Linux boot image and installer with an Image Factory, or with the \
+             Talos imager on your own build host, and distributes them to Proxmox VE storages, \
+             an OCI registry or a local file.\n\n-> Set `provider = etcd` in the resource \
+             block, because the type name does not start with `etcd_`.\n\n~> This resource does \
+             not support import. If the state is lost, the next apply adopts existing files \
+             whose size matches. Adopted files are never removed, because only the state \
+             records which resource wrote a file."
+                    .to_owned(),
             attributes: attributes(),
             blocks: blocks(),
         },
@@ -29,76 +33,98 @@ fn attributes() -> Vec<Attribute> {
     let texts =
         |name, description: &str| Attribute::optional(name, Type::list(Type::String), description);
     let mut attributes = vec![
-        Attribute::computed("id", Type::String, "Uid, made at creation."),
+        Attribute::computed(
+            "id",
+            Type::String,
+            "Unique identifier of the resource, generated on creation.",
+        ),
         Attribute::required(
             "talos_version",
             Type::String,
-            "Version of Talos, such as `v1.11.5`; the `v` may be left out.",
+            "Talos version, such as `v1.11.5`. The `v` prefix is optional.",
         ),
         text(
             "kubernetes_version",
-            "Version of Kubernetes that goes with it. Passed on, without `v`; no image contains it.",
+            "Kubernetes version to use with this image. It is checked for compatibility with \
+             `talos_version` and passed to `image` without the `v` prefix. It does not affect \
+             the image.",
         ),
         text(
             "platform",
-            "Platform of the boot image. Default: `nocloud`, which takes addresses from Proxmox.",
+            "Talos platform of the boot image, such as `nocloud` or `metal`. Default: \
+             `nocloud`, which reads the network configuration from Proxmox cloud-init.",
         ),
-        text("architecture", "`amd64` or `arm64`. Default: `amd64`."),
+        text(
+            "architecture",
+            "CPU architecture: `amd64` or `arm64`. Default: `amd64`.",
+        ),
         text(
             "mode",
-            "`factory`: an Image Factory makes the image. `imager`: the imager does, in a container on \
-             the host of `builder`, which also takes extensions that no factory knows. Default: \
-             `factory`.",
+            "How the image is built. `factory` uses an Image Factory. `imager` runs the Talos \
+             imager in a container on the `builder` host, and supports custom system \
+             extensions. Default: `factory`.",
         ),
         text(
             "schematic",
-            "A whole schematic, in YAML, instead of `extensions` to `overlay`.",
+            "A complete Image Factory schematic in YAML. Conflicts with `extensions`, \
+             `kernel_args`, `meta`, `bootloader` and `overlay`. Requires mode `factory`.",
         ),
         texts(
             "extensions",
-            "Names of official system extensions. Their order is part of the schematic's id.",
+            "Names of official system extensions, such as `siderolabs/qemu-guest-agent`. Their \
+             order affects the schematic ID. Requires mode `factory`.",
         ),
-        texts("kernel_args", "Arguments for the kernel."),
+        texts(
+            "kernel_args",
+            "Extra kernel arguments, one per list element.",
+        ),
         Attribute::optional(
             "meta",
             Type::map(Type::String),
-            "Values of META by key, a number from 0 to 255 such as `\"10\"`.",
+            "Initial values of the META partition. Each key is a decimal number from 0 to 255, \
+             such as `\"10\"`.",
         ),
         text(
             "bootloader",
-            "`dual-boot`, `sd-boot` or `grub`. Default: Talos decides.",
+            "Bootloader of the image: `dual-boot`, `sd-boot` or `grub`. Requires mode \
+             `factory`. Default: chosen by Talos.",
         ),
         Attribute::optional(
             "secure_boot",
             Type::Bool,
-            "Take images that are signed for secure boot. Default: `false`.",
+            "Whether to use images that are signed for Secure Boot. Requires mode `factory`. \
+             Default: `false`.",
         ),
         text(
             "factory_url",
-            "Another Image Factory than the one of the provider block.",
+            "URL of the Image Factory for this resource. Default: `url` in the provider's \
+             `factory` block, or the public factory.",
         ),
         texts(
             "extension_images",
-            "Images of extensions, for the imager: `REPOSITORY:TAG`, best with `@sha256:…`. The imager \
-             pulls them without a login. `oci:/DIRECTORY` is a directory of the build host in the OCI \
-             image layout, for what is private or has no network; other content needs another path.",
+            "Container images of system extensions, as `REPOSITORY:TAG`, preferably pinned with \
+             `@sha256:…`. Requires mode `imager`. The imager pulls them anonymously. For a \
+             private image or an offline build, use `oci:/DIRECTORY`, an OCI image layout on \
+             the build host. Changes inside that directory are not detected, so use a new path \
+             for new content.",
         ),
         text(
             "image_format",
-            "`iso`, `qcow2`, `raw`, or `none` for an installer alone. Default: `iso`.",
+            "Format of the boot image: `iso`, `qcow2` or `raw`. Use `none` to build only an \
+             installer. Default: `iso`.",
         ),
         text(
             "artifact_repository",
-            "Repository of a registry in which the image is kept as an OCI artifact. The next machine \
-             that wants the same image finds it there, instead of building it again. Recommended in mode \
-             `imager`, because no two builds have the same bytes.",
+            "Registry repository in which to store the image as an OCI artifact. Other machines \
+             then pull the image instead of rebuilding it. Recommended in mode `imager`, \
+             because its builds are not reproducible.",
         ),
     ];
     attributes.extend(shared::target_attributes());
     attributes.push(Attribute::computed(
         "schematic_id",
         Type::String,
-        "Id of the schematic, computed as the factory does. Null in mode `imager`.",
+        "ID of the schematic, computed in the same way as by the Image Factory. Null in mode `imager`.",
     ));
     attributes.extend(shared::outputs());
     attributes.push(Attribute::computed(
@@ -124,65 +150,90 @@ fn blocks() -> Vec<NestedBlock> {
     vec![
         single(
             "overlay",
-            "Overlay for a board.",
+            "Overlay with the firmware and settings for a single-board computer.",
             vec![
                 Attribute::required(
                     "image",
                     Type::String,
-                    "Its image, such as `siderolabs/sbc-raspberrypi`.",
+                    "Container image that provides the overlay, such as `siderolabs/sbc-raspberrypi`.",
                 ),
-                Attribute::required("name", Type::String, "Its name, such as `rpi_generic`."),
-                Attribute::optional("options", Type::map(Type::String), "Its options."),
+                Attribute::required(
+                    "name",
+                    Type::String,
+                    "Name of the overlay in that image, such as `rpi_generic`.",
+                ),
+                Attribute::optional(
+                    "options",
+                    Type::map(Type::String),
+                    "Options to pass to the overlay.",
+                ),
             ],
         ),
         single(
             "builder",
-            "The host on which the imager runs, in a container of podman or docker, reached by SSH as the \
-             provider's `ssh` block says. Nothing stays there but the imager's own image.",
+            "The build host on which the imager runs in a Podman or Docker container. Required \
+             in mode `imager`. The provider connects with the settings of its `ssh` block, and \
+             leaves only the imager's container image on the host.",
             vec![
-                Attribute::required("host", Type::String, "Name or address."),
+                Attribute::required(
+                    "host",
+                    Type::String,
+                    "Hostname or IP address of the build host.",
+                ),
                 Attribute::optional("port", Type::Number, "SSH port. Default: `22`."),
-                text("user", "User to log in as."),
-                text("ssh_profile", "Name of an `ssh_profile` of the provider."),
-                text("host_key", "Its public key or `SHA256:` fingerprint."),
+                text("user", "SSH user. Overrides the provider's SSH settings."),
+                text(
+                    "ssh_profile",
+                    "Name of the provider's `ssh_profile` block to use for this host.",
+                ),
+                text(
+                    "host_key",
+                    "Expected SSH host key, as a public key or a `SHA256:` fingerprint.",
+                ),
                 text(
                     "engine",
-                    "`docker` or `podman`. Default: the one that is there.",
+                    "Container engine: `docker` or `podman`. Default: whichever is installed.",
                 ),
                 text(
                     "imager",
-                    "Image of the imager. Pulled if the engine does not have it, with the host's own login. \
-                     Default: the project's own, for the Talos version.",
+                    "Container image of the imager. If the engine does not have it, it is \
+                     pulled with the build host's registry credentials. Default: \
+                     `ghcr.io/siderolabs/imager` at `talos_version`.",
                 ),
                 text(
                     "base_installer",
-                    "Image that the installer is made from; `oci:/DIRECTORY` as in `extension_images`. \
-                     Default: the project's own, for the Talos version.",
+                    "Base image of the installer, as a reference or as `oci:/DIRECTORY` (see \
+                     `extension_images`). Default: `ghcr.io/siderolabs/installer-base` at \
+                     `talos_version`, or `ghcr.io/siderolabs/installer` before Talos 1.10.",
                 ),
             ],
         ),
         single(
             "installer",
-            "Put the installer into a registry of yours. Without it `installer_image` is the factory's.",
+            "Pushes the installer image to your own registry. Without this block, \
+             `installer_image` refers to the factory's installer.",
             vec![
                 Attribute::required(
                     "repository",
                     Type::String,
-                    "Where to, such as `ghcr.io/acme/talos-installer`.",
+                    "Repository to push the installer to, such as `ghcr.io/acme/talos-installer`.",
                 ),
                 text(
                     "tag",
-                    "Tag. Default: version and the beginning of the id, so that another content has \
-                     another tag.",
+                    "Tag of the installer. Default: the Talos version and the first 8 \
+                     characters of `talos_image_id`, so that different content gets a different \
+                     tag.",
                 ),
                 text(
                     "platform",
-                    "Platform that the installer fixes from Talos 1.10 on. Default: that of the image.",
+                    "Platform that the installer sets on the node, in Talos 1.10 and later. \
+                     Default: the resource's `platform`.",
                 ),
                 Attribute::optional(
                     "overwrite_tag",
                     Type::Bool,
-                    "Move the tag if it leads to another image. Default: `false`, which refuses.",
+                    "Whether to overwrite the tag if it points to a different image. If \
+                     `false`, such a tag is an error. Default: `false`.",
                 ),
             ],
         ),

@@ -1,16 +1,16 @@
-//! What `talos_artifact` and `talos_artifact_copy` have in common: where an image goes, what they give out.
+//! The schema that `talos_artifact` and `talos_artifact_copy` share: destinations and outputs.
 
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Type};
 
-/// Where the image goes beside Proxmox, and under which name.
+/// The top-level attributes that control where and how the image is stored.
 pub(super) fn target_attributes() -> Vec<Attribute> {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     vec![
         text(
             "file_name",
-            "Name of the image on storages. Default: \
-             `talos-VERSION-PLATFORM-ARCHITECTURE-ID.FORMAT`, where the beginning of the id makes that \
-             another content has another name.",
+            "File name of the image on Proxmox storages. Default: \
+             `talos-VERSION-PLATFORM-ARCHITECTURE-ID.FORMAT`, where `ID` is the first 8 \
+             characters of `talos_image_id`, so that different content gets a different name.",
         ),
         text(
             "local_file",
@@ -23,54 +23,59 @@ pub(super) fn target_attributes() -> Vec<Attribute> {
         Attribute::optional(
             "overwrite",
             Type::Bool,
-            "Replace files of the same name and other content. Default: `false`, which refuses.",
+            "Whether to replace an existing file that has the same name but different content. \
+             If `false`, such a file is an error. Default: `false`.",
         ),
         Attribute::optional(
             "keep_previous",
             Type::Bool,
-            "Leave the files that nodes had before, when they get others: machines boot from them until \
-             what uses `talos_image_file_ids` is changed, which comes after this resource. `false` \
-             removes them as soon as the new ones are there, also those of earlier changes. Files on \
-             nodes that are named no more, and all files of a resource that is destroyed, go in any \
-             case. Default: `true`.",
+            "Whether to keep a node's previous image when it receives a new one. VMs boot from \
+             the previous file until the resources that use `talos_image_file_ids` are updated, \
+             which happens after this resource. If `false`, all previous images are removed as \
+             soon as the new one is in place. Files on nodes that are no longer listed, and \
+             all files of a destroyed resource, are removed regardless. Default: `true`.",
         ),
         Attribute::optional(
             "forget_unreachable",
             Type::Bool,
-            "Let a deletion succeed although a storage does not answer; the file on it stays. Default: \
-             `false`.",
+            "Whether to stop tracking a file that must be removed but whose storage is \
+             unreachable. This lets a destroy succeed, and leaves the file on the storage. \
+             Default: `false`.",
         ),
     ]
 }
 
-/// A storage and the nodes on which it is to have the image.
 pub(super) fn proxmox_block() -> NestedBlock {
     NestedBlock {
         name: "proxmox",
         nesting: Nesting::List,
         block: Block {
-            description: "Put the image on a storage of the Proxmox cluster. May be repeated. A \
-                          storage reports the size of a file but not its content, so \
-                          the provider cannot detect a replacement of the same size."
+            description: "Stores the image on a storage of the Proxmox VE cluster. Repeat the block for more \
+             storages. Proxmox reports only the size of a file, so the provider cannot detect \
+             that a file was replaced by one of the same size."
                 .to_owned(),
             attributes: vec![
                 Attribute::required(
                     "storage",
                     Type::String,
-                    "Storage, such as `resources`, that takes files of this kind. A plan refuses one that the \
-                     cluster does not have; if the same apply makes it, take its name from the resource \
-                     that makes it.",
+                    "ID of the storage, such as `local`. It must allow the content type `iso` \
+                     for `.iso` and `.img` files, and `import` for other disk images. The plan \
+                     fails if the storage does not exist. If the same apply creates it, \
+                     reference its name from that resource.",
                 ),
                 Attribute::required(
                     "nodes",
                     Type::list(Type::String),
-                    "Nodes that are to see the image. A storage that they share gets it once.",
+                    "Names of the Proxmox nodes that need the image. A shared storage receives \
+                     the file only once.",
                 ),
                 Attribute::optional(
                     "transfer",
                     Type::String,
-                    "`upload`: from this machine. `download`: the nodes fetch it from the factory, with \
-                     the SHA-256 that was computed here. Default: `upload`.",
+                    "How the image reaches the storage. With `upload`, the provider uploads it \
+                     from the machine that runs the apply. With `download`, the nodes download \
+                     it from the factory and verify the SHA-256 that the provider computed. \
+                     Default: `upload`.",
                 ),
             ],
             blocks: Vec::new(),
@@ -78,34 +83,42 @@ pub(super) fn proxmox_block() -> NestedBlock {
     }
 }
 
-/// What other units use.
+/// The computed attributes that other resources use.
 pub(super) fn outputs() -> Vec<Attribute> {
     let text = |name, description: &str| Attribute::computed(name, Type::String, description);
     vec![
         Attribute::computed(
             "talos_image_file_ids",
             Type::map(Type::String),
-            "Volume id of the image by Proxmox node, such as `resources:iso/talos….iso`: what a VM's \
-             `cdrom` names. Each node belongs in one `proxmox` block.",
+            "Map from Proxmox node name to the volume ID of the image, such as \
+             `local:iso/talos….iso`. Use it for a VM's `cdrom`. Each node may appear in only \
+             one `proxmox` block.",
         ),
-        text("talos_image_file_name", "Name of the image on storages."),
+        text(
+            "talos_image_file_name",
+            "File name of the image on Proxmox storages.",
+        ),
         text(
             "talos_image_id",
-            "The schematic's id; in mode `imager` a hash of everything that the image is made from.",
+            "ID of the image's content: the schematic ID in mode `factory`, or a hash of all \
+             build inputs in mode `imager`.",
         ),
         text(
             "installer_image",
-            "Reference of the installer by tag: for `machine.install.image`.",
+            "Reference to the installer image by tag, for `machine.install.image` in the Talos \
+             machine configuration.",
         ),
         text(
             "installer_image_digest",
-            "Reference of the installer by digest, which is immutable. Where the factory's own installer \
-             is used, an apply asks the factory for it; null if the factory does not report it.",
+            "Immutable reference to the installer image by digest. If the factory's installer \
+             is used directly, the digest is resolved during apply, and is null if the factory \
+             does not report it.",
         ),
         text(
             "sha256",
-            "SHA-256 of the image, in hexadecimal. A factory does not tell it: it is computed from the \
-             bytes, also where the image is put nowhere.",
+            "SHA-256 checksum of the image, in hexadecimal. The factory does not report \
+             checksums, so the provider downloads the image to compute it even if no \
+             destination is configured.",
         ),
         Attribute::computed("size_bytes", Type::Number, "Size of the image, in bytes."),
     ]

@@ -1,4 +1,4 @@
-//! From what is configured and what was seen to a state.
+//! Computes state attributes from the desired and the observed state.
 
 use planner::talos_artifact::{Desired, ImagerOutput, Observed, Step, drift, status};
 use tf_plugin::Value;
@@ -6,7 +6,7 @@ use tf_plugin::Value;
 use super::{handle, lifecycle::Kind, schema};
 use crate::common;
 
-/// Outputs that follow from the id of the content: unknown while a factory has to be asked for it.
+/// The outputs that derive from the content ID. They are unknown until the factory has assigned it.
 pub(super) const FROM_ID: [&str; 6] = [
     "schematic_id",
     "talos_image_file_ids",
@@ -16,7 +16,7 @@ pub(super) const FROM_ID: [&str; 6] = [
     "image",
 ];
 
-/// Sets what is known before an apply; `steps` are those that it will take.
+/// Sets the outputs that are known before `steps` are applied.
 pub(super) fn set_planned(
     state: &mut Value,
     kind: Kind,
@@ -30,17 +30,17 @@ pub(super) fn set_planned(
             step,
             Step::PushInstaller { .. }
                 | Step::CopyInstaller { .. }
-                | Step::AskInstaller { .. }
+                | Step::ResolveInstallerDigest { .. }
                 | Step::AdoptTag { .. }
         )
     });
     if pushes {
-        set_open(state, &["installer_image_digest"]);
+        set_unknown(state, &["installer_image_digest"]);
     }
     // A rebuild has other bytes than the recorded build, and no registry decides which of the two counts.
     let builds_image = |step: &Step| matches!(step, Step::Build { output, .. } if *output != ImagerOutput::Installer);
     if desired.artifact.is_none() && steps.iter().any(builds_image) {
-        set_open(state, &["sha256", "size_bytes"]);
+        set_unknown(state, &["sha256", "size_bytes"]);
     }
     let publishes = steps
         .iter()
@@ -52,12 +52,17 @@ pub(super) fn set_planned(
     }
 }
 
-/// Marks what an apply is the first to learn. What is recorded stays known: an apply takes no other
-/// bytes than those.
-pub(super) fn set_unsettled(state: &mut Value, kind: Kind, desired: &Desired, observed: &Observed) {
+/// Marks the outputs that only the apply can determine as unknown. A recorded checksum stays known,
+/// because the apply accepts no other build.
+pub(super) fn set_apply_time_outputs(
+    state: &mut Value,
+    kind: Kind,
+    desired: &Desired,
+    observed: &Observed,
+) {
     if desired.has_image() && observed.bytes(desired).is_none() {
         match kind {
-            Kind::Artifact => set_open(state, &["sha256", "size_bytes"]),
+            Kind::Artifact => set_unknown(state, &["sha256", "size_bytes"]),
             Kind::Copy if state.get("sha256").is_null() => {
                 common::unknown(state, &["sha256", "size_bytes"]);
             }
@@ -66,12 +71,12 @@ pub(super) fn set_unsettled(state: &mut Value, kind: Kind, desired: &Desired, ob
     }
     let has_installer = kind == Kind::Artifact && desired.installer_image().is_some();
     if has_installer && observed.recorded.installer_digest(desired).is_none() {
-        set_open(state, &["installer_image_digest"]);
+        set_unknown(state, &["installer_image_digest"]);
     }
 }
 
-/// Marks outputs as known only after apply, in the handle too.
-fn set_open(state: &mut Value, names: &[&str]) {
+/// Marks outputs as unknown, both at the top level and inside `image`.
+fn set_unknown(state: &mut Value, names: &[&str]) {
     let mut image = state.get("image").clone();
     for name in names {
         if image.as_map().is_some() {
@@ -84,29 +89,29 @@ fn set_open(state: &mut Value, names: &[&str]) {
     }
 }
 
-/// Sets what was seen. What was not seen stays as it was.
-pub(super) fn set_seen(state: &mut Value, kind: Kind, desired: &Desired, observed: &Observed) {
+/// Sets the outputs, `drift` and `status` from an observation.
+pub(super) fn set_observed(state: &mut Value, kind: Kind, desired: &Desired, observed: &Observed) {
     set_outputs(state, kind, desired, observed);
     common::set_sentences(state, &drift(desired, observed), &status(desired, observed));
 }
 
-/// The first output that a plan has told and that is another one now.
-pub(super) fn broken_promise(planned: &Value, made: &Value) -> Option<&'static str> {
-    let names = schema::MADE.iter().chain(&FROM_ID);
+/// The first output whose applied value differs from its planned value.
+pub(super) fn changed_output(planned: &Value, applied: &Value) -> Option<&'static str> {
+    let names = schema::KNOWN_AFTER_APPLY.iter().chain(&FROM_ID);
     let mut names = names.chain(&["talos_version", "kubernetes_version"]);
     names
-        .find(|name| !agrees(planned.get(name), made.get(name)))
+        .find(|name| !matches_plan(planned.get(name), applied.get(name)))
         .copied()
 }
 
-/// Whether a value is the planned one, where that was known.
-fn agrees(planned: &Value, made: &Value) -> bool {
-    match (planned.as_map(), made.as_map()) {
+/// Whether `applied` equals `planned` wherever `planned` is known.
+fn matches_plan(planned: &Value, applied: &Value) -> bool {
+    match (planned.as_map(), applied.as_map()) {
         _ if planned.is_unknown() => true,
         (Some(members), Some(_)) if !planned.is_wholly_known() => members
             .iter()
-            .all(|(name, member)| agrees(member, made.get(name))),
-        _ => planned == made,
+            .all(|(name, member)| matches_plan(member, applied.get(name))),
+        _ => planned == applied,
     }
 }
 
@@ -131,7 +136,7 @@ fn set_outputs(state: &mut Value, kind: Kind, desired: &Desired, observed: &Obse
     let version = Value::string(desired.variant.version.to_string());
     let kubernetes = text(desired.kubernetes.as_ref().map(ToString::to_string));
     if kind == Kind::Copy {
-        // What its source says, also where that is not known yet.
+        // A copy passes on the values of its source, including unknown ones.
         let source = state.get("source").clone();
         state.set("talos_version", version);
         state.set("kubernetes_version", kubernetes);

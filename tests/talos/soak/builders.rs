@@ -1,15 +1,15 @@
-//! What goes wrong on a build host: said at the user's attribute with the next step, and nothing left behind.
+//! Build host failures are reported at the right attribute with a hint, and leave nothing behind.
 
 use lab::{HostSpec, Release, build_host};
 use tests::Outcome;
 
 use crate::{scene::on_shared, workshop::Workshop};
 
-/// Space for the engine's store and some more.
+/// Enough for the engine's image store, with a margin.
 const DISK_BYTES: u64 = 4 << 30;
 
 #[test]
-fn a_builder_that_fails_is_quoted_and_leaves_nothing() -> Outcome {
+fn reports_build_failures_and_leaves_nothing() -> Outcome {
     let hosts = vec![
         build_host::spec(Release::Trixie).disk(DISK_BYTES),
         HostSpec::new(Release::Bullseye),
@@ -45,7 +45,7 @@ fn a_builder_that_fails_is_quoted_and_leaves_nothing() -> Outcome {
         let address = host.address();
         format!("  builder {{\n    host   = \"{address}\"\n    imager = \"{imager}\"\n  }}\n")
     };
-    // An imager that is not there.
+    // The imager image does not exist.
     let absent = shop.imager.replace("imager:", "nobody:");
     shop.artifact_by(desk, &builder(shop.host(), &absent), &image)?;
     desk.apply()?.expect_says("podman cannot pull");
@@ -53,7 +53,7 @@ fn a_builder_that_fails_is_quoted_and_leaves_nothing() -> Outcome {
     let bare = &shop.lab.hosts()[1];
     shop.artifact_by(desk, &builder(bare, &shop.imager), &image)?;
     let plan = shop.scene.changes()?;
-    plan.expect_says("cannot build it now");
+    plan.expect_says("is not ready");
     let apply = desk.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     for run in [&plan, &apply] {
@@ -75,7 +75,8 @@ fn a_builder_that_fails_is_quoted_and_leaves_nothing() -> Outcome {
     desk.apply()?.expect_ok();
     desk.expect_no_change()?;
 
-    // What is made needs no builder any more; what is not, says so before an apply.
+    // An unchanged artifact needs no build host. A plan that needs a build warns if the host is
+    // down.
     shop.host().cut_network()?;
     desk.expect_no_change()?;
     let lines =
@@ -83,7 +84,7 @@ fn a_builder_that_fails_is_quoted_and_leaves_nothing() -> Outcome {
     shop.artifact(desk, &lines)?;
     let plan = shop.scene.changes()?;
     plan.expect_says("Warning");
-    plan.expect_says("cannot build it now");
+    plan.expect_says("is not ready");
     plan.expect_says(&shop.host().address().to_string());
     let apply = desk.apply()?;
     assert_eq!(apply.code, 1, "{apply}");

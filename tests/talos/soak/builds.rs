@@ -1,14 +1,15 @@
-//! A factory that builds the same schematic anew, with other bytes: one resource has one SHA-256.
+//! If the factory rebuilds a schematic with different bytes, all destinations still have one
+//! SHA-256.
 
 use std::{collections::BTreeSet, path::PathBuf};
 
 use tests::{Outcome, Run};
 
-use crate::scene::{OWN, SHARED, Scene, on_own, on_shared};
+use crate::scene::{LOCAL, SHARED, Scene, on_local, on_shared};
 
 const COPY: &str = "talos_artifact_copy.copy";
 
-/// An artifact on a storage of each node, and a copy of it on the shared one.
+/// An artifact with these lines, and a copy of it on the shared storage.
 fn both(scene: &Scene, lines: &str) -> Outcome {
     scene.write(&format!(
         "resource \"talos_artifact\" \"image\" {{\n  provider      = etcd\n  talos_version = \
@@ -18,16 +19,16 @@ fn both(scene: &Scene, lines: &str) -> Outcome {
     ))
 }
 
-/// Where the image lies.
+/// The paths of the stored image files.
 fn places(scene: &Scene) -> Result<Vec<PathBuf>, Box<dyn std::error::Error>> {
     let name = name(scene)?;
-    let own = ["pve01", "pve02", "pve03"].map(|node| (node, OWN));
+    let own = ["pve01", "pve02", "pve03"].map(|node| (node, LOCAL));
     let all = own.into_iter().chain([("pve01", SHARED)]);
     let paths = all.map(|(node, storage)| scene.proxmox.path(node, storage, "iso", &name));
     Ok(paths.filter(|path| path.exists()).collect())
 }
 
-/// What lies there, as SHA-256.
+/// The distinct SHA-256 checksums of those files.
 fn hashes(scene: &Scene) -> Result<BTreeSet<String>, Box<dyn std::error::Error>> {
     let mut hashes = BTreeSet::new();
     for path in places(scene)? {
@@ -41,12 +42,12 @@ fn name(scene: &Scene) -> Result<String, Box<dyn std::error::Error>> {
     Ok(name.as_str().unwrap_or_default().to_owned())
 }
 
-/// An apply that meets other bytes, and what is announced after it.
+/// Asserts that an apply rejects a different build, and returns the next plan.
 fn refused(scene: &Scene) -> Result<Run, Box<dyn std::error::Error>> {
     let before = scene.state("sha256")?;
     let apply = scene.desk.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says("has other bytes by now");
+    apply.expect_says("has changed:");
     apply.expect_says("Run plan again");
     assert_eq!(scene.state("sha256")?, before);
     assert_eq!(hashes(scene)?.len(), 1, "nothing was written");
@@ -54,24 +55,24 @@ fn refused(scene: &Scene) -> Result<Run, Box<dyn std::error::Error>> {
 }
 
 #[test]
-fn other_bytes_are_refused_and_then_announced_for_all_places() -> Outcome {
+fn rejects_a_different_build_then_plans_it_for_all_destinations() -> Outcome {
     let scene = Scene::new()?;
-    both(&scene, &on_own())?;
+    both(&scene, &on_local())?;
     scene.desk.init()?;
     scene.desk.apply()?.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 4);
     let name = name(&scene)?;
     scene.factory.front().rebuild();
-    std::fs::remove_file(scene.proxmox.path("pve02", OWN, "iso", &name))?;
-    // What is recorded is known, so nothing else changes.
+    std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name))?;
+    // The recorded checksum stays known, so the copy does not change.
     let plan = scene.changes()?;
     plan.expect_says("0 to add, 1 to change");
     assert!(!plan.text.contains("sha256"), "{plan}");
     let before = scene.state("sha256")?;
     let plan = refused(&scene)?;
     for node in ["pve01", "pve03"] {
-        plan.expect_says(&format!("{node}: {OWN}:iso/{name} is another build"));
-        let step = format!("upload {OWN}:iso/{name} on {node}, in place of another");
+        plan.expect_says(&format!("{node}: {LOCAL}:iso/{name} is a different build"));
+        let step = format!("upload {LOCAL}:iso/{name} on {node}, replacing the existing one");
         plan.expect_says(&step);
     }
     plan.expect_says("0 to add, 2 to change");
@@ -90,14 +91,14 @@ fn other_bytes_are_refused_and_then_announced_for_all_places() -> Outcome {
 }
 
 #[test]
-fn a_node_that_fetches_other_bytes_is_no_dead_end() -> Outcome {
-    let lines = on_own().replace("  }\n", "    transfer = \"download\"\n  }\n");
-    let scene = Scene::made(&lines)?;
+fn recovers_after_a_node_downloads_a_different_build() -> Outcome {
+    let lines = on_local().replace("  }\n", "    transfer = \"download\"\n  }\n");
+    let scene = Scene::applied(&lines)?;
     let name = name(&scene)?;
     scene.factory.front().rebuild();
-    std::fs::remove_file(scene.proxmox.path("pve02", OWN, "iso", &name))?;
+    std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name))?;
     let plan = refused(&scene)?;
-    plan.expect_says(&format!("pve01: {OWN}:iso/{name} is another build"));
+    plan.expect_says(&format!("pve01: {LOCAL}:iso/{name} is a different build"));
     scene.desk.apply()?.expect_ok();
     scene.desk.expect_no_change()?;
     assert_eq!(scene.proxmox.files().len(), 3);
@@ -106,10 +107,10 @@ fn a_node_that_fetches_other_bytes_is_no_dead_end() -> Outcome {
 }
 
 #[test]
-fn a_registry_has_the_image_for_the_next_one_and_after_a_loss() -> Outcome {
+fn restores_the_image_from_the_registry() -> Outcome {
     let scene = Scene::new()?;
     let host = scene.registry.host().to_owned();
-    let lines = format!("  artifact_repository = \"{host}/images\"\n{}", on_own());
+    let lines = format!("  artifact_repository = \"{host}/images\"\n{}", on_local());
     scene.artifact(&lines)?;
     scene.desk.init()?;
     scene.desk.apply()?.expect_ok();
@@ -123,10 +124,10 @@ fn a_registry_has_the_image_for_the_next_one_and_after_a_loss() -> Outcome {
             .count()
     };
     assert_eq!(fetched(), 1);
-    std::fs::remove_file(scene.proxmox.path("pve02", OWN, "iso", &name(&scene)?))?;
+    std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name(&scene)?))?;
     scene.desk.apply()?.expect_ok();
     scene.desk.expect_no_change()?;
-    // Another machine, another state.
+    // Simulate a second machine with its own state.
     let places = places(&scene)?;
     scene
         .desk
@@ -140,13 +141,17 @@ fn a_registry_has_the_image_for_the_next_one_and_after_a_loss() -> Outcome {
     scene.desk.expect_no_change()?;
     assert_eq!(scene.state("sha256")?, sha256);
     assert_eq!(hashes(&scene)?.len(), 1);
-    assert_eq!(fetched(), 1, "the factory was asked once");
+    assert_eq!(
+        fetched(),
+        1,
+        "the image was downloaded from the factory once"
+    );
     Ok(())
 }
 
 #[test]
-fn what_was_done_is_the_record_of_a_change() -> Outcome {
-    let scene = Scene::made(&on_shared())?;
+fn change_plan_records_the_steps_that_were_taken() -> Outcome {
+    let scene = Scene::applied(&on_shared())?;
     scene
         .desk
         .run(&["state", "rm", "talos_artifact.image"])?
@@ -156,9 +161,9 @@ fn what_was_done_is_the_record_of_a_change() -> Outcome {
     scene.desk.expect_no_change()?;
     scene.desk.apply()?.expect_ok();
     let done = scene.state("change_plan")?.to_string();
-    assert!(done.contains(&format!("take over {SHARED}:iso/")), "{done}");
+    assert!(done.contains(&format!("adopt {SHARED}:iso/")), "{done}");
     assert!(!done.contains("upload"), "{done}");
-    // The same change again is shown again.
+    // A repeated change appears in the plan each time.
     let path = scene.proxmox.path("pve01", SHARED, "iso", &name(&scene)?);
     for _ in 0..2 {
         std::fs::remove_file(&path)?;

@@ -1,43 +1,43 @@
-//! Files belong to the cluster that they were put on, and stay ours while their storage is switched off.
+//! Files are tied to their Proxmox cluster, and stay owned while their storage is disabled.
 
 use proxmox_server::{Server, Spec};
 use tests::Outcome;
 
-use crate::scene::{OWN, RESOURCE, SHARED, Scene, on_own, on_shared};
+use crate::scene::{LOCAL, RESOURCE, SHARED, Scene, on_local, on_shared};
 
-/// Lets the provider work with another cluster from now on; gives the former one.
-fn turn_to(scene: &mut Scene, other: Server) -> Result<Server, Box<dyn std::error::Error>> {
+/// Points the provider at another cluster, and returns the previous one.
+fn switch_cluster(scene: &mut Scene, other: Server) -> Result<Server, Box<dyn std::error::Error>> {
     scene.desk.write("ca.pem", other.ca_pem())?;
-    let former = std::mem::replace(&mut scene.proxmox, other);
+    let previous = std::mem::replace(&mut scene.proxmox, other);
     scene.artifact(&on_shared())?;
-    Ok(former)
+    Ok(previous)
 }
 
 #[test]
 fn another_cluster_with_the_same_names_is_not_touched() -> Outcome {
-    let mut scene = Scene::made(&on_shared())?;
+    let mut scene = Scene::applied(&on_shared())?;
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().ok_or("a name")?.to_owned();
     let image = std::fs::read(scene.proxmox.path("pve01", SHARED, "iso", &name))?;
-    // Other people have the same image there, by the same name.
+    // The other cluster has an unrelated file with the same name and content.
     let other = Server::start(Spec::default()).map_err(|error| error.to_string())?;
     other.put("pve01", SHARED, "iso", &name, &image)?;
-    let first = turn_to(&mut scene, other)?;
-    let says = "Another Proxmox cluster answers";
+    let first = switch_cluster(&mut scene, other)?;
+    let message = "The endpoint belongs to a different Proxmox cluster";
     let plan = scene.desk.plan()?;
-    plan.expect_says_at(says, "storage = \"resources\"");
-    let unlooked = ["destroy", "-auto-approve", "-refresh=false", "-no-color"];
+    plan.expect_says_at(message, "storage = \"resources\"");
+    let without_refresh = ["destroy", "-auto-approve", "-refresh=false", "-no-color"];
     for run in [
         plan,
         scene.desk.apply()?,
         scene.desk.destroy()?,
-        scene.desk.run(&unlooked)?,
+        scene.desk.run(&without_refresh)?,
     ] {
         assert_eq!(run.code, 1, "{run}");
-        run.expect_says(says);
+        run.expect_says(message);
     }
     assert_eq!(scene.proxmox.files().len(), 1);
-    let other = turn_to(&mut scene, first)?;
+    let other = switch_cluster(&mut scene, first)?;
     scene.desk.expect_no_change()?;
     scene.desk.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
@@ -46,29 +46,29 @@ fn another_cluster_with_the_same_names_is_not_touched() -> Outcome {
 }
 
 #[test]
-fn files_on_a_storage_that_is_switched_off_are_not_forgotten() -> Outcome {
-    let scene = Scene::made(&on_own())?;
+fn keeps_tracking_files_on_a_disabled_storage() -> Outcome {
+    let scene = Scene::applied(&on_local())?;
     scene
         .proxmox
-        .change_storage(OWN, |storage| storage.is_disabled = true);
+        .change_storage(LOCAL, |storage| storage.is_disabled = true);
     let plan = scene.desk.plan()?;
     assert_ne!(plan.code, 1, "{plan}");
-    plan.expect_says("storage local on pve01, pve02 and pve03 was not seen");
-    plan.expect_says("The storage is disabled, or limited to other nodes");
+    plan.expect_says("storage local on pve01, pve02 and pve03 could not be checked");
+    plan.expect_says("The storage is disabled or restricted to other nodes");
     let destroy = scene.desk.destroy()?;
     assert_eq!(destroy.code, 1, "{destroy}");
-    destroy.expect_says("cannot be removed now");
+    destroy.expect_says("Cannot remove local:iso/");
     destroy.expect_says("set forget_unreachable = true");
-    // The same with the block taken out.
+    // Removing the resource block fails in the same way.
     scene.write("")?;
     let apply = scene.desk.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("cannot be removed now");
+    apply.expect_says("Cannot remove local:iso/");
     assert_eq!(scene.proxmox.files().len(), 3);
     scene
         .proxmox
-        .change_storage(OWN, |storage| storage.is_disabled = false);
-    scene.artifact(&on_own())?;
+        .change_storage(LOCAL, |storage| storage.is_disabled = false);
+    scene.artifact(&on_local())?;
     scene.desk.expect_no_change()?;
     scene.desk.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
@@ -76,13 +76,13 @@ fn files_on_a_storage_that_is_switched_off_are_not_forgotten() -> Outcome {
 }
 
 #[test]
-fn drift_beside_what_is_known_after_the_apply_only_is_mended() -> Outcome {
+fn repairs_drift_when_the_configuration_is_unknown_at_plan() -> Outcome {
     let scene = Scene::new()?;
     let write = |turn: u32| {
         scene.write(&format!(
             "resource \"terraform_data\" \"version\" {{\n  input = \"v1.11.5\"\n  triggers_replace = {turn}\n}}\n\
              {RESOURCE}\n  provider = etcd\n  talos_version = terraform_data.version.output\n{}}}\n",
-            on_own()
+            on_local()
         ))
     };
     write(1)?;
@@ -90,7 +90,7 @@ fn drift_beside_what_is_known_after_the_apply_only_is_mended() -> Outcome {
     scene.desk.apply()?.expect_ok();
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().ok_or("a name")?.to_owned();
-    std::fs::remove_file(scene.proxmox.path("pve02", OWN, "iso", &name))?;
+    std::fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", &name))?;
     write(2)?;
     scene.desk.apply()?.expect_ok();
     scene.desk.apply()?.expect_ok();

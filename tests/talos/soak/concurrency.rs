@@ -1,4 +1,4 @@
-//! Several who want the same at once: all succeed, with one image.
+//! Concurrent applies of the same image all succeed and end up with one build.
 
 use std::{path::PathBuf, process::Child};
 
@@ -24,15 +24,15 @@ impl Apply {
         Ok(Self { child, log })
     }
 
-    fn until_it_says(&self, words: &str) -> Outcome {
+    fn until_logged(&self, words: &str) -> Outcome {
         until(words, || logged(&self.log).contains(words))
     }
 
-    /// Fails the test unless it ended well.
+    /// Waits for the apply and asserts that it succeeded.
     fn end(self) -> Outcome {
         let output = self.child.wait_with_output()?;
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{said}\n{}", logged(&self.log));
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{stderr}\n{}", logged(&self.log));
         Ok(())
     }
 }
@@ -52,15 +52,15 @@ fn two_machines_that_build_at_once_have_one_image() -> Outcome {
         shop.artifact(desk, &lines)?;
         desk.init()?;
         let apply = Apply::start(desk)?;
-        // What the imager says of its progress is in the log at info.
-        apply.until_it_says("percent=50")?;
+        // The imager's progress is logged at level info.
+        apply.until_logged("percent=50")?;
         applies.push(apply);
     }
     build_host::hold(shop.host(), false)?;
     for apply in applies {
         apply.end()?;
     }
-    // No two runs of the imager make the same: the registry has decided.
+    // Each imager run has different bytes, so the first build in the registry wins.
     let [first, second] = &desks;
     for attribute in ["sha256", "installer_image_digest"] {
         assert_eq!(state(first, attribute)?, state(second, attribute)?);
@@ -77,7 +77,7 @@ fn two_machines_that_build_at_once_have_one_image() -> Outcome {
 }
 
 #[test]
-fn a_build_ends_with_the_provider_and_the_next_apply_makes_it() -> Outcome {
+fn killing_the_provider_stops_the_build_and_the_next_apply_rebuilds() -> Outcome {
     let shop = Workshop::new("killed")?;
     let desk = shop.desk()?;
     let lines = format!(
@@ -89,7 +89,7 @@ fn a_build_ends_with_the_provider_and_the_next_apply_makes_it() -> Outcome {
     desk.init()?;
     build_host::hold(shop.host(), true)?;
     let mut killed = Apply::start(&desk)?;
-    killed.until_it_says("phase=building")?;
+    killed.until_logged("phase=building")?;
     tests::plugin::kill_provider(&killed.child)?;
     killed.child.wait()?;
     until("no container is left", || {
@@ -117,14 +117,14 @@ fn two_applies_of_a_factory_image_give_one_upload() -> Outcome {
         second.write(name, &text)?;
     }
     second.init()?;
-    // The first is held while it has the image in hand.
+    // Hold the first apply while it has the cache lock.
     scene.proxmox.hold_tasks();
     let one = Apply::start(&scene.desk)?;
-    until("the upload has begun", || {
+    until("the upload has started", || {
         scene.proxmox.count("POST", "/upload") == 1
     })?;
     let other = Apply::start(&second)?;
-    other.until_it_says("another operation has locked the image: waiting")?;
+    other.until_logged("another operation has locked the image: waiting")?;
     scene.proxmox.release_tasks();
     one.end()?;
     other.end()?;
@@ -132,7 +132,7 @@ fn two_applies_of_a_factory_image_give_one_upload() -> Outcome {
     assert_eq!(scene.proxmox.files().len(), 1);
     scene.desk.expect_no_change()?;
     second.expect_no_change()?;
-    // Who wrote it removes it; who found it leaves it.
+    // The resource that wrote the file removes it. The one that adopted it does not.
     second.destroy()?.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 1, "{SHARED}");
     scene.desk.destroy()?.expect_ok();

@@ -1,14 +1,14 @@
-//! What goes wrong on the way: an error with words, nothing lost, and the next apply completes.
+//! Failures during an apply are reported and lose nothing, and the next apply completes the work.
 
 use proxmox_server::{Effect, Fault, TaskEnd};
 use tests::Outcome;
 
-use crate::scene::{OWN, RESOURCE, SHARED, Scene, on_own, on_shared};
+use crate::scene::{LOCAL, RESOURCE, SHARED, Scene, on_local, on_shared};
 
 #[test]
-fn a_cut_upload_and_a_late_task_are_taken_up_by_the_next_apply() -> Outcome {
+fn the_next_apply_recovers_from_failed_uploads() -> Outcome {
     let scene = Scene::new()?;
-    scene.artifact(&on_own())?;
+    scene.artifact(&on_local())?;
     scene.desk.init()?;
     scene.proxmox.fault(
         Fault::once(
@@ -18,11 +18,11 @@ fn a_cut_upload_and_a_late_task_are_taken_up_by_the_next_apply() -> Outcome {
         .times(1000),
     );
     let apply = scene.desk.apply()?;
-    apply.expect_says_at("was cut after", "storage = \"local\"");
+    apply.expect_says_at("was lost after", "storage = \"local\"");
     apply.expect_says("pve02");
-    // What is there is in the state: nothing is tainted, nothing forgotten.
+    // The completed uploads are in the state, and the resource is not tainted.
     assert_ne!(scene.state("status")?, "ready");
-    assert_eq!(scene.proxmox.files().len(), 2, "nothing half there");
+    assert_eq!(scene.proxmox.files().len(), 2, "no partial file remains");
     scene.proxmox.mend();
     scene
         .proxmox
@@ -45,27 +45,27 @@ fn a_cut_upload_and_a_late_task_are_taken_up_by_the_next_apply() -> Outcome {
 }
 
 #[test]
-fn what_does_not_answer_is_never_gone() -> Outcome {
-    let scene = Scene::made(&on_own())?;
-    scene.proxmox.take_offline(OWN, &["pve02"]);
+fn an_offline_storage_is_not_treated_as_empty() -> Outcome {
+    let scene = Scene::applied(&on_local())?;
+    scene.proxmox.take_offline(LOCAL, &["pve02"]);
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
-    plan.expect_says("storage local on pve02 was not seen");
-    scene.proxmox.take_offline(OWN, &["pve02", "pve03"]);
+    plan.expect_says("storage local on pve02 could not be checked");
+    scene.proxmox.take_offline(LOCAL, &["pve02", "pve03"]);
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
-    plan.expect_says("storage local on pve02 and pve03 was not seen");
+    plan.expect_says("storage local on pve02 and pve03 could not be checked");
     let destroy = scene.desk.destroy()?;
     assert_ne!(destroy.code, 0, "{destroy}");
     destroy.expect_says("forget_unreachable");
     assert_eq!(scene.proxmox.files().len(), 3, "all or nothing");
-    scene.proxmox.bring_online(OWN);
+    scene.proxmox.bring_online(LOCAL);
     scene.desk.destroy()?.expect_ok();
     Ok(())
 }
 
 #[test]
-fn a_factory_with_a_fault_of_its_own_is_asked_again() -> Outcome {
+fn retries_transient_factory_errors() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
     scene.desk.init()?;
@@ -79,50 +79,50 @@ fn a_factory_with_a_fault_of_its_own_is_asked_again() -> Outcome {
     Ok(())
 }
 
-/// What a creation says whose factory is away: before and after, nothing is there.
-fn expect_away(scene: &Scene, line: &str) -> Outcome {
+/// Asserts the diagnostics of a create whose factory is unreachable, and that nothing is created.
+fn expect_factory_outage(scene: &Scene, line: &str) -> Outcome {
     let plan = scene.changes()?;
     let version = "talos_version = \"v1.11.5\"";
-    plan.expect_says_at("cannot be checked now", version);
-    plan.expect_says_at("an apply would have to wait", line);
+    plan.expect_says_at("Cannot verify the Talos version and extensions", version);
+    plan.expect_says_at("a required service is unreachable", line);
     let apply = scene.desk.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_says_at("nothing more can be done now", line);
     apply.expect_says_at(
-        &format!("The factory {} does not answer", url(line, scene)),
+        &format!("The Image Factory {} is unreachable", url(line, scene)),
         line,
     );
     assert!(scene.proxmox.files().is_empty());
-    // No object, so none that is tainted.
+    // No resource was created, so none is tainted.
     let state = scene.desk.run(&["state", "list"])?;
     assert_eq!(state.text.trim(), "", "{state}");
     Ok(())
 }
 
-/// The factory that a line names, or that of the provider.
+/// The factory URL in `line`, or else the provider's.
 fn url(line: &str, scene: &Scene) -> String {
     let named = line.split('"').nth(1).filter(|word| word.contains("//"));
     named.map_or_else(|| scene.factory.url(), str::to_owned)
 }
 
 #[test]
-fn a_factory_that_stays_away_is_said() -> Outcome {
+fn reports_a_factory_outage() -> Outcome {
     let scene = Scene::new()?;
     let front = scene.factory.front();
-    // Nobody listens.
+    // Nothing listens on the port.
     let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
     let closed = listener.local_addr()?;
     drop(listener);
     let line = format!("factory_url = \"http://{closed}\"");
     scene.artifact(&format!("  {line}\n{}", on_shared()))?;
     scene.desk.init()?;
-    expect_away(&scene, &line)?;
+    expect_factory_outage(&scene, &line)?;
 
-    // There, and out of order for long.
+    // The factory is reachable but keeps failing.
     front.set_outage(Some(503));
     scene.artifact(&on_shared())?;
-    expect_away(&scene, RESOURCE)?;
-    // It comes back, and breaks off whenever it is to give the image.
+    expect_factory_outage(&scene, RESOURCE)?;
+    // The factory recovers, but every download is interrupted.
     front.set_outage(None);
     front.fail(vec![registries::Fault::CutAfter(1000); 4]);
     let apply = scene.desk.apply()?;
@@ -133,20 +133,22 @@ fn a_factory_that_stays_away_is_said() -> Outcome {
     assert_eq!(scene.state("status")?, "ready");
     scene.desk.expect_no_change()?;
 
-    // Who has the image needs it no more.
+    // A resource that has its image does not need the factory.
     front.set_outage(Some(503));
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
-    plan.expect_says("was not seen");
+    plan.expect_says("could not be checked");
     plan.expect_says("503");
     scene.desk.apply()?.expect_ok();
     assert_eq!(scene.state("status")?, "ready");
-    // Other content has to wait, and what is there stays.
+    // New content cannot be applied, and the existing file is kept.
     scene.artifact(&format!("  kernel_args = [\"a=b\"]\n{}", on_shared()))?;
-    scene.changes()?.expect_says("cannot be checked now");
+    scene
+        .changes()?
+        .expect_says("Cannot verify the Talos version and extensions");
     let apply = scene.desk.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says_at("does not answer", RESOURCE);
+    apply.expect_says_at("is unreachable", RESOURCE);
     assert_eq!(scene.proxmox.files().len(), 1);
     let shown = scene.desk.run(&["show", "-no-color"])?;
     assert!(!shown.text.contains("tainted"), "{shown}");
@@ -157,54 +159,53 @@ fn a_factory_that_stays_away_is_said() -> Outcome {
 }
 
 #[test]
-fn a_factory_that_forgot_the_schematic_is_given_it_again() -> Outcome {
-    let mut scene = Scene::made(&format!(
+fn registers_a_schematic_that_the_factory_lost() -> Outcome {
+    let mut scene = Scene::applied(&format!(
         "  extensions = [\"siderolabs/qemu-guest-agent\"]\n{}",
         on_shared()
     ))?;
     let id = scene.state("schematic_id")?;
     let id = id.as_str().unwrap_or_default().to_owned();
-    // Another one in its place, with nothing in its store.
+    // Restart the factory with an empty store.
     let catalog = registries::Catalog::default();
     scene.runtime.block_on(scene.factory.begin_anew(&catalog));
     let plan = scene.changes()?;
-    plan.expect_says(&format!("does not know the schematic {id}"));
-    plan.expect_says(&format!("give schematic {id} to {}", scene.factory.url()));
+    plan.expect_says(&format!("no longer has schematic {id}"));
+    plan.expect_says(&format!(
+        "register schematic {id} with {}",
+        scene.factory.url()
+    ));
     scene.desk.apply()?.expect_ok();
     scene.desk.expect_no_change()?;
     let front = scene.factory.front();
     let asked = front.requests();
     assert!(asked.contains(&"POST /schematics".to_owned()), "{asked:?}");
-    assert_eq!(
-        front.builds(),
-        Vec::<String>::new(),
-        "nothing was made again"
-    );
+    assert_eq!(front.builds(), Vec::<String>::new(), "nothing was rebuilt");
     assert_eq!(scene.proxmox.count("POST", "/upload"), 1);
     assert_eq!(scene.proxmox.files().len(), 1, "{SHARED}");
     Ok(())
 }
 
 #[test]
-fn an_expired_token_is_said() -> Outcome {
-    let scene = Scene::made(&format!("{}  forget_unreachable = true\n", on_shared()))?;
+fn reports_an_expired_token() -> Outcome {
+    let scene = Scene::applied(&format!("{}  forget_unreachable = true\n", on_shared()))?;
     scene.proxmox.expire_token("root@pam!lab");
-    // Else a nightly plan would find nothing, for ever.
+    // This must be an error, or a nightly plan would report no changes forever.
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says_at("refuses the login", "storage = \"resources\"");
+    plan.expect_says_at("Proxmox authentication failed", "storage = \"resources\"");
     plan.expect_says("expired");
-    // A storage that is gone for good is another matter: nothing is forgotten.
+    // An expired token is not a lost storage, so `forget_unreachable` does not apply.
     let destroy = ["destroy", "-auto-approve", "-no-color", "-refresh=false"];
     let destroy = scene.desk.run(&destroy)?;
     assert_ne!(destroy.code, 0, "{destroy}");
-    destroy.expect_says("refuses the login");
+    destroy.expect_says("Proxmox authentication failed");
     assert_eq!(scene.state("status")?, "ready");
     Ok(())
 }
 
 #[test]
-fn a_first_build_that_takes_long_is_waited_for() -> Outcome {
+fn waits_for_a_slow_first_build() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
     scene.desk.init()?;
@@ -226,13 +227,13 @@ fn a_first_build_that_takes_long_is_waited_for() -> Outcome {
 }
 
 #[test]
-fn bytes_that_are_not_those_of_the_source_go_nowhere() -> Outcome {
+fn a_copy_rejects_a_build_that_differs_from_its_source() -> Outcome {
     let scene = Scene::new()?;
     let image = "resource \"talos_artifact\" \"image\" {\n  provider = etcd\n  talos_version = \"v1.11.5\"\n}\n";
     scene.write(image)?;
     scene.desk.init()?;
     scene.desk.apply()?.expect_ok();
-    // The factory has built it anew, and other bytes came of it.
+    // The factory has rebuilt the image with different bytes.
     scene.factory.front().set_image_size(2 << 20);
     scene.write(&format!(
         "{image}resource \"talos_artifact_copy\" \"copy\" {{\n  provider = etcd\n  source = \
@@ -241,7 +242,7 @@ fn bytes_that_are_not_those_of_the_source_go_nowhere() -> Outcome {
     ))?;
     let apply = scene.desk.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at("wanted", "source = talos_artifact.image.image");
+    apply.expect_says_at(", expected ", "source = talos_artifact.image.image");
     apply.expect_says("-replace=ADDRESS");
     assert!(scene.proxmox.files().is_empty());
     scene

@@ -1,19 +1,19 @@
-//! Disk images beside ISOs, and images that are put nowhere.
+//! Disk image formats, and images without a destination.
 
 use tests::Outcome;
 
-use crate::scene::{OWN, SHARED, Scene, on_own, on_shared};
+use crate::scene::{LOCAL, SHARED, Scene, on_local, on_shared};
 
 const ID: &str = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 
 #[test]
-fn a_raw_image_is_unpacked_on_its_way() -> Outcome {
-    let scene = Scene::made(&format!("  image_format = \"raw\"\n{}", on_own()))?;
+fn decompresses_a_raw_image_before_the_upload() -> Outcome {
+    let scene = Scene::applied(&format!("  image_format = \"raw\"\n{}", on_local()))?;
     let image = scene
         .factory
         .front()
         .image(ID, "v1.11.5", "nocloud-amd64.raw");
-    // What the factory gives is packed.
+    // The factory serves the image compressed.
     let builds = scene.factory.front().builds();
     assert!(
         builds.contains(&format!("{ID}/v1.11.5/nocloud-amd64.raw.zst")),
@@ -24,8 +24,8 @@ fn a_raw_image_is_unpacked_on_its_way() -> Outcome {
     let name = format!("talos-v1.11.5-nocloud-amd64-{}.raw", &ID[..8]);
     let ids = scene.state("talos_image_file_ids")?;
     for node in ["pve01", "pve02", "pve03"] {
-        assert_eq!(ids[node], format!("{OWN}:import/{name}"));
-        let path = scene.proxmox.path(node, OWN, "import", &name);
+        assert_eq!(ids[node], format!("{LOCAL}:import/{name}"));
+        let path = scene.proxmox.path(node, LOCAL, "import", &name);
         assert!(std::fs::read(path)? == image.bytes(), "{node}");
     }
     scene.desk.expect_no_change()?;
@@ -35,7 +35,7 @@ fn a_raw_image_is_unpacked_on_its_way() -> Outcome {
 }
 
 #[test]
-fn a_qcow2_image_is_imported_as_it_is_by_either_way() -> Outcome {
+fn transfers_a_qcow2_image_by_upload_and_by_download() -> Outcome {
     let image_of = |scene: &Scene| {
         scene
             .factory
@@ -50,7 +50,7 @@ fn a_qcow2_image_is_imported_as_it_is_by_either_way() -> Outcome {
             "/download-url",
         ),
     ] {
-        let scene = Scene::made(&format!("  image_format = \"qcow2\"\n{lines}"))?;
+        let scene = Scene::applied(&format!("  image_format = \"qcow2\"\n{lines}"))?;
         assert_eq!(scene.proxmox.count("POST", how), 1);
         assert_eq!(
             scene.state("talos_image_file_ids")?["pve02"],
@@ -66,7 +66,7 @@ fn a_qcow2_image_is_imported_as_it_is_by_either_way() -> Outcome {
 }
 
 #[test]
-fn a_storage_for_isos_takes_no_disk_image() -> Outcome {
+fn rejects_unsupported_destinations_for_raw_images() -> Outcome {
     let scene = Scene::new()?;
     let on_isos = "  proxmox {\n    storage = \"isos\"\n    nodes = [\"pve01\", \"pve02\"]\n  }\n";
     scene.artifact(&format!("  image_format = \"raw\"\n{on_isos}"))?;
@@ -74,17 +74,17 @@ fn a_storage_for_isos_takes_no_disk_image() -> Outcome {
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says("--content iso,import");
-    // Nodes cannot unpack what they fetch.
-    let download = on_own().replace("  }\n", "    transfer = \"download\"\n  }\n");
+    // Nodes cannot decompress a download.
+    let download = on_local().replace("  }\n", "    transfer = \"download\"\n  }\n");
     scene.artifact(&format!("  image_format = \"raw\"\n{download}"))?;
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Raw images come packed");
+    plan.expect_says("The factory serves raw images compressed");
     Ok(())
 }
 
 #[test]
-fn checksum_size_and_digest_are_known_of_what_is_put_nowhere() -> Outcome {
+fn reports_checksum_size_and_digest_without_a_destination() -> Outcome {
     for (format, path) in [("iso", "nocloud-amd64.iso"), ("raw", "nocloud-amd64.raw")] {
         let scene = Scene::new()?;
         scene.artifact(&format!("  image_format = \"{format}\"\n"))?;
@@ -125,14 +125,14 @@ fn checksum_size_and_digest_are_known_of_what_is_put_nowhere() -> Outcome {
 }
 
 #[test]
-fn a_factory_that_tells_no_digest_is_no_reason_to_fail() -> Outcome {
+fn a_missing_installer_digest_is_only_a_warning() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
     scene.desk.init()?;
     scene.factory.front().refuse_installers(true);
     let apply = scene.desk.apply()?;
     apply.expect_ok();
-    apply.expect_says("The digest of the installer is not known");
+    apply.expect_says("Cannot resolve the installer digest");
     assert!(scene.state("installer_image_digest")?.is_null());
     assert_eq!(scene.state("status")?, "ready");
     scene.desk.expect_no_change()?;

@@ -1,4 +1,4 @@
-//! Images that the imager makes on a host of the user's: built once, and kept in a registry.
+//! Images that the imager builds on a build host and that are stored in a registry.
 
 use std::fs;
 
@@ -6,11 +6,11 @@ use lab::build_host;
 use tests::Outcome;
 
 use crate::{
-    scene::{OWN, on_own, on_shared},
+    scene::{LOCAL, on_local, on_shared},
     workshop::{Workshop, state},
 };
 
-/// The image in the registry, as the state names it.
+/// The OCI artifact reference from the state.
 fn reference(desk: &tests::Desk) -> Result<registry::Reference, Box<dyn std::error::Error>> {
     let oci = state(desk, "image")?["oci"].clone();
     let oci = oci.as_str().unwrap_or_default();
@@ -34,14 +34,14 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
          \"10\" = \"x\" }}\n",
         shop.in_registry(),
     );
-    shop.artifact(&scene.desk, &format!("{content}{}", on_own()))?;
+    shop.artifact(&scene.desk, &format!("{content}{}", on_local()))?;
     scene.desk.init()?;
     let plan = scene.changes()?;
     plan.expect_says("build the ISO for nocloud");
     plan.expect_says("build the installer for metal");
     scene.desk.apply()?.expect_ok();
     assert_eq!(shop.builds()?, 2, "one ISO, one installer");
-    // Where it lasts is the registry: the host has nothing but the imager.
+    // The image is stored in the registry. The host keeps only the imager.
     assert_eq!(shop.changes()?, Vec::<String>::new());
     assert_eq!(build_host::images(shop.host())?, [shop.imager.as_str()]);
     scene.desk.expect_no_change()?;
@@ -56,7 +56,7 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     let name = state(&scene.desk, "talos_image_file_name")?;
     let name = name.as_str().unwrap_or_default();
     for node in ["pve01", "pve02", "pve03"] {
-        let file = fs::read(scene.proxmox.path(node, OWN, "iso", name))?;
+        let file = fs::read(scene.proxmox.path(node, LOCAL, "iso", name))?;
         assert_eq!(sha256, registry::Digest::of(&file).hex());
     }
     let digest = state(&scene.desk, "installer_image_digest")?;
@@ -68,12 +68,13 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
             .is_some()
     );
 
-    // From here on nothing can be built: the registry is enough, also for a runner with an empty cache.
+    // From here on, no build is possible. The registry suffices, even for a runner with an empty
+    // cache.
     shop.host().kill()?;
-    fs::remove_file(scene.proxmox.path("pve02", OWN, "iso", name))?;
+    fs::remove_file(scene.proxmox.path("pve02", LOCAL, "iso", name))?;
     fs::remove_dir_all(scene.desk.directory().join("cache"))?;
     let plan = scene.changes()?;
-    plan.expect_says(&format!("pve02: {OWN}:iso/{name} is gone"));
+    plan.expect_says(&format!("pve02: {LOCAL}:iso/{name} is missing"));
     assert!(!plan.text.contains("+ \"build the"), "{plan}");
     assert!(
         !plan.text.contains("~ sha256"),
@@ -84,7 +85,7 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     assert_eq!(scene.proxmox.files().len(), 3);
     scene.desk.expect_no_change()?;
 
-    // Nor does a second state of the same content need a build host, nor a copy of it.
+    // A second state with the same content, and a copy of it, need no build host either.
     let other = shop.desk()?;
     shop.artifact(&other, &content)?;
     let copy = on_shared();
@@ -105,7 +106,7 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
 
     scene.desk.destroy()?.expect_ok();
     assert!(scene.proxmox.files().is_empty());
-    // Other clusters may install from it.
+    // The tag survives the destroy, because other clusters may install from it.
     assert!(
         scene
             .runtime

@@ -1,4 +1,5 @@
-//! The provider dies in the middle of things; the next apply completes them, builds nothing again, and knows what is ours.
+//! The provider is killed during an apply. The next apply completes the work, rebuilds nothing, and
+//! owns the files of the killed run.
 
 use std::{
     error::Error,
@@ -8,11 +9,11 @@ use std::{
 use proxmox_server::{Effect, Fault};
 use tests::{Outcome, plugin::kill_provider};
 
-use crate::scene::{Scene, on_own, on_shared};
+use crate::scene::{Scene, on_local, on_shared};
 
-/// For an apply to come to the place where it is killed.
-const PATIENCE: Duration = Duration::from_mins(2);
-/// More than what a connection holds on its way.
+/// How long an apply may take to reach the point where it is killed.
+const TIMEOUT: Duration = Duration::from_mins(2);
+/// An image size that exceeds the socket buffers.
 const LARGE: u64 = 24 << 20;
 
 /// Starts an apply, waits until `is_there`, and kills the provider.
@@ -20,15 +21,15 @@ fn kill_when(scene: &Scene, is_there: impl Fn() -> bool) -> Result<(), Box<dyn E
     let log = scene.desk.directory().join("provider.log");
     let apply = ["apply", "-auto-approve", "-no-color"];
     let mut cli = scene.desk.start(&apply, &log)?;
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while !is_there() {
         if let Some(status) = cli.try_wait()? {
             return Err(format!("the apply ended with {status} before it was killed").into());
         }
         if Instant::now() > end {
             cli.kill()?;
-            let said = std::fs::read_to_string(&log).unwrap_or_default();
-            return Err(format!("the apply does not come to its place: {said}").into());
+            let logged_text = std::fs::read_to_string(&log).unwrap_or_default();
+            return Err(format!("the apply did not reach the kill point: {logged_text}").into());
         }
         std::thread::sleep(Duration::from_millis(5));
     }
@@ -38,10 +39,12 @@ fn kill_when(scene: &Scene, is_there: impl Fn() -> bool) -> Result<(), Box<dyn E
     Ok(())
 }
 
-/// What the log says of the progress of a transfer, in percent.
+/// The logged progress values of a transfer, in percent.
 fn percents(log: &str, what: &str) -> Vec<u32> {
     let what = format!("what=\"{what}");
-    let lines = log.lines().filter(|line| line.contains("transfer goes on"));
+    let lines = log
+        .lines()
+        .filter(|line| line.contains("transfer progress"));
     let percents = lines.filter(|line| line.contains(&what)).map(|line| {
         let (_, percent) = line.split_once(" percent=")?;
         percent.split(' ').next()?.parse().ok()
@@ -49,18 +52,18 @@ fn percents(log: &str, what: &str) -> Vec<u32> {
     percents.flatten().collect()
 }
 
-/// Waits until the server has noticed that nobody sends any more.
+/// Waits until the server has noticed that the client is gone.
 fn settle(scene: &Scene) {
     scene.proxmox.release_uploads();
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while scene.proxmox.open_uploads() > 0 {
         assert!(Instant::now() < end, "the server waits for an upload");
         std::thread::sleep(Duration::from_millis(5));
     }
 }
 
-/// What holds when the next apply is through: nothing was built or fetched again, nothing is too much, and all goes
-/// with the resource.
+/// Asserts that the next apply completes without building or fetching again, leaves no extra files,
+/// and that a destroy removes everything.
 fn completes(scene: &Scene, files: usize, uploads: usize) -> Outcome {
     let fetched = fetches(scene);
     scene.desk.apply()?.expect_ok();
@@ -87,7 +90,7 @@ fn completes(scene: &Scene, files: usize, uploads: usize) -> Outcome {
     let left = scene.proxmox.files();
     assert!(
         left.is_empty(),
-        "what the killed run wrote is ours: {left:?}"
+        "the killed run's files are owned: {left:?}"
     );
     Ok(())
 }
@@ -112,10 +115,10 @@ fn fetches(scene: &Scene) -> usize {
 fn in_the_middle_of_an_upload() -> Outcome {
     let scene = Scene::new()?;
     scene.factory.front().set_image_size(LARGE);
-    scene.artifact(&on_own())?;
+    scene.artifact(&on_local())?;
     scene.desk.init()?;
     scene.proxmox.hold_uploads(&["pve03"]);
-    // Two nodes have it, the third one a part in its temporary file.
+    // Two nodes have the image, and the third has part of it in a temporary file.
     let proxmox = &scene.proxmox;
     let log = scene.desk.directory().join("provider.log");
     kill_when(&scene, || {
@@ -128,27 +131,27 @@ fn in_the_middle_of_an_upload() -> Outcome {
             let sent = calls.iter().rposition(|seen| seen.path == path);
             sent.is_some_and(|sent| calls[sent..].iter().any(is_whole))
         };
-        // How far it is, is in the log at info.
+        // Progress is logged at level info.
         let log = std::fs::read_to_string(&log).unwrap_or_default();
-        let told = percents(&log, "sending to local on pve03");
-        let is_on_its_way = told.iter().any(|percent| (50..100).contains(percent));
+        let expected = percents(&log, "uploading to local on pve03");
+        let is_on_its_way = expected.iter().any(|percent| (50..100).contains(percent));
         proxmox.open_uploads() == 1 && is_on_its_way && listings("pve01") && listings("pve02")
     })?;
     settle(&scene);
-    assert_eq!(scene.proxmox.files().len(), 2, "nothing half there");
+    assert_eq!(scene.proxmox.files().len(), 2, "no partial file remains");
     let log = std::fs::read_to_string(&log)?;
-    for (what, told) in [
+    for (what, expected) in [
         ("fetching ", [50, 100].as_slice()),
-        ("sending to local on pve01", &[100]),
+        ("uploading to local on pve01", &[100]),
     ] {
         let found = percents(&log, what);
-        let is_told = |percent| found.contains(percent);
-        assert!(told.iter().all(is_told), "{what}: {found:?}");
+        let is_logged = |percent| found.contains(percent);
+        assert!(expected.iter().all(is_logged), "{what}: {found:?}");
         let mut tenths = found.clone();
         tenths.dedup();
         assert_eq!(tenths, found, "each tenth once: {what}");
     }
-    // The one that was cut off counts too.
+    // The count includes the interrupted upload.
     completes(&scene, 3, 4)
 }
 
@@ -162,7 +165,7 @@ fn between_upload_and_state() -> Outcome {
     let is_held = std::cell::Cell::new(true);
     kill_when(&scene, || {
         if is_held.get() && proxmox.count("POST", "/upload") == 1 {
-            // The task may copy, but nobody is told that the file is there.
+            // Let the task copy the file, but hide the result from the provider.
             proxmox.fault(Fault::once("/content", Effect::Silence).times(1000));
             proxmox.release_tasks();
             is_held.set(false);
@@ -178,18 +181,18 @@ fn between_upload_and_state() -> Outcome {
 }
 
 #[test]
-fn a_part_that_a_copy_left_is_replaced() -> Outcome {
+fn replaces_a_partial_file_from_a_failed_copy() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
     scene.desk.init()?;
     scene.proxmox.hold_tasks();
     let proxmox = &scene.proxmox;
     kill_when(&scene, || proxmox.count("POST", "/upload") == 1)?;
-    // Older versions leave the part where the disk was full.
+    // Older Proxmox versions leave a partial file when the disk is full.
     let name = planned_name(&scene)?;
     scene.proxmox.release_tasks();
     let path = scene.proxmox.path("pve01", "resources", "iso", &name);
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while !path.metadata().is_ok_and(|data| data.len() == 1 << 20) {
         assert!(Instant::now() < end, "the task does not copy");
         std::thread::sleep(Duration::from_millis(5));
@@ -198,7 +201,7 @@ fn a_part_that_a_copy_left_is_replaced() -> Outcome {
     completes(&scene, 1, 2)
 }
 
-/// The name that the image gets.
+/// The planned file name of the image.
 fn planned_name(scene: &Scene) -> Result<String, Box<dyn Error>> {
     scene
         .desk

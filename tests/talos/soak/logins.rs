@@ -1,32 +1,32 @@
-//! Factories and registries that want to know who asks.
+//! Factories and registries that require authentication.
 
 use registries::{Login, Options, PASSWORD, RegistryServer, USER};
 use tests::Outcome;
 
-use crate::scene::{RESOURCE, Scene, on_own, on_shared};
+use crate::scene::{RESOURCE, Scene, on_local, on_shared};
 
 /// `ops:secret of the lab`.
 const HEADER: &str = "Basic b3BzOnNlY3JldCBvZiB0aGUgbGFi";
 const LOGIN: &str = "    username = \"ops\"\n    password = \"secret of the lab\"\n";
-/// Of a schematic without anything in it.
+/// The ID of the empty schematic.
 const USUAL_ID: &str = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba";
 
 #[test]
-fn the_id_of_a_factory_that_knows_who_asks_wins() -> Outcome {
+fn uses_the_id_from_a_factory_with_accounts() -> Outcome {
     let mut scene = Scene::new()?;
     scene.factory.front().require_login(HEADER);
-    scene.artifact(&on_own())?;
+    scene.artifact(&on_local())?;
     scene.desk.init()?;
-    // Without a login, nothing can be known.
+    // Without credentials, the apply fails.
     let apply = scene.desk.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at("the factory wants a login", RESOURCE);
+    apply.expect_says_at("the factory requires authentication", RESOURCE);
     assert!(scene.proxmox.files().is_empty());
 
     scene.lines.factory = LOGIN.to_owned();
     let host = scene.registry.host().to_owned();
     let installer = format!("  installer {{\n    repository = \"{host}/installer\"\n  }}\n");
-    scene.artifact(&format!("{}{installer}", on_own()))?;
+    scene.artifact(&format!("{}{installer}", on_local()))?;
     let plan = scene.changes()?;
     plan.expect_says("schematic_id = (known after apply)");
     plan.expect_says("talos_image_file_ids = (known after apply)");
@@ -48,14 +48,14 @@ fn the_id_of_a_factory_that_knows_who_asks_wins() -> Outcome {
         scene.desk.expect_no_change()?;
     }
 
-    // What does not touch the content needs no new id.
+    // A change that does not affect the content keeps the ID.
     scene.artifact(&format!("{}{installer}", on_shared()))?;
     scene.changes()?.expect_says(&id[..8]);
     scene.desk.apply()?.expect_ok();
     assert_eq!(scene.state("schematic_id")?, id.as_str());
     scene.desk.expect_no_change()?;
 
-    // Other content has another id, again of the factory's own.
+    // New content gets a new ID, which the factory assigns again.
     scene.artifact(&format!(
         "  kernel_args = [\"console=ttyS0\"]\n{}{installer}",
         on_shared()
@@ -70,7 +70,7 @@ fn the_id_of_a_factory_that_knows_who_asks_wins() -> Outcome {
 }
 
 #[test]
-fn a_login_that_changes_no_id_plans_nothing_after_an_apply() -> Outcome {
+fn the_plan_is_empty_if_authentication_does_not_change_the_id() -> Outcome {
     let mut scene = Scene::new()?;
     scene.factory.front().require_login_of_a_proxy(HEADER);
     scene.lines.factory = LOGIN.to_owned();
@@ -78,16 +78,16 @@ fn a_login_that_changes_no_id_plans_nothing_after_an_apply() -> Outcome {
     scene.desk.init()?;
     scene.desk.apply()?.expect_ok();
     assert_eq!(scene.state("schematic_id")?, USUAL_ID);
-    // Its registry is asked with the same login.
+    // The factory's registry is queried with the same credentials.
     let digest = scene.state("installer_image_digest")?;
-    let wanted = format!(
+    let expected = format!(
         "{}/nocloud-installer/{USUAL_ID}@sha256:",
         scene.factory.host()
     );
     assert!(
         digest
             .as_str()
-            .is_some_and(|digest| digest.starts_with(&wanted)),
+            .is_some_and(|digest| digest.starts_with(&expected)),
         "{digest}"
     );
     scene.desk.expect_no_change()?;
@@ -95,7 +95,7 @@ fn a_login_that_changes_no_id_plans_nothing_after_an_apply() -> Outcome {
 }
 
 #[test]
-fn a_wrong_login_to_the_factory_is_told() -> Outcome {
+fn reports_wrong_factory_credentials() -> Outcome {
     let mut scene = Scene::new()?;
     scene.factory.front().require_login(HEADER);
     scene.lines.factory = "    token = \"wrong\"\n".to_owned();
@@ -111,7 +111,7 @@ fn a_wrong_login_to_the_factory_is_told() -> Outcome {
 }
 
 #[test]
-fn a_registry_that_refuses_is_told_and_the_next_apply_completes() -> Outcome {
+fn reports_registry_rejections_and_the_next_apply_completes() -> Outcome {
     let scene = Scene::new()?;
     let closed = scene.runtime.block_on(RegistryServer::start(Options {
         login: Login::Basic,
@@ -124,14 +124,15 @@ fn a_registry_that_refuses_is_told_and_the_next_apply_completes() -> Outcome {
     );
     scene.artifact(&lines)?;
     scene.desk.init()?;
-    // Nobody is let in.
+    // The registry rejects anonymous clients.
     let line = format!("repository = \"{host}/installer\"");
-    scene
-        .changes()?
-        .expect_says_at(&format!("{host} does not let in an unknown caller"), &line);
+    scene.changes()?.expect_says_at(
+        &format!("{host} did not authenticate an anonymous client"),
+        &line,
+    );
     let apply = scene.desk.apply()?;
-    apply.expect_says_at("no credentials are configured for it", &line);
-    // The next run asks with a login, and the registry takes nothing.
+    apply.expect_says_at("no credentials are configured for this registry", &line);
+    // The next run has credentials, but the registry is read-only.
     let auth = serde_json::json!({"auths": {&host: {"username": USER, "password": PASSWORD}}});
     scene.desk.write("auth.json", &auth.to_string())?;
     let closed = scene.runtime.block_on(closed.restart(Options {
@@ -156,7 +157,7 @@ fn a_registry_that_refuses_is_told_and_the_next_apply_completes() -> Outcome {
 }
 
 #[test]
-fn a_tag_with_other_content_is_refused_unless_it_may_be_moved() -> Outcome {
+fn overwrites_a_tag_only_with_overwrite_tag() -> Outcome {
     let scene = Scene::new()?;
     let host = scene.registry.host().to_owned();
     let installer = |more: &str| {
@@ -168,16 +169,16 @@ fn a_tag_with_other_content_is_refused_unless_it_may_be_moved() -> Outcome {
     scene.desk.init()?;
     scene.desk.apply()?.expect_ok();
     let first = scene.state("installer_image_digest")?;
-    // The same from nothing: found, and taken over.
+    // After the state is lost, the tag is adopted.
     std::fs::remove_file(scene.desk.directory().join("terraform.tfstate"))?;
     scene.desk.apply()?.expect_ok();
     assert_eq!(scene.state("installer_image_digest")?, first);
-    // Other content under the tag that nodes install from.
+    // Different content for the tag that nodes install from.
     let other = format!("  kernel_args = [\"console=ttyS0\"]\n{}", installer(""));
     scene.artifact(&other)?;
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says_at("A tag leads to another image", "tag = \"v1.11.5\"");
+    plan.expect_says_at("Tag points to a different image", "tag = \"v1.11.5\"");
     plan.expect_says("overwrite_tag");
     let moved = installer("    overwrite_tag = true\n");
     scene.artifact(&format!("  kernel_args = [\"console=ttyS0\"]\n{moved}"))?;

@@ -1,4 +1,4 @@
-//! Stories that take long or need much: `cargo lab soak` runs them.
+//! Slow or resource-intensive scenarios, which `cargo lab soak` runs.
 
 mod builders;
 mod builds;

@@ -1,11 +1,12 @@
-//! What the Proxmox cluster refuses: said at plan where it is sure, else by the apply, with nothing half there.
+//! Requests that Proxmox rejects are reported at plan time where possible, and never leave a
+//! partial file.
 
 use proxmox_server::{Account, ROOT_TOKEN, Spec};
 use tests::Outcome;
 
-use crate::scene::{OWN, SHARED, Scene, on_own, on_shared};
+use crate::scene::{LOCAL, SHARED, Scene, on_local, on_shared};
 
-/// Who may put images on storages, and no more.
+/// A token with only the privileges that each test grants.
 const TOKEN: &str = "ci@pve!images=6f0e3f42-0d7d-4d6b-9a59-0c4a9b9f2d11";
 
 /// A cluster with a login that has these privileges on all storages.
@@ -20,7 +21,7 @@ fn cluster(privileges: &[&str]) -> Spec {
     spec
 }
 
-/// The login of a usual scene.
+/// The provider settings of the default scene.
 fn as_root() -> String {
     format!("    api_token = \"{ROOT_TOKEN}\"\n    ca_file = \"ca.pem\"\n")
 }
@@ -33,7 +34,7 @@ fn as_ci(scene: &mut Scene) {
 fn a_file_that_may_not_be_deleted_stays_with_a_warning() -> Outcome {
     let mut scene = Scene::with(cluster(&["Datastore.Audit", "Datastore.AllocateTemplate"]))?;
     as_ci(&mut scene);
-    scene.artifact(&on_own())?;
+    scene.artifact(&on_local())?;
     scene.desk.init()?;
     scene.desk.apply()?.expect_ok();
     let name = scene.state("talos_image_file_name")?;
@@ -41,17 +42,17 @@ fn a_file_that_may_not_be_deleted_stays_with_a_warning() -> Outcome {
     let destroy = scene.desk.destroy()?;
     destroy.expect_ok();
     for node in ["pve01", "pve02", "pve03"] {
-        destroy.expect_says(&format!("local:iso/{name} stays on {node}"));
+        destroy.expect_says(&format!("local:iso/{name} was not removed from {node}"));
     }
     destroy.expect_says("Datastore.Allocate on /storage/local");
     assert_eq!(scene.proxmox.files().len(), 3);
-    // It is out of the state: nothing is left to destroy.
+    // The resource has left the state, so there is nothing to destroy.
     scene.desk.destroy()?.expect_ok();
     Ok(())
 }
 
 #[test]
-fn a_login_that_may_not_upload_is_told_what_it_lacks() -> Outcome {
+fn names_the_missing_upload_privilege() -> Outcome {
     let mut scene = Scene::with(cluster(&["Datastore.Audit"]))?;
     as_ci(&mut scene);
     scene.artifact(&on_shared())?;
@@ -70,14 +71,14 @@ fn a_login_that_may_not_upload_is_told_what_it_lacks() -> Outcome {
     assert!(scene.proxmox.files().is_empty());
     assert_eq!(scene.proxmox.count("POST", "/"), 0, "nothing was tried");
     assert_eq!(scene.factory.front().builds(), Vec::<String>::new());
-    // Whoever may do it is let go on.
+    // With the privilege, the apply succeeds.
     let may_not = std::mem::replace(&mut scene.lines.proxmox, as_root());
     scene.artifact(&on_shared())?;
     scene.desk.apply()?.expect_ok();
     scene.proxmox.forget_calls();
     scene.desk.expect_no_change()?;
     assert_eq!(scene.proxmox.count("GET", "/access/permissions"), 0);
-    // What is there may be seen without that privilege; what is gone cannot be brought back.
+    // An existing file needs no write privilege, but restoring a missing one does.
     scene.lines.proxmox = may_not;
     scene.artifact(&on_shared())?;
     scene.desk.expect_no_change()?;
@@ -102,11 +103,11 @@ fn an_expired_token_stops_an_apply_before_anything_is_sent() -> Outcome {
     scene.proxmox.expire_token("root@pam!lab");
     for run in [scene.desk.plan()?, scene.desk.apply()?] {
         assert_eq!(run.code, 1, "{run}");
-        run.expect_says_at("the login has expired", "storage = \"resources\"");
+        run.expect_says_at("the credentials have expired", "storage = \"resources\"");
     }
     assert_eq!(scene.proxmox.count("POST", "/upload"), 0);
     assert_eq!(scene.factory.front().builds(), Vec::<String>::new());
-    // Another token, and all goes on.
+    // With a valid token, the apply succeeds.
     as_ci(&mut scene);
     scene.artifact(&on_shared())?;
     scene.desk.apply()?.expect_ok();
@@ -116,7 +117,7 @@ fn an_expired_token_stops_an_apply_before_anything_is_sent() -> Outcome {
 }
 
 #[test]
-fn a_certificate_that_is_not_the_pinned_one_is_never_spoken_to() -> Outcome {
+fn sends_nothing_to_a_server_with_the_wrong_fingerprint() -> Outcome {
     let mut scene = Scene::new()?;
     let right = scene.proxmox.fingerprint("pve01").to_owned();
     let other = scene.proxmox.fingerprint("pve02").to_owned();
@@ -128,13 +129,13 @@ fn a_certificate_that_is_not_the_pinned_one_is_never_spoken_to() -> Outcome {
     scene.desk.init()?;
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    let told = format!("has the fingerprint {right}");
-    plan.expect_says_at(&told, "storage = \"resources\"");
+    let expected = format!("has the fingerprint {right}");
+    plan.expect_says_at(&expected, "storage = \"resources\"");
     let apply = scene.desk.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says_at(&told, "storage = \"resources\"");
-    apply.expect_says("which is not the trusted one");
-    apply.expect_says("in the proxmox block of the provider");
+    apply.expect_says_at(&expected, "storage = \"resources\"");
+    apply.expect_says("which does not match the configured fingerprint");
+    apply.expect_says("in the provider's proxmox block");
     assert!(scene.proxmox.calls().is_empty(), "no token was sent");
     scene.lines.proxmox = pin(&right);
     scene.artifact(&on_shared())?;
@@ -144,17 +145,17 @@ fn a_certificate_that_is_not_the_pinned_one_is_never_spoken_to() -> Outcome {
 }
 
 #[test]
-fn no_space_is_told_and_leaves_nothing_half_there() -> Outcome {
+fn reports_a_full_storage_and_leaves_no_partial_file() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact(&on_shared())?;
     scene.desk.init()?;
-    // Less than the image, which nobody knows before it was fetched.
+    // Less than the image's size, which is unknown until it is fetched.
     scene.proxmox.set_available(SHARED, 1000);
     let apply = scene.desk.apply()?;
     assert_ne!(apply.code, 0, "{apply}");
     apply.expect_says_at("1000 bytes free", "storage = \"resources\"");
     assert!(scene.proxmox.files().is_empty());
-    // Enough on the storage, too little where uploads come in.
+    // The storage has enough space, but the node's upload directory does not.
     scene.proxmox.set_available(SHARED, 1 << 30);
     for node in ["pve01", "pve02", "pve03"] {
         scene.proxmox.set_upload_space(node, 1000);
@@ -185,9 +186,11 @@ fn an_identical_file_is_adopted_and_stays() -> Outcome {
     let image = front.image(id, "v1.11.5", "nocloud-amd64.iso");
     let name = "uploaded-by-hand.iso";
     for node in ["pve01", "pve02", "pve03"] {
-        scene.proxmox.put(node, OWN, "iso", name, &image.bytes())?;
+        scene
+            .proxmox
+            .put(node, LOCAL, "iso", name, &image.bytes())?;
     }
-    scene.artifact(&format!("  file_name = \"{name}\"\n{}", on_own()))?;
+    scene.artifact(&format!("  file_name = \"{name}\"\n{}", on_local()))?;
     scene.desk.init()?;
     scene
         .changes()?
@@ -197,12 +200,16 @@ fn an_identical_file_is_adopted_and_stays() -> Outcome {
     assert_eq!(scene.proxmox.count("POST", "/upload"), 0);
     assert_eq!(scene.state("sha256")?, image.digest().hex());
     scene.desk.destroy()?.expect_ok();
-    assert_eq!(scene.proxmox.files().len(), 3, "it is not ours to remove");
+    assert_eq!(
+        scene.proxmox.files().len(),
+        3,
+        "an adopted file is not removed"
+    );
     Ok(())
 }
 
 #[test]
-fn storages_and_nodes_that_there_are_not_are_refused_at_plan() -> Outcome {
+fn rejects_missing_storages_and_nodes_at_plan() -> Outcome {
     let scene = Scene::new()?;
     scene.artifact("")?;
     scene.desk.init()?;
@@ -211,28 +218,28 @@ fn storages_and_nodes_that_there_are_not_are_refused_at_plan() -> Outcome {
             "  proxmox {{\n    storage = \"{storage}\"\n    nodes = [\"pve01\", \"{node}\"]\n  }}\n"
         )
     };
-    for (lines, says, at) in [
+    for (lines, message, at) in [
         (
             on("absent", "pve02"),
             "no storage absent",
             "storage = \"absent\"",
         ),
         (on(SHARED, "pve09"), "no node pve09", "nodes"),
-        (on(OWN, "pve09"), "no node pve09", "nodes"),
-        (on("", "pve02"), "is not the id of a storage", "storage ="),
+        (on(LOCAL, "pve09"), "no node pve09", "nodes"),
+        (on("", "pve02"), "is not a valid storage ID", "storage ="),
         (
             on("a..b", "pve02"),
-            "is not the id of a storage",
+            "is not a valid storage ID",
             "storage = \"a..b\"",
         ),
         (
             on("../x", "pve02"),
-            "is not the id of a storage",
+            "is not a valid storage ID",
             "storage = \"../x\"",
         ),
-        (on(OWN, ""), "is not the name of a node", "nodes"),
-        (on(OWN, ".."), "is not the name of a node", "nodes"),
-        (on(OWN, "a/b"), "is not the name of a node", "nodes"),
+        (on(LOCAL, ""), "is not a valid node name", "nodes"),
+        (on(LOCAL, ".."), "is not a valid node name", "nodes"),
+        (on(LOCAL, "a/b"), "is not a valid node name", "nodes"),
         ("  file_name = \"\"\n".to_owned(), "1 to 255", "file_name"),
         (
             "  file_name = \"../x.iso\"\n".to_owned(),
@@ -241,17 +248,18 @@ fn storages_and_nodes_that_there_are_not_are_refused_at_plan() -> Outcome {
         ),
         (
             "  file_name = \"x..iso\"\n".to_owned(),
-            "holds no",
+            "must not start with a dot or contain",
             "file_name",
         ),
     ] {
         scene.artifact(&lines)?;
         let plan = scene.desk.plan()?;
         assert_eq!(plan.code, 1, "{lines}: {plan}");
-        plan.expect_says_at(says, at);
+        plan.expect_says_at(message, at);
     }
     assert!(scene.proxmox.files().is_empty());
-    // Who may not see a storage does not know whether it is there, and can do nothing with it.
+    // Without read access, the error names the privilege and does not claim that the storage is
+    // missing.
     let mut scene = Scene::with(cluster(&[]))?;
     as_ci(&mut scene);
     scene.artifact(&on("absent", "pve02"))?;

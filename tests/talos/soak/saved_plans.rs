@@ -1,26 +1,26 @@
-//! Plans that were made before, and facts that changed since.
+//! Saved plans, and changes between plan and apply.
 
 use tests::Outcome;
 
-use crate::scene::{OWN, SHARED, Scene, on_own, on_shared};
+use crate::scene::{LOCAL, SHARED, Scene, on_local, on_shared};
 
 const PLAN: [&str; 3] = ["plan", "-no-color", "-out=saved"];
 const APPLY: [&str; 3] = ["apply", "-no-color", "saved"];
 
 #[test]
-fn a_step_that_was_not_announced_is_not_taken() -> Outcome {
-    let scene = Scene::made(&on_own())?;
+fn rejects_a_step_that_the_plan_did_not_include() -> Outcome {
+    let scene = Scene::applied(&on_local())?;
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().unwrap_or_default();
-    scene.artifact(&on_own().replace(", \"pve03\"", ""))?;
+    scene.artifact(&on_local().replace(", \"pve03\"", ""))?;
     scene.desk.run(&PLAN)?.expect_ok();
-    std::fs::remove_file(scene.proxmox.path("pve01", OWN, "iso", name))?;
-    // The factory has built it anew meanwhile.
+    std::fs::remove_file(scene.proxmox.path("pve01", LOCAL, "iso", name))?;
+    // The factory has rebuilt the image in the meantime.
     scene.factory.front().set_image_size(2 << 20);
     let apply = scene.desk.run(&APPLY)?;
     assert_ne!(apply.code, 0, "{apply}");
-    apply.expect_says("facts changed since the plan");
-    apply.expect_says(&format!("\"upload {OWN}:iso/{name} on pve01\""));
+    apply.expect_says("infrastructure changed since the plan");
+    apply.expect_says(&format!("\"upload {LOCAL}:iso/{name} on pve01\""));
     apply.expect_says("Run plan again");
     assert!(!apply.text.contains("bug in the provider"), "{apply}");
     assert_eq!(
@@ -41,9 +41,9 @@ fn a_step_that_was_not_announced_is_not_taken() -> Outcome {
 }
 
 #[test]
-fn a_plan_that_nothing_happened_to_is_applied() -> Outcome {
-    let scene = Scene::made(&on_own())?;
-    // To a storage that no plan of before looked at.
+fn applies_a_saved_plan() -> Outcome {
+    let scene = Scene::applied(&on_local())?;
+    // Move to a storage that no earlier plan has observed.
     scene.artifact(&on_shared())?;
     let plan = scene.desk.run(&PLAN)?;
     plan.expect_says(&format!("upload {SHARED}:iso/"));
@@ -53,17 +53,17 @@ fn a_plan_that_nothing_happened_to_is_applied() -> Outcome {
 }
 
 #[test]
-fn a_node_that_is_gone_for_good_is_forgotten() -> Outcome {
-    let scene = Scene::made(&on_own())?;
+fn forgets_a_permanently_lost_node() -> Outcome {
+    let scene = Scene::applied(&on_local())?;
     scene.proxmox.stop_node("pve03");
-    let fewer = on_own().replace(", \"pve03\"", "");
+    let fewer = on_local().replace(", \"pve03\"", "");
     scene.artifact(&format!("{fewer}  forget_unreachable = true\n"))?;
     let apply = scene.desk.apply()?;
     apply.expect_ok();
-    apply.expect_says("was forgotten");
+    apply.expect_says("is no longer tracked");
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 0, "{plan}");
-    assert!(!plan.text.contains("was not seen"), "{plan}");
+    assert!(!plan.text.contains("could not be checked"), "{plan}");
     scene.desk.destroy()?.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 1, "that of pve03");
     Ok(())

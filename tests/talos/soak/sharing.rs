@@ -1,4 +1,4 @@
-//! Several resources and one file.
+//! Several resources that share one file.
 
 use tests::Outcome;
 
@@ -17,9 +17,9 @@ fn artifacts(names: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn a_replacement_made_first_keeps_the_file() -> Outcome {
+fn create_before_destroy_keeps_the_file() -> Outcome {
     let lines = "  lifecycle {\n    create_before_destroy = true\n  }\n";
-    let scene = Scene::made(&format!("{}{lines}", on_shared()))?;
+    let scene = Scene::applied(&format!("{}{lines}", on_shared()))?;
     let replaced = scene
         .desk
         .run(&["apply", "-auto-approve", "-replace=talos_artifact.image"])?;
@@ -31,14 +31,14 @@ fn a_replacement_made_first_keeps_the_file() -> Outcome {
 }
 
 #[test]
-fn one_of_two_goes_and_the_file_stays_for_the_other() -> Outcome {
+fn keeps_a_shared_file_until_its_last_resource_is_destroyed() -> Outcome {
     let scene = Scene::new()?;
     scene.write(&artifacts(&[("image", ""), ("twin", "")]))?;
     scene.desk.init()?;
     scene.desk.apply()?.expect_ok();
     assert_eq!(scene.proxmox.count("POST", "/upload"), 1);
     scene.desk.expect_no_change()?;
-    // Whichever of them wrote it.
+    // The file stays, regardless of which resource wrote it.
     scene.write(&artifacts(&[("image", "")]))?;
     scene.desk.apply()?.expect_ok();
     assert_eq!(scene.proxmox.files().len(), 1);
@@ -49,7 +49,7 @@ fn one_of_two_goes_and_the_file_stays_for_the_other() -> Outcome {
 }
 
 #[test]
-fn two_that_want_one_name_with_other_content_are_refused_at_plan() -> Outcome {
+fn rejects_two_resources_with_one_name_and_different_content() -> Outcome {
     let scene = Scene::new()?;
     let name = "  file_name = \"same.iso\"\n";
     let other = format!("{name}  kernel_args = [\"quiet\"]\n");
@@ -57,46 +57,46 @@ fn two_that_want_one_name_with_other_content_are_refused_at_plan() -> Outcome {
     scene.desk.init()?;
     let plan = scene.desk.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Two resources want one file");
+    plan.expect_says("Two resources write the same file");
     plan.expect_says(&format!("{SHARED}:iso/same.iso"));
     Ok(())
 }
 
 #[test]
-fn a_change_is_checked_where_it_leads_before_it_is_applied() -> Outcome {
-    let scene = Scene::made(&on_shared())?;
+fn checks_new_destinations_at_plan() -> Outcome {
+    let scene = Scene::applied(&on_shared())?;
     scene
         .proxmox
         .put("pve01", SHARED, "iso", "mine.iso", b"mine")?;
-    for (lines, says) in [
+    for (lines, message) in [
         (
             format!("  file_name = \"mine.iso\"\n{}", on_shared()),
-            "Another image has this name",
+            "File name already in use",
         ),
         (
             on_shared().replace(SHARED, "rbd-vm"),
-            "The storage does not take such images",
+            "Storage does not support this content type",
         ),
         (on_shared().replace("pve03", "pve77"), "no node pve77"),
     ] {
         scene.artifact(&lines)?;
         let plan = scene.desk.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says(says);
+        plan.expect_says(message);
     }
     Ok(())
 }
 
 #[test]
-fn a_file_that_was_exchanged_is_not_removed() -> Outcome {
-    let scene = Scene::made(&on_shared())?;
+fn does_not_remove_a_file_that_was_overwritten() -> Outcome {
+    let scene = Scene::applied(&on_shared())?;
     let name = scene.state("talos_image_file_name")?;
     let name = name.as_str().unwrap_or_default();
     let stored = scene.proxmox.path("pve01", SHARED, "iso", name);
     std::fs::write(&stored, "mine")?;
     let destroy = scene.desk.destroy()?;
     destroy.expect_ok();
-    destroy.expect_says("A file is left because it was exchanged");
+    destroy.expect_says("Modified file was not removed");
     assert_eq!(std::fs::read(&stored)?, b"mine");
     Ok(())
 }

@@ -77,7 +77,7 @@ fn artifacts_are_made_once_for_all_clusters() -> Outcome {
     let iso = format!("talos-v1.11.5-nocloud-amd64-{}.iso", &ID[..8]);
     plan.expect_says(&format!("talos_image_file_name = \"{iso}\""));
     plan.expect_says("upload resources:iso/");
-    assert!(!plan.text.contains("Warning: An argument"), "{plan}");
+    assert!(!plan.text.contains("Warning: Kernel argument"), "{plan}");
     assert_eq!(works.work(), (Vec::new(), 0), "a plan makes nothing");
 
     let apply = tree.all("artifacts", &["apply", "-no-color"])?;

@@ -85,7 +85,7 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     let name = remove_image(&works.proxmox, &file)?;
     let night = works.tree.shell("artifacts", nightly)?;
     assert_eq!(night.code, 2, "{night}");
-    night.expect_says(&format!("{name} is gone"));
+    night.expect_says(&format!("{name} is missing"));
     Ok(())
 }
 

@@ -153,7 +153,7 @@ impl Shop {
 fn said(log: &str, file: &str) -> Vec<String> {
     let file = format!("what={file} ");
     log.lines()
-        .filter(|line| line.contains("the imager says") && line.contains(&file))
+        .filter(|line| line.contains("imager output") && line.contains(&file))
         .filter_map(|line| Some(line.split_once("line=\"")?.1.split_once('"')?.0.to_owned()))
         .collect()
 }
@@ -265,8 +265,8 @@ fn an_extension_of_ones_own_is_in_the_image_and_in_the_installer() -> Outcome {
     let plan = || tree.terragrunt("artifacts/images", &["plan", "-no-color"]);
     let refused = plan()?;
     assert_ne!(refused.code, 0, "{refused}");
-    refused.expect_says(&format!("{installer} leads to"));
-    refused.expect_says("which is another installer");
+    refused.expect_says(&format!("{installer} points to"));
+    refused.expect_says("a different installer, sha256:");
     for name in ["installer_tag        = ", "iso_name             = "] {
         let file = "common/install-schematic.hcl";
         let text = fs::read_to_string(tree.live(file))?;
@@ -276,7 +276,7 @@ fn an_extension_of_ones_own_is_in_the_image_and_in_the_installer() -> Outcome {
     let newer = newer.as_str().ok_or("a reference")?;
     let plan = plan()?;
     plan.expect_ok();
-    for words in [newer, "build the installer for metal", "put the image in"] {
+    for words in [newer, "build the installer for metal", "push the image to"] {
         plan.expect_says(words);
     }
     shop.lab.down()?;

@@ -3,37 +3,37 @@ use expect_test::{Expect, expect};
 use super::*;
 use crate::talos_artifact::fixture::{config, lines, read};
 
-fn check(change: impl Fn(&mut Config, &mut Offer), expected: &Expect) {
+fn check(change: impl Fn(&mut Config, &mut FactoryCatalog), expected: &Expect) {
     let names = |names: &[&str]| Fact::Known(names.iter().map(|name| (*name).to_owned()).collect());
-    let mut offer = Offer {
+    let mut catalog = FactoryCatalog {
         versions: names(&["v1.10.7", "v1.11.5", "v1.12.0"]),
         extensions: Some(names(&["siderolabs/i915", "siderolabs/qemu-guest-agent"])),
         overlays: None,
     };
     let mut config = config();
-    change(&mut config, &mut offer);
+    change(&mut config, &mut catalog);
     let mut problems = Problems::default();
-    check_offer(&config, &read(&config), &offer, &mut problems);
+    check_catalog(&config, &read(&config), &catalog, &mut problems);
     expected.assert_eq(&lines(&problems.0));
 }
 
 #[test]
-fn what_is_offered_is_fine() {
+fn accepts_what_the_factory_offers() {
     check(|_, _| {}, &expect![""]);
 }
 
 #[test]
-fn a_version_that_is_not_offered_is_named_with_a_near_one() {
+fn suggests_a_version_for_an_unknown_one() {
     check(
         |config, _| config.talos_version = "v1.11.6".to_owned(),
         &expect![
-            "E talos_version: The factory does not offer Talos v1.11.6: https://factory.talos.dev: the newest of its line there is v1.11.5."
+            "E talos_version: The factory does not offer Talos v1.11.6: https://factory.talos.dev: the latest available patch release is v1.11.5."
         ],
     );
 }
 
 #[test]
-fn extensions_that_are_not_offered_or_renamed_are_named() {
+fn reports_unknown_and_renamed_extensions() {
     check(
         |config, _| {
             config.extensions = [
@@ -45,9 +45,9 @@ fn extensions_that_are_not_offered_or_renamed_are_named() {
             .to_vec();
         },
         &expect![[r#"
-            E extensions.0: No extension siderolabs/qemu-guest-agnt for Talos v1.11.5: https://factory.talos.dev offers siderolabs/qemu-guest-agent: did you mean that?
-            W extensions.1: An extension was renamed: The factory takes siderolabs/i915 for siderolabs/i915-ucode. The name is part of the id: with the new one, the image has another.
-            E extensions.2: No extension x/zzzzzzzz for Talos v1.11.5: https://factory.talos.dev offers 2 others."#]],
+            E extensions.0: Extension siderolabs/qemu-guest-agnt does not exist for Talos v1.11.5: https://factory.talos.dev offers siderolabs/qemu-guest-agent. Did you mean that?
+            W extensions.1: Extension was renamed: The factory treats siderolabs/i915-ucode as an alias of siderolabs/i915. Switching to the new name changes the schematic ID.
+            E extensions.2: Extension x/zzzzzzzz does not exist for Talos v1.11.5: https://factory.talos.dev offers 2 extensions, and none has a similar name."#]],
     );
     check(
         |config, _| {
@@ -56,38 +56,38 @@ fn extensions_that_are_not_offered_or_renamed_are_named() {
             config.schematic = Some(yaml.to_owned());
         },
         &expect![
-            "E schematic: No extension siderolabs/i916 for Talos v1.11.5: https://factory.talos.dev offers siderolabs/i915: did you mean that?"
+            "E schematic: Extension siderolabs/i916 does not exist for Talos v1.11.5: https://factory.talos.dev offers siderolabs/i915. Did you mean that?"
         ],
     );
 }
 
 #[test]
-fn overlays_that_are_not_offered_are_named() {
+fn reports_unknown_overlays() {
     check(
-        |config, offer| {
-            offer.overlays = Some(Fact::Known(vec!["rpi_generic".to_owned()]));
+        |config, catalog| {
+            catalog.overlays = Some(Fact::Known(vec!["rpi_generic".to_owned()]));
             config.extensions.clear();
             config.schematic = Some("overlay: {image: a, name: rpi_genric}".to_owned());
         },
         &expect![
-            "E schematic: No overlay rpi_genric for Talos v1.11.5: https://factory.talos.dev offers rpi_generic: did you mean that?"
+            "E schematic: Overlay rpi_genric does not exist for Talos v1.11.5: https://factory.talos.dev offers rpi_generic. Did you mean that?"
         ],
     );
 }
 
 #[test]
-fn silence_is_said_and_nothing_guessed() {
-    let silent = || Fact::Unknown("connection refused".to_owned());
+fn only_warns_if_the_factory_is_unreachable() {
+    let unreachable = || Fact::Unknown("connection refused".to_owned());
     check(
-        |_, offer| offer.versions = silent(),
+        |_, catalog| catalog.versions = unreachable(),
         &expect![
-            "W talos_version: Versions and extensions cannot be checked now: https://factory.talos.dev does not answer: connection refused. A mistake in them shows when it builds."
+            "W talos_version: Cannot verify the Talos version and extensions: https://factory.talos.dev is unreachable: connection refused. An invalid version or extension will fail during apply."
         ],
     );
     check(
-        |_, offer| offer.extensions = Some(silent()),
+        |_, catalog| catalog.extensions = Some(unreachable()),
         &expect![
-            "W talos_version: The names of extensions cannot be checked now: https://factory.talos.dev does not answer: connection refused. A mistake in them shows when it builds."
+            "W talos_version: Cannot verify the names of extensions: https://factory.talos.dev is unreachable: connection refused. An invalid name will fail during apply."
         ],
     );
 }

@@ -1,4 +1,4 @@
-//! What our former applies wrote and is no longer wanted.
+//! Removal of files that earlier applies wrote and that are no longer configured.
 
 use super::{Finding, problem};
 use crate::{
@@ -6,77 +6,82 @@ use crate::{
     talos_artifact::{desired::Desired, observed::Observed, recorded::RecordedFile, step::Step},
 };
 
-/// Files of former content that we wrote; they go when everything else is in its place.
-pub(super) fn old(desired: &Desired, observed: &Observed, found: &mut Vec<Finding>) {
-    let is_open = found
+/// Removes obsolete owned files, but only if nothing blocks the desired ones.
+pub(super) fn obsolete_files(desired: &Desired, observed: &Observed, found: &mut Vec<Finding>) {
+    let is_blocked = found
         .iter()
         .any(|finding| finding.waits.is_some() || finding.refusal.is_some());
-    if is_open {
+    if is_blocked {
         return;
     }
     for file in &observed.recorded.files {
-        let is_kept = desired.keep_previous && desired.is_followed(file);
-        if !desired.wants(file) && file.is_ours && !is_kept {
+        let is_kept = desired.keep_previous && desired.is_superseded(file);
+        if !desired.includes(file) && file.is_owned && !is_kept {
             found.extend(remove(observed, file).map(Finding::step));
-            found.extend(exchanged(observed, file).map(|detail| Finding {
-                warning: Some(problem(false, &["proxmox"], EXCHANGED, detail)),
+            found.extend(modified_file(observed, file).map(|detail| Finding {
+                warning: Some(problem(false, &["proxmox"], MODIFIED_FILE, detail)),
                 ..Finding::default()
             }));
         }
     }
-    for local in observed.recorded.local.iter().filter(|local| local.is_ours) {
+    for local in observed
+        .recorded
+        .local
+        .iter()
+        .filter(|local| local.is_owned)
+    {
         let is_configured = desired.local_file.as_ref() == Some(&local.path);
-        let seen = observed.local.get(&local.path);
-        if !is_configured && matches!(seen, None | Some(Fact::Known(Some(_)))) {
+        let actual = observed.local.get(&local.path);
+        if !is_configured && matches!(actual, None | Some(Fact::Known(Some(_)))) {
             let path = local.path.clone();
             found.push(Finding::step(Step::RemoveLocal { path }));
         }
     }
 }
 
-/// What is said of a file that was ours and is another one by now.
-pub const EXCHANGED: &str = "A file is left because it was exchanged";
+/// Summary of the warning about an owned file that something else has overwritten.
+pub const MODIFIED_FILE: &str = "Modified file was not removed";
 
-/// That a file of ours is another one by now, as a sentence. It is not ours to remove.
-pub(in crate::talos_artifact) fn exchanged(
+/// Describes an owned file that something else has overwritten. Such a file is never removed.
+pub(in crate::talos_artifact) fn modified_file(
     observed: &Observed,
     file: &RecordedFile,
 ) -> Option<String> {
-    let seen = observed.storage(&file.storage, &file.node)?.known()?;
-    let size = seen.files.get(&file.volume)?;
+    let actual = observed.storage(&file.storage, &file.node)?.known()?;
+    let size = actual.files.get(&file.volume)?;
     let wrote = file.bytes.size_bytes;
     (*size != wrote).then(|| {
         format!(
-            "{}:{} on {} has {size} bytes, and this resource wrote {wrote}: the file was \
-             replaced.",
+            "{}:{} on {} has {size} bytes, but this resource wrote {wrote}. The file was \
+             replaced outside this resource.",
             file.storage, file.volume, file.node
         )
     })
 }
 
-/// The step that removes a file of ours; none if it is gone, if another file replaced it, or if its
-/// storage does not answer.
+/// The step that removes an owned file. `None` if the file is missing or was overwritten, or if its
+/// storage is unreachable.
 pub(in crate::talos_artifact) fn remove(observed: &Observed, file: &RecordedFile) -> Option<Step> {
     let nodes = observed.storages.get(&file.storage);
-    let seen = |node: &str| nodes.and_then(|nodes| nodes.get(node));
+    let actual = |node: &str| nodes.and_then(|nodes| nodes.get(node));
     let through = if file.is_shared {
         let answers = nodes.into_iter().flatten();
         answers
-            .filter(|(_, fact)| fact.known().is_some_and(|seen| seen.is_shared))
+            .filter(|(_, fact)| fact.known().is_some_and(|actual| actual.is_shared))
             .map(|(node, _)| node.as_str())
             .next()
             .unwrap_or(&file.node)
     } else {
         &file.node
     };
-    let is_there = match seen(through) {
+    let is_there = match actual(through) {
         Some(Fact::Known(storage)) => {
             storage.files.get(&file.volume) == Some(&file.bytes.size_bytes)
         }
         Some(Fact::Unknown(_)) => false,
         None => true,
     };
-    is_there.then(|| Step::RemoveOld {
+    is_there.then(|| Step::RemoveFile {
         storage: file.storage.clone(),
         node: through.to_owned(),
         volume: file.volume.clone(),
@@ -84,17 +89,16 @@ pub(in crate::talos_artifact) fn remove(observed: &Observed, file: &RecordedFile
     })
 }
 
-/// Takes files out of the record that are no longer wanted and that cannot be removed, because their
-/// storage does not answer. Answers with their places.
+/// Drops obsolete files on unreachable storages from the record, and returns their locations.
 pub fn forget_unreachable(desired: &Desired, observed: &mut Observed) -> Vec<String> {
     let mut forgotten = Vec::new();
     let mut recorded = std::mem::take(&mut observed.recorded.files);
     recorded.retain(|file| {
-        let is_away = matches!(
+        let is_unreachable = matches!(
             observed.storage(&file.storage, &file.node),
             Some(Fact::Unknown(_))
         );
-        if is_away && !desired.wants(file) {
+        if is_unreachable && !desired.includes(file) {
             forgotten.push(format!("{}:{} on {}", file.storage, file.volume, file.node));
             return false;
         }
@@ -105,16 +109,16 @@ pub fn forget_unreachable(desired: &Desired, observed: &mut Observed) -> Vec<Str
 }
 
 impl Desired {
-    /// Whether a node that has this file gets another one instead: guests on it may boot from this one
-    /// until they are told of the other.
-    fn is_followed(&self, file: &RecordedFile) -> bool {
+    /// Whether a node that has this file is getting a newer image. Its guests may boot from the old
+    /// file until they are updated.
+    fn is_superseded(&self, file: &RecordedFile) -> bool {
         let has = |node: &String| *node == file.node || file.seen_from.contains(node);
         let mut nodes = self.targets.iter().flat_map(|target| &target.nodes);
         self.has_image() && nodes.any(has)
     }
 
-    /// Whether a recorded file is one that should be there.
-    pub(in crate::talos_artifact) fn wants(&self, file: &RecordedFile) -> bool {
+    /// Whether a recorded file is still part of the configuration.
+    pub(in crate::talos_artifact) fn includes(&self, file: &RecordedFile) -> bool {
         self.has_image()
             && file.volume == self.volume()
             && self.targets.iter().any(|target| {

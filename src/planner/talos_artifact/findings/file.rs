@@ -1,4 +1,4 @@
-//! Files on storages.
+//! Findings about image files on Proxmox storages.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use crate::{
     facts::Fact,
     talos_artifact::{
         desired::{Desired, Target, Transfer},
-        observed::{Absent, Bytes, Observed, StorageSeen},
+        observed::{Absent, Bytes, Observed, ObservedStorage},
         recorded::RecordedFile,
         step::{FilePlace, Step, listed},
     },
 };
 
-/// The files of one storage.
+/// Compares the files on one storage with the desired image.
 pub(super) fn files(
     desired: &Desired,
     observed: &Observed,
@@ -27,14 +27,14 @@ pub(super) fn files(
     let missing: Vec<Finding> = target
         .nodes
         .iter()
-        .filter_map(|node| Some(not_there(&index, target, node, absent(node)?)))
+        .filter_map(|node| Some(not_found(&index, target, node, absent(node)?)))
         .collect();
     if !missing.is_empty() {
         found.extend(missing);
         return;
     }
     let shared = target.nodes.iter().find_map(|node| match facts(node) {
-        Some(Fact::Known(seen)) if seen.is_shared => Some((node, seen)),
+        Some(Fact::Known(actual)) if actual.is_shared => Some((node, actual)),
         _ => None,
     });
     let place = |nodes: Vec<String>, is_shared| FilePlace {
@@ -44,141 +44,142 @@ pub(super) fn files(
         volume: desired.volume(),
         bytes: observed.bytes(desired),
     };
-    if let Some((first, seen)) = shared {
-        // Once, through a node that answers.
+    if let Some((first, actual)) = shared {
+        // A shared storage is written once, through a reachable node.
         let others = target.nodes.iter().filter(|node| *node != first);
         let nodes = std::iter::once(first).chain(others).cloned().collect();
         let at = place(nodes, true);
-        found.extend(file(desired, observed, &index, target, &at, seen));
+        found.extend(file(desired, observed, &index, target, &at, actual));
         let known = recorded(desired, observed, &target.storage, first);
         let known = known.filter(|file| is_current(desired, observed, file));
-        let mut silent = Silent::default();
+        let mut unreachable = Unreachable::default();
         for node in &target.nodes {
-            // One that saw the file before is only silent now.
+            // A node that has seen the file before is only temporarily unreachable.
             let was_served = known.is_some_and(|file| file.seen_from.contains(node));
-            if let (Some(Fact::Unknown(why)), false) = (facts(node), was_served) {
-                silent.add(true, why, node);
+            if let (Some(Fact::Unknown(reason)), false) = (facts(node), was_served) {
+                unreachable.add(true, reason, node);
             }
         }
-        found.extend(silent.findings(&index, target));
+        found.extend(unreachable.findings(&index, target));
         return;
     }
-    let mut unlooked = Vec::new();
-    let mut silent = Silent::default();
+    let mut unobserved = Vec::new();
+    let mut unreachable = Unreachable::default();
     for node in &target.nodes {
         match facts(node) {
-            Some(Fact::Known(seen)) => {
+            Some(Fact::Known(actual)) => {
                 let at = place(vec![node.clone()], false);
-                found.extend(file(desired, observed, &index, target, &at, seen));
+                found.extend(file(desired, observed, &index, target, &at, actual));
             }
-            Some(Fact::Unknown(why)) => {
-                let is_there = recorded(desired, observed, &target.storage, node)
+            Some(Fact::Unknown(reason)) => {
+                let has_image = recorded(desired, observed, &target.storage, node)
                     .is_some_and(|file| is_current(desired, observed, file));
-                // That a login may not look is no silence, and nothing that passes.
-                match observed.lacking(&target.storage, node) {
-                    Some(lacking) if !is_there => found.push(may_not(&index, target, lacking)),
-                    _ => silent.add(is_there, why, node),
+                // A missing privilege is not an outage, so waiting would not help.
+                match observed.missing_privileges(&target.storage, node) {
+                    Some(missing_privileges) if !has_image => {
+                        found.push(missing_privilege(&index, target, missing_privileges));
+                    }
+                    _ => unreachable.add(has_image, reason, node),
                 }
             }
-            None => unlooked.push(node.clone()),
+            None => unobserved.push(node.clone()),
         }
     }
-    found.extend(silent.findings(&index, target));
-    // What was not observed is as the record says.
-    unlooked.retain(|node| {
+    found.extend(unreachable.findings(&index, target));
+    // For a node that was not observed, trust the record.
+    unobserved.retain(|node| {
         recorded(desired, observed, &target.storage, node)
             .is_none_or(|file| !is_current(desired, observed, file))
     });
-    let Some(first) = unlooked.first() else {
+    let Some(first) = unobserved.first() else {
         return;
     };
     let other = recorded(desired, observed, &target.storage, first);
     if let Some(other) = other
         && !desired.overwrite
-        && !(other.is_ours && other.content == desired.content())
+        && !(other.is_owned && other.content == desired.content())
     {
-        found.push(same_name(desired, target, &other.node));
+        found.push(name_conflict(desired, target, &other.node));
         return;
     }
     let replaces = other.is_some();
     found.push(Finding::step(transfer(
         target,
-        place(unlooked, false),
+        place(unobserved, false),
         replaces,
     )));
 }
 
-/// Whether a recorded file is the wanted image: its content, and the bytes that all places have.
+/// Whether a recorded file has the desired content and the same checksum as the other destinations.
 fn is_current(desired: &Desired, observed: &Observed, file: &RecordedFile) -> bool {
-    let wanted = observed.bytes(desired);
-    let is_same = wanted.is_none_or(|bytes| bytes.sha256 == file.bytes.sha256);
+    let expected = observed.bytes(desired);
+    let is_same = expected.is_none_or(|bytes| bytes.sha256 == file.bytes.sha256);
     file.content == desired.content() && is_same
 }
 
-/// Nodes that do not answer for a storage: by whether they have the image as far as is known, and by
-/// the reason, which is said once for all.
+/// Unreachable nodes of a storage, grouped by whether they are recorded as having the image and by
+/// the reason, so that each reason is reported once.
 #[derive(Default)]
-struct Silent<'a>(BTreeMap<(bool, &'a str), Vec<String>>);
+struct Unreachable<'a>(BTreeMap<(bool, &'a str), Vec<String>>);
 
-impl<'a> Silent<'a> {
-    fn add(&mut self, is_there: bool, why: &'a str, node: &str) {
-        let nodes = self.0.entry((is_there, why)).or_default();
+impl<'a> Unreachable<'a> {
+    fn add(&mut self, has_image: bool, reason: &'a str, node: &str) {
+        let nodes = self.0.entry((has_image, reason)).or_default();
         nodes.push(node.to_owned());
     }
 
     fn findings(self, index: &str, target: &Target) -> Vec<Finding> {
-        let told = self.0.into_iter().map(|((is_there, why), nodes)| {
+        let groups = self.0.into_iter().map(|((has_image, reason), nodes)| {
             let (storage, nodes) = (&target.storage, listed(&nodes));
-            let sentence = format!("storage {storage} on {nodes} does not answer: {why}");
-            if is_there {
-                Finding::unseen(sentence).open()
+            let sentence = format!("storage {storage} on {nodes} is unreachable: {reason}");
+            if has_image {
+                Finding::outage(sentence).affecting_status()
             } else {
                 Finding::waits(&["proxmox", index, "storage"], sentence)
             }
         });
-        told.collect()
+        groups.collect()
     }
 }
 
-/// What the login of the provider may not do.
-fn may_not(index: &str, target: &Target, lacking: &str) -> Finding {
+fn missing_privilege(index: &str, target: &Target, missing_privileges: &str) -> Finding {
     let storage = &target.storage;
-    Finding::refuses(
+    Finding::error(
         &["proxmox", index, "storage"],
-        "The login lacks a privilege",
+        "Missing Proxmox privilege",
         format!(
-            "To put the image on storage {storage}, the login of the provider's proxmox block lacks \
-             {lacking}. Grant it to the user, and to the token where its privileges are separated. If the \
-             same apply grants it, take the name of the storage from the resource that does: then it is \
-             asked for when it is there."
+            "Cannot write the image to storage {storage}: the provider's Proxmox user lacks \
+             {missing_privileges}. Grant it to the user, and also to the API token if the token uses \
+             privilege separation. If the same apply grants it, reference the storage name from \
+             that resource to defer this check until apply."
         ),
     )
 }
 
-/// What the cluster is known not to have.
-fn not_there(index: &str, target: &Target, node: &str, absent: Absent) -> Finding {
+fn not_found(index: &str, target: &Target, node: &str, absent: Absent) -> Finding {
     let storage = &target.storage;
     match absent {
-        Absent::Storage => Finding::refuses(
+        Absent::Storage => Finding::error(
             &["proxmox", index, "storage"],
-            "There is no such storage",
+            "Storage not found",
             format!(
-                "The cluster has no storage {storage}. See pvesm status for those that there are. If the \
-                 same apply makes it, take its name from the resource that makes it: then it is looked \
-                 for when it is there."
+                "The Proxmox cluster has no storage {storage}. Run pvesm status to list its \
+                 storages. If the same apply creates the storage, reference its name from that \
+                 resource to defer this check until apply."
             ),
         ),
-        Absent::Node => Finding::refuses(
+        Absent::Node => Finding::error(
             &["proxmox", index, "nodes"],
-            "There is no such node",
-            format!("The cluster has no node {node}. See pvecm nodes for those that there are."),
+            "Node not found",
+            format!("The Proxmox cluster has no node {node}. Run pvecm nodes to list its nodes."),
         ),
-        Absent::Here => Finding::refuses(
+        Absent::StorageOnNode => Finding::error(
             &["proxmox", index, "nodes"],
-            "The node does not have this storage",
+            "Storage not available on the node",
             format!(
-                "Storage {storage} is disabled, or limited to other nodes than {node}: see its nodes and \
-                 disable in /etc/pve/storage.cfg. Guests on {node} could not boot from it."
+                "Storage {storage} is disabled or restricted to nodes other than {node}, so \
+                 guests on {node} could not boot from it. Check its nodes and disable options \
+                 in /etc/pve/storage.cfg."
             ),
         ),
     }
@@ -200,41 +201,41 @@ fn transfer(target: &Target, place: FilePlace, replaces: bool) -> Step {
     }
 }
 
-fn same_name(desired: &Desired, target: &Target, node: &str) -> Finding {
-    Finding::refuses(
+fn name_conflict(desired: &Desired, target: &Target, node: &str) -> Finding {
+    Finding::error(
         &["file_name"],
-        "Another image has this name",
+        "File name already in use",
         format!(
-            "{node} has {}:{} with other content, and machines may boot from it. Leave file_name out \
-             (the default carries the beginning of the id), give another name, or set overwrite = \
-             true.",
+            "{node} already has {}:{} with different content, and VMs may boot from it. Remove \
+             file_name to get a default name that includes the image ID, choose another name, \
+             or set overwrite = true.",
             target.storage,
             desired.volume()
         ),
     )
 }
 
-/// One file on one storage: on a node's own, or on one that all share.
+/// Compares one file, on a node-local or shared storage, with the desired image.
 fn file(
     desired: &Desired,
     observed: &Observed,
     index: &str,
     target: &Target,
     place: &FilePlace,
-    seen: &StorageSeen,
+    actual: &ObservedStorage,
 ) -> Option<Finding> {
     let node = &place.nodes[0];
     let volid = place.volid();
-    let who = if place.is_shared {
+    let label = if place.is_shared {
         format!("{} (shared)", place.storage)
     } else {
         node.clone()
     };
     let recorded = recorded(desired, observed, &place.storage, node);
     let same = recorded.filter(|file| file.content == desired.content());
-    let size = seen.files.get(&place.volume).copied();
+    let size = actual.files.get(&place.volume).copied();
     let write = |replaces| {
-        obstacle(desired, observed, (index, target), place, seen)
+        check_writable(desired, observed, (index, target), place, actual)
             .unwrap_or_else(|| Finding::step(transfer(target, place.clone(), replaces)))
     };
     match (size, same, recorded) {
@@ -243,49 +244,50 @@ fn file(
                 return None;
             }
             let sentence = other_build(
-                &format!("{who}: {volid}"),
+                &format!("{label}: {volid}"),
                 &same.bytes,
                 place.bytes.as_ref(),
             );
-            Some(if same.is_ours || desired.overwrite {
-                write(true).because(sentence)
+            Some(if same.is_owned || desired.overwrite {
+                write(true).with_drift(sentence)
             } else {
-                same_name(desired, target, node).because(sentence)
+                name_conflict(desired, target, node).with_drift(sentence)
             })
         }
         (Some(size), Some(same), _) => {
             let sentence = format!(
-                "{who}: {volid} has {size} bytes instead of {}",
+                "{label}: {volid} has {size} bytes instead of {}",
                 same.bytes.size_bytes
             );
-            // What was there before us is not ours to replace.
-            Some(if same.is_ours || desired.overwrite {
-                write(true).because(sentence)
+            // An adopted file is replaced only with `overwrite`.
+            Some(if same.is_owned || desired.overwrite {
+                write(true).with_drift(sentence)
             } else {
-                same_name(desired, target, node).because(sentence)
+                name_conflict(desired, target, node).with_drift(sentence)
             })
         }
-        (None, Some(_), _) => Some(write(false).because(format!("{who}: {volid} is gone"))),
+        (None, Some(_), _) => Some(write(false).with_drift(format!("{label}: {volid} is missing"))),
         (Some(_), None, _) if desired.overwrite => Some(write(true)),
-        // Ours, of former content.
-        (Some(_), None, Some(_)) => Some(same_name(desired, target, node)),
-        (Some(size), None, None) if observed.begun.contains(&place.begun()) => Some(
-            cut_off(observed.bytes(desired).as_ref(), place, size).unwrap_or_else(|| write(true)),
+        // This resource recorded the file with earlier content.
+        (Some(_), None, Some(_)) => Some(name_conflict(desired, target, node)),
+        (Some(size), None, None) if observed.unfinished_uploads.contains(&place.key()) => Some(
+            adopt_interrupted(observed.bytes(desired).as_ref(), place, size)
+                .unwrap_or_else(|| write(true)),
         ),
-        (Some(size), None, None) => Some(foreign(desired, observed, target, place, size)),
+        (Some(size), None, None) => Some(unmanaged(desired, observed, target, place, size)),
         (None, None, _) => Some(write(false)),
     }
 }
 
-/// A file that a killed run of ours wrote: taken over if it is whole; nothing if it is not.
-fn cut_off(known: Option<&Bytes>, place: &FilePlace, size: u64) -> Option<Finding> {
+/// Adopts a file from an interrupted run if it is complete. Returns `None` if it is truncated.
+fn adopt_interrupted(known: Option<&Bytes>, place: &FilePlace, size: u64) -> Option<Finding> {
     known
         .is_none_or(|bytes| bytes.size_bytes == size)
         .then(|| Finding::step(Step::AdoptFile(place.clone())))
 }
 
-/// A file that we did not write has the name of ours.
-fn foreign(
+/// Handles an unmanaged file that has the desired name.
+fn unmanaged(
     desired: &Desired,
     observed: &Observed,
     target: &Target,
@@ -293,18 +295,18 @@ fn foreign(
     size: u64,
 ) -> Finding {
     if target.transfer == Transfer::Download {
-        // Proxmox compares the file with our hash, and refuses another one.
+        // Proxmox verifies the existing file against the checksum and fails on a mismatch.
         return Finding::step(transfer(target, place.clone(), false));
     }
     let known = observed.bytes(desired);
     if known.as_ref().is_some_and(|bytes| bytes.size_bytes != size) {
-        return same_name(desired, target, &place.nodes[0]);
+        return name_conflict(desired, target, &place.nodes[0]);
     }
     let detail = format!(
-        "{} on {} was not written by this resource. A storage tells the size of a file and nothing of \
-         its content: if the size is the same, the file is taken for the image and left there when \
-         the resource goes. To be sure, remove it, set overwrite = true, or transfer = \"download\", \
-         which compares checksums.",
+        "{} on {} was not written by this resource. Proxmox reports only the size of a file, so \
+         if the size matches, the file is adopted as the image and is kept on destroy. To be \
+         certain of its content, delete it, set overwrite = true, or set transfer = \
+         \"download\", which compares checksums.",
         place.volid(),
         listed(&place.nodes)
     );
@@ -313,14 +315,14 @@ fn foreign(
         warning: Some(problem(
             false,
             &["file_name"],
-            "A file of this name is there",
+            "File already exists",
             detail,
         )),
         ..Finding::default()
     }
 }
 
-/// Types of storages without files (`content` in `plugindata` of pve-storage's plugins).
+/// Storage types that cannot hold files (`content` in `plugindata` of pve-storage's plugins).
 const DISKS_ONLY: [&str; 7] = [
     "iscsi",
     "iscsidirect",
@@ -331,13 +333,13 @@ const DISKS_ONLY: [&str; 7] = [
     "zfspool",
 ];
 
-/// What stands against writing to a storage.
-fn obstacle(
+/// Checks the content types, privileges and free space that a write needs.
+fn check_writable(
     desired: &Desired,
     observed: &Observed,
     (index, target): (&str, &Target),
     place: &FilePlace,
-    seen: &StorageSeen,
+    actual: &ObservedStorage,
 ) -> Option<Finding> {
     let kind = desired.content_kind();
     let at = ["proxmox", index, "storage"];
@@ -346,43 +348,43 @@ fn obstacle(
     } else {
         format!(" on {}", place.nodes[0])
     };
-    if !seen.content.is_empty() && !seen.content.iter().any(|known| known == kind.as_str()) {
-        return Some(Finding::refuses(
+    if !actual.content.is_empty() && !actual.content.iter().any(|known| known == kind.as_str()) {
+        return Some(Finding::error(
             &at,
-            "The storage does not take such images",
+            "Storage does not support this content type",
             format!(
-                "Storage {}{on} has content {}, and {} needs \"{kind}\". {}",
+                "Storage {}{on} allows content {}, but {} needs \"{kind}\". {}",
                 place.storage,
-                seen.content.join(","),
+                actual.content.join(","),
                 desired.file_name,
-                if DISKS_ONLY.contains(&seen.kind.as_str()) {
+                if DISKS_ONLY.contains(&actual.kind.as_str()) {
                     format!(
-                        "A storage of type {} holds disks only: take one of files (directory, NFS, CIFS, \
-                         CephFS, Btrfs).",
-                        seen.kind
+                        "A storage of type {} holds only VM disks. Use a file-based storage \
+                         (directory, NFS, CIFS, CephFS or Btrfs).",
+                        actual.kind
                     )
                 } else {
                     format!(
-                        "Enable it: pvesm set {} --content {},{kind}",
+                        "Enable it with: pvesm set {} --content {},{kind}",
                         place.storage,
-                        seen.content.join(",")
+                        actual.content.join(",")
                     )
                 }
             ),
         ));
     }
-    if let Some(lacking) = observed.lacking(&place.storage, &place.nodes[0]) {
-        return Some(may_not(index, target, lacking));
+    if let Some(missing_privileges) = observed.missing_privileges(&place.storage, &place.nodes[0]) {
+        return Some(missing_privilege(index, target, missing_privileges));
     }
     let needed = observed.bytes(desired)?.size_bytes;
-    let freed = seen.files.get(&place.volume).copied().unwrap_or_default();
-    let available = seen.available_bytes?.saturating_add(freed);
+    let freed = actual.files.get(&place.volume).copied().unwrap_or_default();
+    let available = actual.available_bytes?.saturating_add(freed);
     (available < needed).then(|| {
-        Finding::refuses(
+        Finding::error(
             &at,
-            "The storage is full",
+            "Not enough space on the storage",
             format!(
-                "Storage {}{on} has {available} bytes free, the image has {needed}.",
+                "Storage {}{on} has {available} bytes free, but the image needs {needed}.",
                 place.storage
             ),
         )

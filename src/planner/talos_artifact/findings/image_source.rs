@@ -1,4 +1,4 @@
-//! Where the bytes come from that other steps need.
+//! Chooses where to get the image when other steps need it.
 
 use super::{Finding, Wait};
 use crate::{
@@ -11,8 +11,9 @@ use crate::{
     },
 };
 
-/// Brings the bytes that other steps need, or takes these steps away.
-pub(super) fn supply(desired: &Desired, observed: &Observed, found: &mut Vec<Finding>) {
+/// Adds a fetch or build step if other steps need the image. If no source is reachable, drops those
+/// steps instead.
+pub(super) fn obtain_image(desired: &Desired, observed: &Observed, found: &mut Vec<Finding>) {
     let steps = || found.iter().flat_map(|finding| &finding.steps);
     let needs_bytes = |step: &Step| {
         matches!(
@@ -26,14 +27,14 @@ pub(super) fn supply(desired: &Desired, observed: &Observed, found: &mut Vec<Fin
             Step::DownloadByNode { .. } | Step::AdoptFile(_) | Step::AdoptLocal { .. }
         )
     };
-    // The hash is an output, also where nothing is put anywhere: a factory does not tell it.
+    // The checksum is an output even without a destination, and the factory does not report it.
     let is_refused = found.iter().any(|finding| finding.refusal.is_some());
     let is_factory = matches!(desired.source, Source::Factory { .. });
-    let is_wanted = desired.has_image() && is_factory && !is_refused;
-    let wanted = observed.bytes(desired).map(|bytes| bytes.sha256);
-    let is_at_hand = observed.at_hand.is_some() && observed.at_hand == wanted;
-    let is_needed = (steps().any(needs_bytes) && !is_at_hand)
-        || ((is_wanted || steps().any(needs_hash)) && wanted.is_none());
+    let is_expected = desired.has_image() && is_factory && !is_refused;
+    let expected = observed.bytes(desired).map(|bytes| bytes.sha256);
+    let is_cached = observed.cached_image.is_some() && observed.cached_image == expected;
+    let is_needed = (steps().any(needs_bytes) && !is_cached)
+        || ((is_expected || steps().any(needs_hash)) && expected.is_none());
     if !is_needed {
         return;
     }
@@ -50,7 +51,7 @@ pub(super) fn supply(desired: &Desired, observed: &Observed, found: &mut Vec<Fin
     }
 }
 
-/// Where the image is fetched, or what is waited for.
+/// The step that obtains the image, or the outage that prevents it.
 fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
     let fetch = |origin| Step::FetchImage {
         origin,
@@ -63,13 +64,16 @@ fn origin(desired: &Desired, observed: &Observed) -> Result<Step, Wait> {
         Source::Copy(_) => Ok(fetch(Origin::Handle)),
         Source::Factory { url, id, .. } => match in_registry(desired, observed) {
             Ok(Some(origin)) => Ok(fetch(origin)),
-            // Ours lie there, or unknown bytes do.
+            // The registry holds the recorded build, or may hold one whose checksum is unknown.
             Err(waits) if observed.recorded.has_artifact(desired) => Err(waits),
             Err(waits) if observed.bytes(desired).is_none() => Err(waits),
             _ => match observed.schematic(url, id) {
-                Some(Fact::Unknown(why)) => Err(Wait::new(
+                Some(Fact::Unknown(reason)) => Err(Wait::new(
                     &["factory_url"],
-                    format!("the factory {} does not answer: {why}", url.as_str()),
+                    format!(
+                        "the Image Factory {} is unreachable: {reason}",
+                        url.as_str()
+                    ),
                 )),
                 _ => Ok(fetch(Origin::Factory(
                     desired.image_url().unwrap_or_default(),
@@ -94,39 +98,42 @@ fn in_local_file(desired: &Desired, observed: &Observed) -> Option<Origin> {
     let image = observed.bytes(desired)?;
     let mut paths = observed.recorded.local.iter().map(|local| &local.path);
     let path = paths.find(|path| {
-        matches!(observed.local.get(*path), Some(Fact::Known(Some(seen))) if seen.matches(&image))
+        matches!(observed.local.get(*path), Some(Fact::Known(Some(actual))) if actual.matches(&image))
     })?;
     Some(Origin::Path(path.clone()))
 }
 
-/// The artifact in the registry with the bytes that are wanted; an error if it may be there.
+/// The OCI artifact with the expected checksum. Fails if the registry is unreachable, because it
+/// may hold the image.
 fn in_registry(desired: &Desired, observed: &Observed) -> Result<Option<Origin>, Wait> {
     let Some(place) = &desired.artifact else {
         return Ok(None);
     };
-    let wanted = observed.bytes(desired);
-    let is_wanted = |sha256: Option<&String>| {
-        let bytes = wanted.as_ref();
+    let expected = observed.bytes(desired);
+    let is_expected = |sha256: Option<&String>| {
+        let bytes = expected.as_ref();
         bytes.is_none_or(|bytes| sha256.is_none_or(|sha256| *sha256 == bytes.sha256))
     };
-    if let Some(seen) = observed.artifact(desired)
-        && is_wanted(seen.sha256.as_ref())
+    if let Some(actual) = observed.artifact(desired)
+        && is_expected(actual.sha256.as_ref())
     {
-        let reference = format!("{}@{}", place.repository, seen.digest);
+        let reference = format!("{}@{}", place.repository, actual.digest);
         return Ok(Some(Origin::Artifact(reference)));
     }
     if let Some(recorded) = observed.recorded.tag(place)
         && recorded.content == desired.content()
     {
         let reference = format!("{}@{}", place.repository, recorded.digest);
-        if observed.kept.contains(&reference) {
+        if observed.existing_manifests.contains(&reference) {
             return Ok(Some(Origin::Artifact(reference)));
         }
     }
     match observed.tags.get(&place.to_string()) {
-        Some(Fact::Unknown(why)) => Err(Wait::new(
+        Some(Fact::Unknown(reason)) => Err(Wait::new(
             &["artifact_repository"],
-            format!("the registry of {place} does not answer, and the image may be there: {why}"),
+            format!(
+                "the registry of {place} is unreachable and may already have the image: {reason}"
+            ),
         )),
         _ => Ok(None),
     }

@@ -5,7 +5,7 @@ use crate::{
     facts::Fact,
     talos_artifact::{
         desired::{Desired, Source},
-        observed::{LocalSeen, Observed},
+        observed::{Observed, ObservedLocalFile},
         recorded::RecordedLocal,
         step::Step,
     },
@@ -18,37 +18,37 @@ pub(super) fn local_file(desired: &Desired, observed: &Observed) -> Option<Findi
     let path = desired.local_file.as_ref()?;
     let recorded = observed.recorded.local(path);
     let current = recorded.filter(|local| local.content == desired.content());
-    let may_replace = desired.overwrite || recorded.is_some_and(|local| local.is_ours);
+    let may_replace = desired.overwrite || recorded.is_some_and(|local| local.is_owned);
     match (observed.local.get(path), current) {
-        // Without an observation the record holds.
+        // Without an observation, trust the record.
         (None, Some(_)) => None,
         (None | Some(Fact::Known(None)), None) => Some(write(path)),
         (Some(Fact::Known(None)), Some(_)) => Some(missing(desired, path)),
-        (Some(Fact::Unknown(why)), Some(_)) => Some(warning(
+        (Some(Fact::Unknown(reason)), Some(_)) => Some(warning(
             "The local file cannot be checked",
-            format!("{path} is not accessible on this machine: {why}."),
+            format!("{path} is not accessible on this machine: {reason}."),
         )),
-        (Some(Fact::Unknown(why)), None) => Some(Finding::refuses(
+        (Some(Fact::Unknown(reason)), None) => Some(Finding::error(
             AT,
             "The local file cannot be written",
-            format!("{path} is not accessible: {why}. Fix the path or its permissions."),
+            format!("{path} is not accessible: {reason}. Fix the path or its permissions."),
         )),
-        (Some(Fact::Known(Some(seen))), _) if seen.is_directory => Some(Finding::refuses(
+        (Some(Fact::Known(Some(actual))), _) if actual.is_directory => Some(Finding::error(
             AT,
             "The local file is a directory",
             format!("{path} is a directory. Set local_file to the path of the file itself."),
         )),
-        (Some(Fact::Known(Some(seen))), Some(current)) => {
-            let drift = drift(desired, observed, current, seen)?;
+        (Some(Fact::Known(Some(actual))), Some(current)) => {
+            let drift = drift(desired, observed, current, actual)?;
             let finding = if may_replace {
                 write(path)
             } else {
-                unmanaged(desired, observed, path, seen)
+                unmanaged(desired, observed, path, actual)
             };
-            Some(finding.because(drift))
+            Some(finding.with_drift(drift))
         }
         (Some(Fact::Known(Some(_))), None) if may_replace => Some(write(path)),
-        (Some(Fact::Known(Some(seen))), None) => Some(unmanaged(desired, observed, path, seen)),
+        (Some(Fact::Known(Some(actual))), None) => Some(unmanaged(desired, observed, path, actual)),
     }
 }
 
@@ -70,7 +70,7 @@ fn warning(summary: &str, detail: String) -> Finding {
 fn missing(desired: &Desired, path: &str) -> Finding {
     let is_only_destination = desired.targets.is_empty() && desired.artifact.is_none();
     if is_only_destination && !matches!(desired.source, Source::Imager(_)) {
-        return write(path).because(format!("{path} is missing"));
+        return write(path).with_drift(format!("{path} is missing"));
     }
     warning(
         "The local file is not on this machine",
@@ -86,14 +86,14 @@ fn drift(
     desired: &Desired,
     observed: &Observed,
     recorded: &RecordedLocal,
-    seen: &LocalSeen,
+    actual: &ObservedLocalFile,
 ) -> Option<String> {
     let RecordedLocal { path, bytes, .. } = recorded;
-    if seen.size_bytes != bytes.size_bytes {
-        let (found, expected) = (seen.size_bytes, bytes.size_bytes);
+    if actual.size_bytes != bytes.size_bytes {
+        let (found, expected) = (actual.size_bytes, bytes.size_bytes);
         return Some(format!("{path} has {found} bytes instead of {expected}"));
     }
-    if !seen.matches(bytes) {
+    if !actual.matches(bytes) {
         return Some(format!("{path} has different content"));
     }
     let image = observed.bytes(desired)?;
@@ -101,13 +101,18 @@ fn drift(
 }
 
 /// A file that this resource did not write is adopted if it is the image, and is never replaced or removed.
-fn unmanaged(desired: &Desired, observed: &Observed, path: &str, seen: &LocalSeen) -> Finding {
+fn unmanaged(
+    desired: &Desired,
+    observed: &Observed,
+    path: &str,
+    actual: &ObservedLocalFile,
+) -> Finding {
     let adopt = Finding::step(Step::AdoptLocal {
         path: path.to_owned(),
     });
     let advice = "Move it, choose another path, or set overwrite = true.";
     match observed.bytes(desired) {
-        Some(image) if seen.matches(&image) => adopt,
+        Some(image) if actual.matches(&image) => adopt,
         // A new build never has the bytes of an existing file.
         None if !matches!(desired.source, Source::Imager(_)) => Finding {
             steps: adopt.steps,
@@ -119,9 +124,9 @@ fn unmanaged(desired: &Desired, observed: &Observed, path: &str, seen: &LocalSee
                 ),
             )
         },
-        _ => Finding::refuses(
+        _ => Finding::error(
             AT,
-            "Another file has this name",
+            "File name already in use",
             format!("{path} is not this image, and this resource did not write it. {advice}"),
         ),
     }

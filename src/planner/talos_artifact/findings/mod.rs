@@ -1,6 +1,5 @@
-//! What is not as it should be, each with the steps that mend it, or the reason why none does.
-//!
-//! Drift, plan and status are made from this one list, so that no sentence is without an answer.
+//! Differences between the desired and the observed state, each with the steps that fix it or the
+//! reason why it cannot be fixed. Drift, plan and status all derive from this list, so they agree.
 
 mod cleanup;
 mod file;
@@ -19,25 +18,25 @@ use crate::{
     problem::{Place, Problem},
 };
 
-pub use cleanup::{EXCHANGED, forget_unreachable};
-pub(super) use cleanup::{exchanged, remove};
+pub use cleanup::{MODIFIED_FILE, forget_unreachable};
+pub(super) use cleanup::{modified_file, remove};
 
-/// Something that is not as it should be.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Finding {
-    /// A sentence about what changed behind our back; empty for work that is wanted.
+    /// Describes a change made outside the provider. Empty for work that the configuration
+    /// requests.
     pub(super) drift: String,
-    /// What mends it.
     pub(super) steps: Vec<Step>,
-    /// What does not answer and is needed.
+    /// An unreachable service that the apply needs.
     pub(super) waits: Option<Wait>,
-    /// What does not answer and is not needed now.
-    pub(super) unseen: String,
-    /// Whether that leaves open if users have what they need: a factory and a registry do not.
-    pub(super) is_open: bool,
-    /// What a person has to decide.
+    /// Describes an unreachable service that the apply does not need.
+    pub(super) outage: String,
+    /// Whether that outage shows in `status`. A storage outage does; a factory or registry outage
+    /// does not.
+    pub(super) affects_status: bool,
+    /// An error that the user must resolve.
     pub(super) refusal: Option<Problem>,
-    /// What is done and should be known.
+    /// A warning about the steps.
     pub(super) warning: Option<Problem>,
 }
 
@@ -53,47 +52,46 @@ impl Finding {
         Wait::new(place, sentence).into()
     }
 
-    fn unseen(sentence: String) -> Self {
+    fn outage(sentence: String) -> Self {
         Self {
-            unseen: sentence,
+            outage: sentence,
             ..Self::default()
         }
     }
 
-    /// Of a place from which machines boot.
-    fn open(self) -> Self {
+    /// Marks an outage of a storage that VMs boot from.
+    fn affecting_status(self) -> Self {
         Self {
-            is_open: true,
+            affects_status: true,
             ..self
         }
     }
 
-    fn refuses(place: &[&str], summary: &str, detail: String) -> Self {
+    fn error(place: &[&str], summary: &str, detail: String) -> Self {
         Self {
             refusal: Some(problem(true, place, summary, detail)),
             ..Self::default()
         }
     }
 
-    fn because(self, drift: String) -> Self {
+    fn with_drift(self, drift: String) -> Self {
         Self { drift, ..self }
     }
 }
 
-/// Something that does not answer and is needed.
+/// An unreachable service that blocks the apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// The attribute that names it.
     pub place: Place,
-    /// A fragment.
-    pub why: String,
+    /// A lowercase sentence fragment.
+    pub reason: String,
 }
 
 impl Wait {
-    fn new(place: &[&str], why: String) -> Self {
+    fn new(place: &[&str], reason: String) -> Self {
         Self {
             place: place.iter().map(|part| (*part).to_owned()).collect(),
-            why,
+            reason,
         }
     }
 }
@@ -107,13 +105,13 @@ impl From<Wait> for Finding {
     }
 }
 
-/// That a place has the image as it was built another time than everywhere else.
-fn other_build(place: &str, has: &Bytes, wanted: Option<&Bytes>) -> String {
+/// Describes a destination that holds a different build than the other destinations.
+fn other_build(place: &str, has: &Bytes, expected: Option<&Bytes>) -> String {
     let short = |bytes: &Bytes| bytes.sha256.get(..12).unwrap_or(&bytes.sha256).to_owned();
     format!(
-        "{place} is another build of the image (SHA-256 {}… instead of {}…)",
+        "{place} is a different build of the image (SHA-256 {}… instead of {}…)",
         short(has),
-        wanted.map(short).unwrap_or_default()
+        expected.map(short).unwrap_or_default()
     )
 }
 
@@ -126,7 +124,7 @@ fn problem(is_error: bool, place: &[&str], summary: &str, detail: String) -> Pro
     }
 }
 
-/// Everything, in the order in which it is mended.
+/// All findings, in the order in which they are fixed.
 pub(super) fn findings(desired: &Desired, observed: &Observed) -> Vec<Finding> {
     let mut found = Vec::new();
     found.extend(schematic(desired, observed));
@@ -139,9 +137,9 @@ pub(super) fn findings(desired: &Desired, observed: &Observed) -> Vec<Finding> {
     }
     found.extend(tag::installer(desired, observed));
     found.extend(tag::factory_installer(desired, observed));
-    image_source::supply(desired, observed, &mut found);
+    image_source::obtain_image(desired, observed, &mut found);
     found.extend(local::missing_source(desired, observed, &found));
-    cleanup::old(desired, observed, &mut found);
+    cleanup::obsolete_files(desired, observed, &mut found);
     found
 }
 
@@ -154,28 +152,31 @@ fn schematic(desired: &Desired, observed: &Observed) -> Option<Finding> {
         schematic_factory,
         ..
     } = &observed.recorded;
-    let to_it = schematic_factory.as_deref();
-    let was_given = schematic.as_deref() == Some(id.as_str())
-        && to_it.is_none_or(|factory| factory == url.as_str());
+    let recorded_factory = schematic_factory.as_deref();
+    let was_registered = schematic.as_deref() == Some(id.as_str())
+        && recorded_factory.is_none_or(|factory| factory == url.as_str());
     let ensure = Finding::step(Step::EnsureSchematic {
         factory: url.as_str().to_owned(),
         id: id.to_string(),
     });
     match observed.schematic(url, id) {
-        Some(Fact::Unknown(why)) => {
-            let sentence = format!("the factory {} does not answer: {why}", url.as_str());
-            Some(if was_given {
-                Finding::unseen(sentence)
+        Some(Fact::Unknown(reason)) => {
+            let sentence = format!(
+                "the Image Factory {} is unreachable: {reason}",
+                url.as_str()
+            );
+            Some(if was_registered {
+                Finding::outage(sentence)
             } else {
                 Finding::waits(&["factory_url"], sentence)
             })
         }
-        Some(Fact::Known(false)) if was_given => Some(ensure.because(format!(
-            "the factory {} does not know the schematic {id}",
+        Some(Fact::Known(false)) if was_registered => Some(ensure.with_drift(format!(
+            "the Image Factory {} no longer has schematic {id}",
             url.as_str()
         ))),
-        _ if was_given => None,
-        // Where it is known already, the step writes nothing but our record.
+        _ if was_registered => None,
+        // If the factory already has the schematic, the step only records it.
         _ => Some(ensure),
     }
 }

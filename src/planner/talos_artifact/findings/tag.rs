@@ -1,4 +1,4 @@
-//! Tags: of the installer, and of the image as an artifact.
+//! Findings about the registry tags of the installer and of the OCI artifact.
 
 use super::Finding;
 use crate::{
@@ -6,7 +6,7 @@ use crate::{
     talos_artifact::{
         desired::{Desired, Installer, Source, Tagged},
         imager::ImagerOutput,
-        observed::{Bytes, Observed, TagSeen},
+        observed::{Bytes, Observed, ObservedTag},
         step::Step,
     },
 };
@@ -21,12 +21,12 @@ pub(super) fn artifact(desired: &Desired, observed: &Observed) -> Option<Finding
         })
     };
     let refuse = |digest: &str| {
-        Finding::refuses(
+        Finding::error(
             &["artifact_repository"],
-            "A tag leads to something else",
+            "Tag points to a different image",
             format!(
-                "{place} leads to {digest}, which is not this image. Remove the tag there, or take \
-                 another repository."
+                "{place} points to {digest}, which is not this image. Delete the tag from the \
+                 registry, or use another repository."
             ),
         )
     };
@@ -42,79 +42,81 @@ pub(super) fn artifact(desired: &Desired, observed: &Observed) -> Option<Finding
 }
 
 pub(super) fn installer(desired: &Desired, observed: &Observed) -> Option<Finding> {
-    let wanted = desired.installer.as_ref()?;
+    let expected = desired.installer.as_ref()?;
     let content = desired.installer_content()?;
     let Installer {
         place,
         overwrite_tag,
         ..
-    } = wanted;
+    } = expected;
     let write = |replaces| match desired.factory_installer() {
         Some(from) => Finding::step(Step::CopyInstaller {
             from,
             place: place.clone(),
             replaces,
         }),
-        None => push(wanted, observed, &content, replaces),
+        None => push(expected, observed, &content, replaces),
     };
     let refuse = |digest: &str| {
-        Finding::refuses(
+        Finding::error(
             &["installer", "tag"],
-            "A tag leads to another image",
+            "Tag points to a different image",
             format!(
-                "{place} leads to {digest}, which is another installer. Nodes that install from the \
-                 tag would get another one than before. Take another tag (the default carries the \
-                 beginning of the id), or set overwrite_tag = true."
+                "{place} points to a different installer, {digest}. Overwriting the tag would \
+                 change what nodes install from it. Choose another tag (the default includes \
+                 the image ID), or set overwrite_tag = true."
             ),
         )
     };
-    let is_foreign = observed.recorded.tag(place).is_none();
-    if is_foreign
+    let is_unmanaged = observed.recorded.tag(place).is_none();
+    if is_unmanaged
         && desired.factory_installer().is_some()
-        && let Some(Fact::Known(Some(seen))) = observed.tags.get(&place.to_string())
+        && let Some(Fact::Known(Some(actual))) = observed.tags.get(&place.to_string())
     {
         return Some(match &observed.source_installer {
-            Some(Fact::Known(digest)) if *digest == seen.digest => Finding::step(Step::AdoptTag {
-                place: place.clone(),
-                digest: seen.digest.clone(),
-            }),
-            Some(Fact::Known(_)) if !overwrite_tag => refuse(&seen.digest),
-            // The copy compares first.
+            Some(Fact::Known(digest)) if *digest == actual.digest => {
+                Finding::step(Step::AdoptTag {
+                    place: place.clone(),
+                    digest: actual.digest.clone(),
+                })
+            }
+            Some(Fact::Known(_)) if !overwrite_tag => refuse(&actual.digest),
+            // The copy step compares digests before it writes.
             _ => write(*overwrite_tag),
         });
     }
-    let wanted = (&*content, None);
+    let expected = (&*content, None);
     let named = (&["installer", "repository"][..], place);
-    tag(observed, named, wanted, *overwrite_tag, write, refuse)
+    tag(observed, named, expected, *overwrite_tag, write, refuse)
 }
 
-/// The digest of the factory's installer, where it is used as it is.
+/// Resolves the digest of the factory's installer if nodes use that installer directly.
 pub(super) fn factory_installer(desired: &Desired, observed: &Observed) -> Option<Finding> {
     if desired.installer.is_some() {
         return None;
     }
     let from = desired.factory_installer()?;
     let recorded = observed.recorded.factory_installer.as_ref();
-    let is_asked = recorded.is_some_and(|known| known.reference == from);
+    let is_resolved = recorded.is_some_and(|known| known.reference == from);
     let fact = match &desired.source {
         Source::Factory { url, id, .. } => observed.schematic(url, id),
         _ => None,
     };
-    let is_silent = fact.is_some_and(|fact| fact.known().is_none());
-    (!is_asked && !is_silent).then(|| Finding::step(Step::AskInstaller { from }))
+    let is_unreachable = fact.is_some_and(|fact| fact.known().is_none());
+    (!is_resolved && !is_unreachable).then(|| Finding::step(Step::ResolveInstallerDigest { from }))
 }
 
-/// The installer of the imager: built first, unless it lies ready.
-fn push(wanted: &Installer, observed: &Observed, content: &str, replaces: bool) -> Finding {
+/// Pushes the imager's installer, after building it unless it is cached.
+fn push(expected: &Installer, observed: &Observed, content: &str, replaces: bool) -> Finding {
     let mut steps = Vec::new();
-    if observed.installer_at_hand.as_deref() != Some(content) {
+    if observed.cached_installer.as_deref() != Some(content) {
         steps.push(Step::Build {
             output: ImagerOutput::Installer,
-            platform: wanted.platform.clone(),
+            platform: expected.platform.clone(),
         });
     }
     steps.push(Step::PushInstaller {
-        place: wanted.place.clone(),
+        place: expected.place.clone(),
         replaces,
     });
     Finding {
@@ -123,23 +125,24 @@ fn push(wanted: &Installer, observed: &Observed, content: &str, replaces: bool) 
     }
 }
 
-/// The same image, built another time: a pull from there gets other bytes than we have.
-fn other_build(place: &Tagged, seen: &TagSeen, bytes: Option<&Bytes>) -> Finding {
-    Finding::refuses(
+/// Rejects a tag that holds a different build of the same image, because a pull would return
+/// different bytes.
+fn other_build(place: &Tagged, actual: &ObservedTag, bytes: Option<&Bytes>) -> Finding {
+    Finding::error(
         &["artifact_repository"],
-        "A tag leads to another build of the image",
+        "Tag points to a different build of the image",
         format!(
-            "{place} leads to {}, the same image with other bytes: SHA-256 {}, and this resource has {}. \
-             To take that one everywhere, replace this resource (-replace=ADDRESS). To keep this one, \
-             remove the tag there, or take another repository.",
-            seen.digest,
-            seen.sha256.as_deref().unwrap_or_default(),
+            "{place} points to {}, a build of the same image with SHA-256 {}, but this resource \
+             has {}. To use the registry's build everywhere, apply with -replace=ADDRESS. To \
+             keep this build, delete the tag from the registry or use another repository.",
+            actual.digest,
+            actual.sha256.as_deref().unwrap_or_default(),
             bytes.map(|bytes| &*bytes.sha256).unwrap_or_default()
         ),
     )
 }
 
-/// A tag against the record: what it should lead to, and what to do when it does not.
+/// Compares a tag with the record, and decides whether to write, adopt, restore or reject it.
 fn tag(
     observed: &Observed,
     (named_at, place): (&[&str], &Tagged),
@@ -150,17 +153,17 @@ fn tag(
 ) -> Option<Finding> {
     let recorded = observed.recorded.tag(place);
     let same = recorded.filter(|tag| tag.content == content);
-    let seen = match observed.tags.get(&place.to_string()) {
-        Some(Fact::Known(seen)) => seen.as_ref(),
-        Some(Fact::Unknown(why)) => {
-            let sentence = format!("the registry of {place} does not answer: {why}");
+    let actual = match observed.tags.get(&place.to_string()) {
+        Some(Fact::Known(actual)) => actual.as_ref(),
+        Some(Fact::Unknown(reason)) => {
+            let sentence = format!("the registry of {place} is unreachable: {reason}");
             return Some(if same.is_some() {
-                Finding::unseen(sentence)
+                Finding::outage(sentence)
             } else {
                 Finding::waits(named_at, sentence)
             });
         }
-        // Not looked at: what the record says holds.
+        // The tag was not observed, so trust the record.
         None => {
             return match (same, recorded) {
                 (Some(_), _) => None,
@@ -171,7 +174,7 @@ fn tag(
     };
     let restore = |digest: &str| {
         let is_kept = observed
-            .kept
+            .existing_manifests
             .contains(&format!("{}@{digest}", place.repository));
         if is_kept {
             return Finding::step(Step::RestoreTag {
@@ -179,45 +182,48 @@ fn tag(
                 digest: digest.to_owned(),
             });
         }
-        match seen {
-            // Lost here, and made anew by another run: no reason to make it once more.
-            Some(seen) if seen.content.as_deref() == Some(content) => {
+        match actual {
+            // The recorded manifest was deleted and another run has rebuilt the image, so reuse
+            // that build.
+            Some(actual) if actual.content.as_deref() == Some(content) => {
                 Finding::step(Step::AdoptTag {
                     place: place.clone(),
-                    digest: seen.digest.clone(),
+                    digest: actual.digest.clone(),
                 })
             }
-            seen => write(seen.is_some()),
+            actual => write(actual.is_some()),
         }
     };
-    match (seen, same) {
-        (Some(seen), Some(same)) if seen.digest == same.digest => None,
-        (Some(seen), Some(same)) => {
+    match (actual, same) {
+        (Some(actual), Some(same)) if actual.digest == same.digest => None,
+        (Some(actual), Some(same)) => {
             let sentence = format!(
-                "tag {place} leads to another image ({} instead of {})",
-                seen.digest, same.digest
+                "tag {place} points to a different image ({} instead of {})",
+                actual.digest, same.digest
             );
-            // What was there before us is not ours to move.
-            Some(if same.is_ours || overwrites {
-                restore(&same.digest).because(sentence)
+            // An adopted tag is moved only if the configuration allows it.
+            Some(if same.is_owned || overwrites {
+                restore(&same.digest).with_drift(sentence)
             } else {
-                refuse(&seen.digest).because(sentence)
+                refuse(&actual.digest).with_drift(sentence)
             })
         }
-        (None, Some(same)) => Some(restore(&same.digest).because(format!("tag {place} is gone"))),
-        (Some(seen), None) if seen.content.as_deref() == Some(content) => {
+        (None, Some(same)) => {
+            Some(restore(&same.digest).with_drift(format!("tag {place} is missing")))
+        }
+        (Some(actual), None) if actual.content.as_deref() == Some(content) => {
             let is_other_build = bytes
-                .zip(seen.sha256.as_ref())
+                .zip(actual.sha256.as_ref())
                 .is_some_and(|(bytes, sha256)| bytes.sha256 != *sha256);
             if is_other_build {
-                return Some(other_build(place, seen, bytes));
+                return Some(other_build(place, actual, bytes));
             }
             Some(Finding::step(Step::AdoptTag {
                 place: place.clone(),
-                digest: seen.digest.clone(),
+                digest: actual.digest.clone(),
             }))
         }
-        (Some(seen), None) if !overwrites => Some(refuse(&seen.digest)),
-        (seen, None) => Some(write(seen.is_some())),
+        (Some(actual), None) if !overwrites => Some(refuse(&actual.digest)),
+        (actual, None) => Some(write(actual.is_some())),
     }
 }

@@ -1,33 +1,33 @@
-//! The imager's profile: the one form in which it takes images from directories of the build host.
+//! The imager profile, which is the only way to pass images from directories on the build host.
 
 use serde_json::{Map, Value, json};
 
 use super::{ImagerInputs, ImagerOutput};
 
-/// Before the path of a directory in the OCI image layout, in the place of a reference.
+/// Prefix that marks an image reference as the path of an OCI image layout.
 pub(in crate::talos_artifact) const LAYOUT: &str = "oci:";
 
-/// Where the builder sees layouts, each under its name.
+/// The directory in the container below which layouts are mounted.
 const MOUNT: &str = "/layouts";
 
-/// A directory of the build host in the OCI image layout.
+/// An OCI image layout on the build host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImagerLayout {
-    /// `[a-z0-9-]`: the builder sees it as `/layouts/NAME`.
+    /// Matches `[a-z0-9-]+`. The layout is mounted at `/layouts/NAME`.
     pub name: String,
     /// Absolute path on the build host.
     pub path: String,
 }
 
-/// Why a text names no layout, as a sentence; `None` if it does not begin as one, or is right.
-pub(in crate::talos_artifact) fn layout_fault(image: &str) -> Option<String> {
+/// Explains why an `oci:` reference is invalid. `None` if it is valid or has no such prefix.
+pub(in crate::talos_artifact) fn layout_error(image: &str) -> Option<String> {
     let path = image.strip_prefix(LAYOUT)?;
     let is_plain = path.starts_with('/')
         && !path.contains([':', ',', '\0'])
         && !path.split('/').any(|part| part == "..");
     (!is_plain).then(|| {
-        "After oci: stands the absolute path of a directory on the build host, without \"..\", colon \
-         and comma."
+        "The oci: prefix must be followed by the absolute path of a directory on the build \
+         host, without \"..\", colons or commas."
             .to_owned()
     })
 }
@@ -44,7 +44,7 @@ impl ImagerInputs {
             .collect()
     }
 
-    /// Images that one run reads, and how they are called as layouts.
+    /// The images that one run reads, each with the name that its layout would get.
     fn named_images(&self, output: ImagerOutput) -> Vec<(String, &str)> {
         let mut images = Vec::new();
         if output == ImagerOutput::Installer {
@@ -59,8 +59,8 @@ impl ImagerInputs {
         images
     }
 
-    /// The same as the flags say, as a profile (`pkg/imager/profile` of Talos): what is not in it is
-    /// the base profile's. JSON is YAML.
+    /// The equivalent of the flags as a profile (Talos `pkg/imager/profile`). Omitted fields come
+    /// from the base profile. The imager reads YAML, of which JSON is a subset.
     pub(super) fn profile(&self, output: ImagerOutput, platform: &str) -> String {
         let assets: Vec<(String, Value)> = self
             .named_images(output)
@@ -74,8 +74,8 @@ impl ImagerInputs {
                 (name, asset)
             })
             .collect();
-        let asset = |wanted: &str| {
-            let found = assets.iter().find(|(name, _)| name == wanted);
+        let asset = |expected: &str| {
+            let found = assets.iter().find(|(name, _)| name == expected);
             found.map(|(_, asset)| asset.clone())
         };
         let extensions: Vec<&Value> = assets

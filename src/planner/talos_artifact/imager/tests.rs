@@ -28,7 +28,7 @@ fn check(inputs: &ImagerInputs, output: ImagerOutput, platform: &str, expected: 
 }
 
 #[test]
-fn tells_the_imager_what_to_make() {
+fn builds_flags_for_each_output() {
     let inputs = inputs();
     check(
         &inputs,
@@ -80,7 +80,7 @@ fn an_installer_before_1_10_has_no_kernel_arguments() {
 }
 
 #[test]
-fn secure_boot_has_profiles_of_its_own() {
+fn secure_boot_uses_separate_profiles() {
     let secure = ImagerInputs {
         secure_boot: true,
         ..inputs()
@@ -100,7 +100,7 @@ fn secure_boot_has_profiles_of_its_own() {
 
 #[test]
 fn every_input_is_part_of_the_id() {
-    // Fixed: another id would build everything of every user again.
+    // The ID is pinned, because changing it would rebuild every user's images.
     expect!["48318337c4e00741022fd3f5ffecc3cdfb75e762c6cf778caca02a7a5e3feae9"]
         .assert_eq(&inputs().id());
     let changes: [fn(&mut ImagerInputs); 10] = [
@@ -129,7 +129,7 @@ fn every_input_is_part_of_the_id() {
 }
 
 #[test]
-fn an_image_from_a_directory_needs_a_profile() {
+fn oci_layouts_are_passed_in_a_profile() {
     let mut inputs = inputs();
     inputs
         .extension_images
@@ -165,7 +165,7 @@ fn an_image_from_a_directory_needs_a_profile() {
         extension-1: /srv/layouts/frr
         {"arch":"amd64","baseProfileName":"installer","customization":{"extraKernelArgs":["-console","console=ttyS0"]},"input":{"baseInstaller":{"ociPath":"/layouts/base-installer"},"overlayInstaller":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"systemExtensions":[{"imageRef":"ghcr.io/sulibot/talos-frr-extension:v1.0.18"},{"ociPath":"/layouts/extension-1"}]},"overlay":{"image":{"imageRef":"ghcr.io/siderolabs/sbc-raspberrypi:v0.1.0"},"name":"rpi_generic","options":{"a":"b"}},"platform":"metal"}"#]],
     );
-    // A run of which no image lies in a directory goes by flags.
+    // A run that reads no layout uses flags.
     inputs_by_flags();
 }
 

@@ -1,22 +1,22 @@
-//! Lives of artifacts: random configurations, random misfortunes. After each apply that nothing stood
-//! against, nothing is left to do.
+//! Property test with random configurations and faults: an apply that is not blocked leaves an
+//! empty plan.
 
 use crate::talos_artifact::{
-    Begun, Config, Desired, InstallerConfig, Observed, Recorded, Step, TagSeen,
-    fixture::{File, World, bytes, config, imager_config, proxmox, read, unseen},
+    Config, Desired, InstallerConfig, Observed, ObservedTag, Recorded, Step, VolumeKey,
+    fixture::{File, World, bytes, config, imager_config, outage, proxmox, read},
     plan, status,
 };
 
-/// Numbers that are the same in every run.
-struct Dice(u64);
+/// A deterministic random number generator.
+struct Rng(u64);
 
-impl Dice {
-    fn below(&mut self, most: u64) -> u64 {
+impl Rng {
+    fn below(&mut self, end: u64) -> u64 {
         self.0 = self
             .0
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % most
+        (self.0 >> 33) % end
     }
 
     fn once_in(&mut self, times: u64) -> bool {
@@ -24,40 +24,39 @@ impl Dice {
     }
 }
 
-fn random_config(dice: &mut Dice) -> Config {
-    let is_imager = dice.once_in(2);
+fn random_config(rng: &mut Rng) -> Config {
+    let is_imager = rng.once_in(2);
     let mut config = if is_imager { imager_config() } else { config() };
-    config.talos_version = format!("v1.11.{}", dice.below(3));
-    config.file_name = dice.once_in(4).then(|| "talos.iso".to_owned());
-    config.overwrite = dice.once_in(2);
-    config.keep_previous = dice.once_in(4);
+    config.talos_version = format!("v1.11.{}", rng.below(3));
+    config.file_name = rng.once_in(4).then(|| "talos.iso".to_owned());
+    config.overwrite = rng.once_in(2);
+    config.keep_previous = rng.once_in(4);
     config.proxmox = Vec::new();
     for (storage, nodes) in [
         ("resources", vec!["pve01", "pve02"]),
         ("local", vec!["pve03", "pve04"]),
     ] {
-        if !dice.once_in(4) {
+        if !rng.once_in(4) {
             let mut block = proxmox(storage, &nodes);
-            if dice.once_in(3) {
+            if rng.once_in(3) {
                 block.nodes.pop();
             }
-            if !is_imager && dice.once_in(4) {
+            if !is_imager && rng.once_in(4) {
                 block.transfer = Some("download".to_owned());
             }
             config.proxmox.push(block);
         }
     }
-    let has_image = !is_imager || !dice.once_in(8);
-    config.local_file =
-        (has_image && dice.once_in(2)).then(|| format!("/srv/{}.iso", dice.below(2)));
+    let has_image = !is_imager || !rng.once_in(8);
+    config.local_file = (has_image && rng.once_in(2)).then(|| format!("/srv/{}.iso", rng.below(2)));
     let needs_registry = is_imager && config.proxmox.is_empty() && config.local_file.is_none();
-    let is_registered = has_image && (needs_registry || !dice.once_in(3));
+    let is_registered = has_image && (needs_registry || !rng.once_in(3));
     config.artifact_repository = is_registered.then(|| "ghcr.io/x/images".to_owned());
-    config.installer = (is_imager || dice.once_in(2)).then(|| InstallerConfig {
+    config.installer = (is_imager || rng.once_in(2)).then(|| InstallerConfig {
         repository: "ghcr.io/x/installer".to_owned(),
-        tag: dice.once_in(4).then(|| "latest".to_owned()),
+        tag: rng.once_in(4).then(|| "latest".to_owned()),
         platform: None,
-        overwrite_tag: dice.once_in(2),
+        overwrite_tag: rng.once_in(2),
     });
     if !has_image {
         config.image_format = Some("none".to_owned());
@@ -67,12 +66,12 @@ fn random_config(dice: &mut Dice) -> Config {
     config
 }
 
-fn misfortune(dice: &mut Dice, world: &mut World, desired: &Desired) {
-    let other = TagSeen {
+fn inject_fault(rng: &mut Rng, world: &mut World, desired: &Desired) {
+    let other = ObservedTag {
         digest: "sha256:other".to_owned(),
-        ..TagSeen::default()
+        ..ObservedTag::default()
     };
-    match dice.below(13) {
+    match rng.below(13) {
         0 => world.schematics.clear(),
         1 => world.files.clear(),
         2 => {
@@ -94,17 +93,18 @@ fn misfortune(dice: &mut Dice, world: &mut World, desired: &Desired) {
             };
             world.files.entry(key).or_insert(file);
         }
-        // A killed apply: what it did stays, its record is lost; what it noted may be, too.
+        // An interrupted apply: its effects remain, but its record is lost, and sometimes its
+        // journal too.
         7 => {
             world.recorded = Recorded::default();
-            world.begun.clear();
-            if dice.once_in(2) {
-                let nodes = world.files.keys().map(|(storage, node, volume)| Begun {
+            world.unfinished_uploads.clear();
+            if rng.once_in(2) {
+                let nodes = world.files.keys().map(|(storage, node, volume)| VolumeKey {
                     storage: storage.clone(),
                     node: node.clone(),
                     volume: volume.clone(),
                 });
-                world.begun = nodes.collect();
+                world.unfinished_uploads = nodes.collect();
             }
         }
         8 => world.rebuilds += 1,
@@ -116,15 +116,15 @@ fn misfortune(dice: &mut Dice, world: &mut World, desired: &Desired) {
         }
         _ => {}
     }
-    world.factory_is_down = dice.once_in(12);
-    world.registry_is_down = dice.once_in(12);
+    world.factory_is_down = rng.once_in(12);
+    world.registry_is_down = rng.once_in(12);
     world.down.clear();
-    if dice.once_in(8) {
+    if rng.once_in(8) {
         world.down.insert("pve03".to_owned());
     }
 }
 
-/// All places have the same bytes, and those are told.
+/// Asserts that every destination has the build that the outputs report.
 fn assert_one_build(seed: u64, desired: &Desired, world: &World) {
     let Some(bytes) = world.observe(desired).bytes(desired) else {
         return;
@@ -153,39 +153,39 @@ fn assert_one_build(seed: u64, desired: &Desired, world: &World) {
 }
 
 #[test]
-fn every_life_comes_to_rest() {
+fn random_changes_and_faults_converge() {
     let (mut ready, mut refused) = (0, 0);
     for seed in 0..300 {
-        let mut dice = Dice(seed);
-        let shared: &[&str] = if dice.once_in(2) { &["resources"] } else { &[] };
+        let mut rng = Rng(seed);
+        let shared: &[&str] = if rng.once_in(2) { &["resources"] } else { &[] };
         let mut world = World::new(shared);
-        let mut desired = read(&random_config(&mut dice));
+        let mut desired = read(&random_config(&mut rng));
         for _ in 0..8 {
-            if dice.once_in(2) {
-                desired = read(&random_config(&mut dice));
+            if rng.once_in(2) {
+                desired = read(&random_config(&mut rng));
             }
-            misfortune(&mut dice, &mut world, &desired);
+            inject_fault(&mut rng, &mut world, &desired);
             let before = world.clone();
-            let is_open =
+            let needs_new_plan =
                 |log: &str| log.ends_with("other bytes") || log.ends_with("the facts changed");
-            if is_open(&world.run(&desired)) {
-                // The next plan says what comes of it.
+            if needs_new_plan(&world.run(&desired)) {
+                // The next plan covers the new build.
                 let log = world.run(&desired);
-                assert!(!is_open(&log), "seed {seed}: {log}");
+                assert!(!needs_new_plan(&log), "seed {seed}: {log}");
             }
             let observed = world.observe(&desired);
             let now = plan(&desired, &observed);
             let (failing, left): (Vec<_>, Vec<_>) =
                 now.steps.iter().partition(|step| world.fails(step));
-            // What waits for the others stays.
+            // Removals wait for the other steps.
             let is_old = |step: &&&Step| {
-                matches!(step, Step::RemoveOld { .. } | Step::RemoveLocal { .. })
+                matches!(step, Step::RemoveFile { .. } | Step::RemoveLocal { .. })
                     && !failing.is_empty()
             };
             let left = left.iter().filter(|step| !is_old(step)).count();
             assert_eq!(left, 0, "seed {seed}: {:?}", now.steps);
             if now.blocked().is_empty()
-                && unseen(&desired, &observed).next().is_none()
+                && outage(&desired, &observed).next().is_none()
                 && failing.is_empty()
             {
                 assert_eq!(status(&desired, &observed), "ready", "seed {seed}");
@@ -194,11 +194,11 @@ fn every_life_comes_to_rest() {
             } else {
                 refused += 1;
             }
-            // Facts that were stored say the same.
+            // The stored observation gives the same plan.
             let stored = Observed::load(&observed.store());
             let stored = stored.ok().flatten().unwrap_or_default();
             assert_eq!(plan(&desired, &stored), now, "seed {seed}");
-            // Nothing is built that a registry has.
+            // An image that is in the registry is never rebuilt.
             let had_artifact = desired.artifact.as_ref().is_some_and(|place| {
                 let tag = before.tags.get(&place.to_string());
                 tag.is_some_and(|tag| tag.content.as_ref() == Some(&desired.content()))

@@ -1,8 +1,8 @@
-//! What is in an image.
+//! Validates the attributes that determine the content of an image.
 
 use std::collections::BTreeMap;
 
-use super::word;
+use super::one_of;
 use crate::{
     problem::Problems,
     talos_artifact::{
@@ -24,10 +24,10 @@ pub(super) fn variant(config: &Config, problems: &mut Problems) -> Option<Varian
         .ok();
     let platforms = PLATFORMS.map(|known| known.name);
     let platform = config.platform.as_deref().unwrap_or("nocloud");
-    let platform = word("platform", platform, &platforms, problems);
+    let platform = one_of("platform", platform, &platforms, problems);
     let architectures = Architecture::ALL.map(Architecture::as_str);
     let architecture = config.architecture.as_deref().unwrap_or("amd64");
-    let architecture = word("architecture", architecture, &architectures, problems);
+    let architecture = one_of("architecture", architecture, &architectures, problems);
     let variant = Variant {
         version: version?,
         platform: platform?.to_owned(),
@@ -35,14 +35,16 @@ pub(super) fn variant(config: &Config, problems: &mut Problems) -> Option<Varian
         secure_boot: config.secure_boot,
     };
     let known = Platform::find(&variant.platform)?;
-    if let Some(fault) = known.refuses(&variant.version, variant.architecture, config.secure_boot) {
-        problems.error(&["platform"], "There is no such image", fault);
+    if let Some(fault) =
+        known.unsupported_reason(&variant.version, variant.architecture, config.secure_boot)
+    {
+        problems.error(&["platform"], "Unsupported platform", fault);
     }
     if config.secure_boot && !variant.version.at_least(1, 5) {
         problems.error(
             &["secure_boot"],
-            "No secure boot in this version",
-            "Secure boot came with Talos 1.5.",
+            "Secure Boot not supported",
+            "Secure Boot requires Talos 1.5 or later.",
         );
     }
     Some(variant)
@@ -56,9 +58,9 @@ pub(super) fn factory(config: &Config, problems: &mut Problems) -> Option<Source
         if is_set {
             problems.error(
                 &[attribute],
-                format!("{attribute} needs mode \"imager\""),
-                "A factory builds from official extensions only, and builds them itself. Set mode = \
-                 \"imager\", or remove it.",
+                format!("{attribute} requires mode \"imager\""),
+                "An Image Factory runs the build itself and supports only official extensions. \
+                 Set mode = \"imager\", or remove this setting.",
             );
         }
     }
@@ -69,14 +71,14 @@ pub(super) fn factory(config: &Config, problems: &mut Problems) -> Option<Source
         .unwrap_or(PUBLIC_FACTORY);
     let url = FactoryUrl::parse(text);
     if url.is_none() {
-        // A password may stand before the host.
+        // The URL may contain a password.
         let shown = text.rsplit_once('@').map_or(text, |(_, host)| host);
         problems.error(
             &["factory_url"],
             "Invalid URL",
             format!(
-                "\"{shown}\" is not a scheme and a host such as {PUBLIC_FACTORY}, with nothing else. A login is \
-                 given in the factory block of the provider."
+                "\"{shown}\" must consist of only a scheme and a host, such as \
+                 {PUBLIC_FACTORY}. Set credentials in the provider's factory block."
             ),
         );
     }
@@ -107,8 +109,11 @@ fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option
         if is_set {
             problems.error(
                 &[attribute],
-                format!("schematic and {attribute} exclude each other"),
-                format!("A schematic is the whole content. Write {attribute} in it, or remove it."),
+                format!("{attribute} conflicts with schematic"),
+                format!(
+                    "The schematic defines the entire image. Move {attribute} into the schematic, \
+                 or remove one of the two."
+                ),
             );
         }
     }
@@ -116,7 +121,11 @@ fn raw_schematic(config: &Config, yaml: &str, problems: &mut Problems) -> Option
         Ok(schematic) => Some(schematic),
         Err(error) => {
             for fault in error.0 {
-                let end = if fault.what.ends_with('?') { "" } else { "." };
+                let end = if fault.message.ends_with('?') {
+                    ""
+                } else {
+                    "."
+                };
                 let detail = format!("{fault}{end}");
                 problems.error(&["schematic"], "Invalid schematic", detail);
             }
@@ -131,19 +140,21 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
         if !extension::is_name(name) {
             problems.error(
                 &place,
-                "Invalid name of an extension",
+                "Invalid extension name",
                 format!(
-                    "\"{name}\" is not a name such as siderolabs/qemu-guest-agent. Images of \
-                     extensions need mode \"imager\" and extension_images."
+                    "\"{name}\" is not an extension name such as siderolabs/qemu-guest-agent. \
+                     To use a container image, set mode = \"imager\" and list it in \
+                     extension_images."
                 ),
             );
         }
         if config.extensions[..index].contains(name) {
             problems.error(
                 &place,
-                "An extension stands twice",
+                "Duplicate extension",
                 format!(
-                    "\"{name}\" stands above already; it would make another id of the same content."
+                    "\"{name}\" is listed more than once, which would give the same image a \
+                     different schematic ID. Remove the duplicate."
                 ),
             );
         }
@@ -156,7 +167,7 @@ fn written_schematic(config: &Config, problems: &mut Problems) -> Option<Schemat
                 problems.error(
                     &["overlay", member],
                     "Incomplete overlay",
-                    "An overlay has an image and a name.",
+                    "An overlay requires both image and name.",
                 );
             }
         }
@@ -187,7 +198,7 @@ fn bootloader(config: &Config, problems: &mut Problems) -> Option<Bootloader> {
         .iter()
         .map(|known| known.as_str())
         .collect();
-    let found = word("bootloader", text, &known, problems)?;
+    let found = one_of("bootloader", text, &known, problems)?;
     Bootloader::ALL
         .into_iter()
         .find(|known| known.as_str() == found)
@@ -198,14 +209,15 @@ pub(super) fn kernel_args(config: &Config, problems: &mut Problems) {
         if argument.is_empty() || argument.contains(char::is_whitespace) {
             problems.error(
                 &["kernel_args", &index.to_string()],
-                "Invalid argument for the kernel",
-                "An argument is one word without spaces; each is an entry of its own.",
+                "Invalid kernel argument",
+                "A kernel argument must not be empty or contain whitespace. Use one list \
+                 element for each argument.",
             );
         }
     }
 }
 
-/// META by number, so that its order in a schematic does not depend on digits.
+/// Sorts META values by numeric key, so that 9 precedes 10 in the schematic.
 pub(super) fn meta(config: &Config, problems: &mut Problems) -> Option<Vec<(u8, String)>> {
     let mut found = BTreeMap::new();
     for (key, value) in &config.meta {
@@ -215,7 +227,7 @@ pub(super) fn meta(config: &Config, problems: &mut Problems) -> Option<Vec<(u8, 
             }
             _ => problems.error(
                 &["meta", key],
-                "Invalid key of META",
+                "Invalid META key",
                 format!("\"{key}\" is not a number from 0 to 255, such as \"10\"."),
             ),
         }

@@ -1,7 +1,7 @@
-//! What is copied.
+//! Validates the configuration of `talos_artifact_copy`.
 
 use super::{
-    destinations::{destinations, file_name, targets},
+    destinations::{check_destinations, file_name, targets},
     kubernetes,
 };
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 };
 
 impl Desired {
-    /// Reads a configuration for a copy.
+    /// Validates the configuration of a copy. Returns `None` if `problems` has errors.
     pub fn read_copy(config: &CopyConfig, problems: &mut Problems) -> Option<Self> {
         let Handle {
             talos_version,
@@ -30,18 +30,18 @@ impl Desired {
                 .map_err(|error| problems.error(&["source"], "Invalid source", format!("{error}.")))
                 .ok()?,
             platform: platform.clone(),
-            architecture: known_word("architecture", architecture, Architecture::parse, problems)
+            architecture: parse_enum("architecture", architecture, Architecture::parse, problems)
                 .unwrap_or_default(),
             secure_boot: false,
         };
-        let format = known_word("format", &config.source.format, Format::parse, problems);
+        let format = parse_enum("format", &config.source.format, Format::parse, problems);
         let is_none = format == Some(Format::None);
         let format = format.unwrap_or(Format::None);
         if is_none {
             problems.error(
                 &["source"],
                 "The source has no image",
-                "It was made with image_format = \"none\", so there is nothing to copy.",
+                "The source has image_format = \"none\", so there is nothing to copy.",
             );
         }
         let name = file_name(config.file_name.as_deref(), format, problems)
@@ -59,28 +59,29 @@ impl Desired {
             overwrite: config.overwrite,
             keep_previous: config.keep_previous,
         };
-        destinations(&desired, problems);
+        check_destinations(&desired, problems);
         members(&config.source, problems);
         let Handle { url, oci, path, .. } = &config.source;
         if url.is_none() && oci.is_none() && path.is_none() && format != Format::None {
             problems.error(
                 &["source"],
-                "The source can be fetched from nowhere",
-                "It has no url, oci or path. Set artifact_repository or local_file on the talos_artifact that builds it.",
+                "The source has no location",
+                "The source has no url, oci or path. Set artifact_repository or local_file on \
+                 the talos_artifact that builds it.",
             );
         }
         (!problems.has_errors()).then_some(desired)
     }
 }
 
-/// What else a source says, where the user wrote it by hand.
+/// Validates the remaining attributes of `source`, which the user may have written by hand.
 fn members(source: &Handle, problems: &mut Problems) {
-    let is_known = |place: &&String| *place != Handle::OPEN;
+    let is_known = |place: &&String| *place != Handle::UNKNOWN;
     let mut wrong = |member: &str, given: &str, fault: &str| {
         problems.error(
             &["source"],
             "Invalid source",
-            format!("Its {member} is \"{given}\". {fault}"),
+            format!("source.{member} is \"{given}\". {fault}"),
         );
     };
     if let Some(url) = source.url.as_ref().filter(is_known)
@@ -89,16 +90,16 @@ fn members(source: &Handle, problems: &mut Problems) {
         wrong(
             "url",
             url,
-            "It begins with https:// or http:// and a host, and holds no blank.",
+            "It must start with https:// or http:// and a host, and must not contain whitespace.",
         );
     }
     if let Some(oci) = source.oci.as_ref().filter(is_known)
-        && let Some(fault) = reference::image_fault(oci)
+        && let Some(fault) = reference::image_error(oci)
     {
         wrong("oci", oci, &fault);
     }
     if let Some(path) = source.path.as_ref().filter(|path| path.trim().is_empty()) {
-        wrong("path", path, "The path is empty.");
+        wrong("path", path, "It must not be empty.");
     }
     if let Some(sha256) = &source.sha256
         && !reference::is_digest(&format!("sha256:{sha256}"))
@@ -106,11 +107,11 @@ fn members(source: &Handle, problems: &mut Problems) {
         wrong(
             "sha256",
             sha256,
-            "A SHA-256 is 64 hexadecimal digits in small letters.",
+            "It must be 64 lowercase hexadecimal digits.",
         );
     }
     if source.size_bytes == Some(0) {
-        wrong("size_bytes", "0", "No image is empty.");
+        wrong("size_bytes", "0", "It must be greater than 0.");
     }
 }
 
@@ -125,8 +126,9 @@ fn is_url(text: &str) -> bool {
     has_host && !text.contains(|letter: char| letter.is_whitespace() || letter.is_control())
 }
 
-/// A word of a source that the user wrote by hand, or that a newer version gave out.
-fn known_word<T>(
+/// Parses an enumerated attribute of `source`. An unknown value was written by hand or by a newer
+/// provider.
+fn parse_enum<T>(
     member: &str,
     text: &str,
     parse: impl Fn(&str) -> Option<T>,
@@ -138,24 +140,25 @@ fn known_word<T>(
             &["source"],
             "Invalid source",
             format!(
-                "\"{text}\" is no {member} of an image. Give it the image of a talos_artifact."
+                "\"{text}\" is not a valid {member}. Set source to the image attribute of a \
+                 talos_artifact."
             ),
         );
     }
     found
 }
 
-/// The name that a copy takes from its source.
+/// The file name that a copy inherits from its source.
 fn source_name(source: &Handle, format: Format, problems: &mut Problems) -> Option<String> {
     if format == Format::None {
         return None;
     }
     let name = source.file_name.clone().unwrap_or_default();
-    if let Some(fault) = file::name_fault(&name, format) {
+    if let Some(fault) = file::name_error(&name, format) {
         problems.error(
             &["source"],
             "Invalid source",
-            format!("Its file_name is \"{name}\". {fault} Give the copy a file_name of its own."),
+            format!("source.file_name is \"{name}\". {fault} Set file_name on the copy."),
         );
     }
     Some(name)

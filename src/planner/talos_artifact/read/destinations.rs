@@ -1,4 +1,4 @@
-//! Where an image goes, and under which name.
+//! Validates the destinations and the file name of an image.
 
 use std::collections::BTreeMap;
 
@@ -23,10 +23,10 @@ pub(super) fn file_name(
     if format == Format::None {
         problems.error(
             &["file_name"],
-            "There is no file",
-            "image_format is \"none\", so file_name has no use.",
+            "No image to name",
+            "With image_format = \"none\" there is no image file. Remove file_name.",
         );
-    } else if let Some(fault) = file::name_fault(name, format) {
+    } else if let Some(fault) = file::name_error(name, format) {
         problems.error(&["file_name"], "Invalid file name", fault);
     }
     Some(name.to_owned())
@@ -38,7 +38,7 @@ pub(super) fn installer(
     short: &str,
     problems: &mut Problems,
 ) -> Option<Installer> {
-    if let Some(fault) = reference::repository_fault(&config.repository) {
+    if let Some(fault) = reference::repository_error(&config.repository) {
         problems.error(&["installer", "repository"], "Invalid repository", fault);
     }
     let platform = config.platform.as_deref().unwrap_or(&variant.platform);
@@ -49,7 +49,7 @@ pub(super) fn installer(
         problems.error(
             &["installer", "platform"],
             "Invalid platform",
-            format!("\"{platform}\" is no platform of Talos.{near}"),
+            format!("\"{platform}\" is not a Talos platform.{near}"),
         );
         return None;
     }
@@ -57,7 +57,7 @@ pub(super) fn installer(
         .tag
         .clone()
         .unwrap_or_else(|| reference::default_tag(variant, platform, short));
-    if let Some(fault) = reference::tag_fault(&tag) {
+    if let Some(fault) = reference::tag_error(&tag) {
         problems.error(&["installer", "tag"], "Invalid tag", fault);
     }
     Some(Installer {
@@ -81,7 +81,7 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
                 &["proxmox", &index, "storage"],
                 "Invalid storage",
                 format!(
-                    "\"{}\" is not the id of a storage, such as local.",
+                    "\"{}\" is not a valid storage ID, such as local.",
                     config.storage
                 ),
             );
@@ -89,8 +89,9 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
         if config.nodes.is_empty() {
             problems.error(
                 &["proxmox", &index, "nodes"],
-                "No nodes",
-                "Name the nodes that use the image, also on a shared storage: each gets its file id.",
+                "No nodes listed",
+                "List the nodes that use the image, even for a shared storage. Each node gets \
+                 an entry in talos_image_file_ids.",
             );
         }
         for node in &config.nodes {
@@ -99,7 +100,10 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
                 problems.error(
                     &place,
                     "Invalid node",
-                    format!("\"{node}\" is not the name of a node, such as pve01 (no domain)."),
+                    format!(
+                        "\"{node}\" is not a valid node name. Use the name without a domain, such \
+                     as pve01."
+                    ),
                 );
             }
             if let Some(storage) = nodes.insert(node, &config.storage) {
@@ -108,13 +112,14 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
                     .any(|other| other.nodes.contains(node))
                 {
                     format!(
-                        "{node} has the image on storage {storage} already, and \
-                         talos_image_file_ids has one id for each node."
+                        "{node} already receives the image on storage {storage}. A node may \
+                         appear in only one proxmox block, because talos_image_file_ids has one \
+                         ID per node."
                     )
                 } else {
-                    format!("{node} is in this list already.")
+                    format!("{node} is listed more than once.")
                 };
-                problems.error(&place, "A node stands twice", detail);
+                problems.error(&place, "Duplicate node", detail);
             }
         }
         let transfer = config.transfer.as_deref().unwrap_or("upload");
@@ -125,7 +130,7 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
                 problems.error(
                     &["proxmox", &index, "transfer"],
                     "Invalid transfer",
-                    format!("\"{other}\" is neither upload nor download."),
+                    format!("\"{other}\" is not one of upload, download."),
                 );
                 Transfer::Upload
             }
@@ -140,8 +145,8 @@ pub(super) fn targets(blocks: &[ProxmoxConfig], problems: &mut Problems) -> Opti
     (!problems.0[before..].iter().any(is_new)).then_some(targets)
 }
 
-/// Whether everything can get where it should.
-pub(super) fn destinations(desired: &Desired, problems: &mut Problems) {
+/// Checks that the image can be delivered to every destination.
+pub(super) fn check_destinations(desired: &Desired, problems: &mut Problems) {
     let is_imager = matches!(desired.source, Source::Imager(_));
     for (attribute, is_set) in [
         ("proxmox", !desired.targets.is_empty()),
@@ -151,8 +156,8 @@ pub(super) fn destinations(desired: &Desired, problems: &mut Problems) {
         if is_set && !desired.has_image() {
             problems.error(
                 &[attribute],
-                "There is no image",
-                format!("image_format is \"none\", so {attribute} has nothing to hold."),
+                "No image to store",
+                format!("With image_format = \"none\" there is no image file. Remove {attribute}."),
             );
         }
     }
@@ -170,16 +175,17 @@ pub(super) fn destinations(desired: &Desired, problems: &mut Problems) {
         if desired.image_url().is_none() {
             problems.error(
                 &place,
-                "Nothing to download from",
-                "A node can fetch an image from a factory only. Images of the imager are uploaded: \
-                 remove transfer.",
+                "No URL to download from",
+                "A node can download only images from an Image Factory. Remove transfer to \
+                 upload the image instead.",
             );
         }
         if desired.format == Format::Raw {
             problems.error(
                 &place,
-                "A node cannot unpack this image",
-                "Raw images come packed. Upload it, which unpacks it on the way, or take qcow2.",
+                "Nodes cannot download raw images",
+                "The factory serves raw images compressed. Set transfer = \"upload\", which \
+                 decompresses the image first, or use image_format = \"qcow2\".",
             );
         }
     }
@@ -209,15 +215,16 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
     if desired.format == Format::Qcow2 {
         problems.error(
             &["image_format"],
-            "The imager makes no qcow2",
-            "Its flags know ISO and raw disk images: take \"iso\" or \"raw\", or mode \"factory\".",
+            "The imager cannot build qcow2 images",
+            "Set image_format to \"iso\" or \"raw\", or set mode = \"factory\".",
         );
     }
     if desired.format == Format::Raw && !desired.variant.version.at_least(1, 8) {
         problems.error(
             &["image_format"],
-            "The imager of this version packs with xz",
-            "Proxmox cannot use that. Take \"iso\", mode \"factory\", or Talos 1.8 and later.",
+            "Raw images require Talos 1.8 or later in mode \"imager\"",
+            "Older imagers compress raw images with xz, which Proxmox cannot use. Set \
+             image_format = \"iso\", set mode = \"factory\", or upgrade Talos.",
         );
     }
     let has_destination =
@@ -225,7 +232,7 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
     if desired.has_image() && !has_destination {
         problems.error(
             &["artifact_repository"],
-            "Nothing would keep the image",
+            "The image has no destination",
             "The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or \
              set image_format = \"none\" to build only an installer.",
         );
@@ -233,8 +240,8 @@ fn imager_destinations(desired: &Desired, problems: &mut Problems) {
     if !desired.has_image() && desired.installer.is_none() {
         problems.error(
             &["installer"],
-            "Nothing would be made",
-            "image_format is \"none\" and there is no installer block.",
+            "Nothing to build",
+            "Add an installer block, or set image_format to a value other than \"none\".",
         );
     }
 }

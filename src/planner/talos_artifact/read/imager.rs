@@ -1,4 +1,4 @@
-//! What the imager is given.
+//! Validates the attributes of mode `imager`.
 
 use super::content::{kernel_args, meta};
 use crate::{
@@ -16,36 +16,37 @@ pub(super) fn imager(
     variant: &Variant,
     problems: &mut Problems,
 ) -> Option<ImagerInputs> {
-    let content = "Write kernel_args, meta, overlay and extension_images instead.";
+    let content = "Use kernel_args, meta, overlay and extension_images instead.";
     for (attribute, is_set, instead) in [
         ("schematic", config.schematic.is_some(), content),
         (
             "extensions",
             !config.extensions.is_empty(),
-            "Names are resolved by a factory: name the images in extension_images instead.",
+            "Only an Image Factory can resolve extension names. List the container images in \
+             extension_images instead.",
         ),
         (
             "factory_url",
             config.factory_url.is_some(),
-            "The imager runs on the builder: remove it.",
+            "The imager runs on the build host and uses no factory. Remove factory_url.",
         ),
         (
             "bootloader",
             config.bootloader.is_some(),
-            "The imager has no flag for it: remove it.",
+            "The imager has no flag that selects the bootloader. Remove bootloader.",
         ),
     ] {
         if is_set {
-            let summary = format!("{attribute} needs mode \"factory\"");
+            let summary = format!("{attribute} requires mode \"factory\"");
             problems.error(&[attribute], summary, instead);
         }
     }
     if config.secure_boot {
         problems.error(
             &["secure_boot"],
-            "No secure boot with the imager",
-            "The imager signs with keys that this resource does not hand over. A factory has keys of \
-             its own: set mode = \"factory\".",
+            "Secure Boot requires mode \"factory\"",
+            "This resource cannot pass signing keys to the imager. Set mode = \"factory\" to \
+             have the image signed with the factory's keys.",
         );
     }
     let Some(builder) = config
@@ -55,8 +56,9 @@ pub(super) fn imager(
     else {
         problems.error(
             &["builder"],
-            "A builder is missing",
-            "The imager runs in a container on a host that is reached by SSH: builder { host = \"…\" }.",
+            "Missing builder block",
+            "The imager runs in a container on a host that the provider reaches over SSH. Add \
+             builder { host = \"…\" }.",
         );
         return None;
     };
@@ -73,12 +75,13 @@ pub(super) fn imager(
         }
     }
     for ([attribute, member], image) in &images {
-        // The engine on the build host starts the imager, and takes it from its own store.
+        // The container engine runs the imager from its own image store, so the imager cannot be a
+        // layout.
         let is_imager = member == "imager";
         let fault = if !is_imager && image.starts_with(imager::LAYOUT) {
-            imager::layout_fault(image)
+            imager::layout_error(image)
         } else {
-            reference::image_fault(image)
+            reference::image_error(image)
         };
         if let Some(fault) = fault {
             problems.error(
@@ -113,12 +116,13 @@ pub(super) fn imager(
     })
 }
 
-/// The overlay as flags: options are text there, and text after `@` is the name of a file.
+/// Converts the overlay to imager flags. Options must be strings, and the imager reads a value that
+/// starts with `@` as a file name.
 fn imager_overlay(overlay: &OverlayConfig, problems: &mut Problems) -> ImagerOverlay {
     let fault = if overlay.image.starts_with(imager::LAYOUT) {
-        imager::layout_fault(&overlay.image)
+        imager::layout_error(&overlay.image)
     } else {
-        reference::image_fault(&overlay.image)
+        reference::image_error(&overlay.image)
     };
     if let Some(fault) = fault {
         problems.error(&["overlay", "image"], "Invalid image", fault);
@@ -137,8 +141,11 @@ fn imager_overlay(overlay: &OverlayConfig, problems: &mut Problems) -> ImagerOve
             Some(text) => options.push((name.clone(), text)),
             None => problems.error(
                 &["overlay", "options"],
-                "Invalid option of an overlay",
-                format!("The imager takes {name} as one text that does not begin with \"@\"."),
+                "Invalid overlay option",
+                format!(
+                    "Option {name} must be a single string, and neither its name nor its value may \
+                 start with \"@\"."
+                ),
             ),
         }
     }

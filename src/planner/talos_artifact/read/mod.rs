@@ -1,4 +1,4 @@
-//! From what a user wrote to an artifact as it should be, or to all that is wrong with it.
+//! Validates a configuration and converts it to the desired state.
 
 mod content;
 mod copy;
@@ -19,15 +19,15 @@ use crate::{
 };
 
 use content::{factory, variant};
-use destinations::{destinations, file_name, installer, targets};
+use destinations::{check_destinations, file_name, installer, targets};
 use imager::imager;
 
 impl Desired {
-    /// Reads a configuration; problems are collected at the attributes where they are.
+    /// Validates the configuration of an artifact. Returns `None` if `problems` has errors.
     pub fn read(config: &Config, problems: &mut Problems) -> Option<Self> {
         let variant = variant(config, problems);
         let kubernetes = kubernetes(config.kubernetes_version.as_deref(), problems);
-        let mode = word(
+        let mode = one_of(
             "mode",
             config.mode.as_deref().unwrap_or("factory"),
             &["factory", "imager"],
@@ -54,7 +54,7 @@ impl Desired {
             .artifact_repository
             .as_deref()
             .and_then(|repository| {
-                if let Some(fault) = reference::repository_fault(repository) {
+                if let Some(fault) = reference::repository_error(repository) {
                     problems.error(&["artifact_repository"], "Invalid repository", fault);
                 }
                 let id = match source.as_ref()? {
@@ -84,14 +84,14 @@ impl Desired {
             overwrite: config.overwrite,
             keep_previous: config.keep_previous,
         };
-        destinations(&desired, problems);
+        check_destinations(&desired, problems);
         warnings::config(config, &desired, problems);
         (!problems.has_errors()).then_some(desired)
     }
 }
 
-/// One of some words; an error names the one that was meant.
-fn word<'a>(
+/// Checks that `text` is one of `known`. The error suggests the closest match.
+fn one_of<'a>(
     attribute: &str,
     text: &str,
     known: &[&'a str],
@@ -105,7 +105,7 @@ fn word<'a>(
         problems.error(
             &[attribute],
             format!("Invalid {attribute}"),
-            format!("\"{text}\" is none of {}.{near}", known.join(", ")),
+            format!("\"{text}\" is not one of {}.{near}", known.join(", ")),
         );
     }
     found
@@ -125,7 +125,7 @@ fn kubernetes(text: Option<&str>, problems: &mut Problems) -> Option<KubernetesV
 
 fn format(text: &str, problems: &mut Problems) -> Option<Format> {
     let words = Format::ALL.map(Format::as_str);
-    word("image_format", text, &words, problems).and_then(Format::parse)
+    one_of("image_format", text, &words, problems).and_then(Format::parse)
 }
 
 fn short(source: &Source) -> String {

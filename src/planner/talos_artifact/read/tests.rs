@@ -12,7 +12,7 @@ use crate::{
     },
 };
 
-/// Problems after a change of a configuration that has none.
+/// Applies `change` to a valid configuration and compares the diagnostics with `expected`.
 fn check(config: Config, change: impl Fn(&mut Config), expected: &Expect) {
     assert_eq!(problems(&config), "");
     let mut config = config;
@@ -44,12 +44,12 @@ fn installer(
 }
 
 #[test]
-fn known_at_plan() {
+fn derives_outputs_at_plan_time() {
     let desired = read(&Config {
         installer: installer("ghcr.io/x/installer", None, None),
         ..config()
     });
-    let told = format!(
+    let description = format!(
         "{}\n{}\n{:?}\n{:?}\n{:?}\n{}",
         desired.artifact_id(),
         desired.file_name,
@@ -64,11 +64,11 @@ fn known_at_plan() {
         {"pve01": "resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso", "pve02": "resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso", "pve03": "resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso"}
         Some("ghcr.io/x/installer:v1.11.5-ce4c9805")
         Some("factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5")
-        ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso"#]].assert_eq(&told);
+        ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso"#]].assert_eq(&description);
 }
 
 #[test]
-fn names_as_the_original_layout_spells_them() {
+fn uses_explicit_file_name_and_tag() {
     let desired = read(&Config {
         file_name: text("talos-frr-v1.11.5-nocloud-amd64.iso"),
         installer: installer("ghcr.io/sulibot/talos-frr-installer", Some("v1.11.5"), None),
@@ -85,7 +85,7 @@ fn names_as_the_original_layout_spells_them() {
 }
 
 #[test]
-fn the_id_of_the_server_wins() {
+fn prefers_the_id_that_the_factory_returned() {
     let other = "a".repeat(64);
     let desired = read(&Config {
         server_id: Some(other.clone()),
@@ -96,7 +96,7 @@ fn the_id_of_the_server_wins() {
 }
 
 #[test]
-fn words_and_versions_are_checked() {
+fn validates_enumerations_and_versions() {
     check(
         config(),
         |config| config.talos_version = "1.11".to_owned(),
@@ -120,38 +120,38 @@ fn words_and_versions_are_checked() {
         config(),
         |config| config.kubernetes_version = text("v1.28.0"),
         &expect![
-            "W kubernetes_version: The versions do not fit each other: Talos v1.11.5 runs Kubernetes 1.29 to 1.34, not 1.28.0. The image does not contain Kubernetes: the machine configuration decides."
+            "W kubernetes_version: Incompatible Talos and Kubernetes versions: Talos v1.11.5 supports Kubernetes 1.29 to 1.34, not 1.28.0. The image is not affected, because the machine configuration selects the Kubernetes version."
         ],
     );
     check(
         config(),
         |config| config.platform = text("noclod"),
         &expect![[
-            r#"E platform: Invalid platform: "noclod" is none of nocloud, metal, akamai, aws, azure, cloudstack, digital-ocean, equinixMetal, exoscale, gcp, hcloud, opennebula, openstack, oracle, scaleway, upcloud, vmware, vultr. Did you mean "nocloud"?"#
+            r#"E platform: Invalid platform: "noclod" is not one of nocloud, metal, akamai, aws, azure, cloudstack, digital-ocean, equinixMetal, exoscale, gcp, hcloud, opennebula, openstack, oracle, scaleway, upcloud, vmware, vultr. Did you mean "nocloud"?"#
         ]],
     );
     check(
         config(),
         |config| config.architecture = text("x86_64"),
-        &expect![[r#"E architecture: Invalid architecture: "x86_64" is none of amd64, arm64."#]],
+        &expect![[r#"E architecture: Invalid architecture: "x86_64" is not one of amd64, arm64."#]],
     );
     check(
         config(),
         |config| config.mode = text("build"),
-        &expect![[r#"E mode: Invalid mode: "build" is none of factory, imager."#]],
+        &expect![[r#"E mode: Invalid mode: "build" is not one of factory, imager."#]],
     );
     check(
         config(),
         |config| config.image_format = text("vmdk"),
         &expect![[
-            r#"E image_format: Invalid image_format: "vmdk" is none of iso, qcow2, raw, none."#
+            r#"E image_format: Invalid image_format: "vmdk" is not one of iso, qcow2, raw, none."#
         ]],
     );
     check(
         config(),
         |config| config.bootloader = text("sdboot"),
         &expect![[
-            r#"E bootloader: Invalid bootloader: "sdboot" is none of dual-boot, sd-boot, grub. Did you mean "sd-boot"?"#
+            r#"E bootloader: Invalid bootloader: "sdboot" is not one of dual-boot, sd-boot, grub. Did you mean "sd-boot"?"#
         ]],
     );
     check(
@@ -160,12 +160,12 @@ fn words_and_versions_are_checked() {
             config.platform = text("hcloud");
             config.architecture = text("arm64");
         },
-        &expect!["E platform: There is no such image: Platform hcloud has no images for arm64."],
+        &expect!["E platform: Unsupported platform: Platform hcloud has no images for arm64."],
     );
 }
 
 #[test]
-fn a_raw_schematic_is_the_whole_content() {
+fn validates_a_raw_schematic_and_its_conflicts() {
     check(
         config(),
         |config| {
@@ -174,9 +174,9 @@ fn a_raw_schematic_is_the_whole_content() {
             config.bootloader = text("grub");
         },
         &expect![[r#"
-            E extensions: schematic and extensions exclude each other: A schematic is the whole content. Write extensions in it, or remove it.
-            E kernel_args: schematic and kernel_args exclude each other: A schematic is the whole content. Write kernel_args in it, or remove it.
-            E bootloader: schematic and bootloader exclude each other: A schematic is the whole content. Write bootloader in it, or remove it."#]],
+            E extensions: extensions conflicts with schematic: The schematic defines the entire image. Move extensions into the schematic, or remove one of the two.
+            E kernel_args: kernel_args conflicts with schematic: The schematic defines the entire image. Move kernel_args into the schematic, or remove one of the two.
+            E bootloader: bootloader conflicts with schematic: The schematic defines the entire image. Move bootloader into the schematic, or remove one of the two."#]],
     );
     let raw = Config {
         extensions: Vec::new(),
@@ -187,21 +187,21 @@ fn a_raw_schematic_is_the_whole_content() {
         raw.clone(),
         |config| config.schematic = text("customisation: {}\nx: y"),
         &expect![[r#"
-            E schematic: Invalid schematic: line 1, column 1: field customisation is unknown in a schematic (did you mean customization?).
-            E schematic: Invalid schematic: line 2, column 1: field x is unknown in a schematic (there are owner, overlay, customization)."#]],
+            E schematic: Invalid schematic: line 1, column 1: unknown field customisation in a schematic (did you mean customization?).
+            E schematic: Invalid schematic: line 2, column 1: unknown field x in a schematic (expected one of owner, overlay, customization)."#]],
     );
     let args = "customization: {extraKernelArgs: [talos.platform=metal]}";
     check(
         raw,
         |config| config.schematic = text(args),
         &expect![
-            "E schematic: talos.platform contradicts the platform: talos.platform=metal would overwrite the nocloud of the image: the node would not read what it is given there, such as its address. Remove it, or set platform."
+            "E schematic: talos.platform conflicts with platform: talos.platform=metal would override the image's platform, nocloud, so the node would ignore that platform's metadata, such as its IP address. Remove the argument, or change platform."
         ],
     );
 }
 
 #[test]
-fn modes_have_attributes_of_their_own() {
+fn rejects_attributes_of_the_other_mode() {
     check(
         config(),
         |config| {
@@ -209,8 +209,8 @@ fn modes_have_attributes_of_their_own() {
             config.builder = imager_config().builder;
         },
         &expect![[r#"
-            E extension_images: extension_images needs mode "imager": A factory builds from official extensions only, and builds them itself. Set mode = "imager", or remove it.
-            E builder: builder needs mode "imager": A factory builds from official extensions only, and builds them itself. Set mode = "imager", or remove it."#]],
+            E extension_images: extension_images requires mode "imager": An Image Factory runs the build itself and supports only official extensions. Set mode = "imager", or remove this setting.
+            E builder: builder requires mode "imager": An Image Factory runs the build itself and supports only official extensions. Set mode = "imager", or remove this setting."#]],
     );
     check(
         imager_config(),
@@ -222,31 +222,31 @@ fn modes_have_attributes_of_their_own() {
             config.secure_boot = true;
         },
         &expect![[r#"
-            E schematic: schematic needs mode "factory": Write kernel_args, meta, overlay and extension_images instead.
-            E extensions: extensions needs mode "factory": Names are resolved by a factory: name the images in extension_images instead.
-            E factory_url: factory_url needs mode "factory": The imager runs on the builder: remove it.
-            E bootloader: bootloader needs mode "factory": The imager has no flag for it: remove it.
-            E secure_boot: No secure boot with the imager: The imager signs with keys that this resource does not hand over. A factory has keys of its own: set mode = "factory"."#]],
+            E schematic: schematic requires mode "factory": Use kernel_args, meta, overlay and extension_images instead.
+            E extensions: extensions requires mode "factory": Only an Image Factory can resolve extension names. List the container images in extension_images instead.
+            E factory_url: factory_url requires mode "factory": The imager runs on the build host and uses no factory. Remove factory_url.
+            E bootloader: bootloader requires mode "factory": The imager has no flag that selects the bootloader. Remove bootloader.
+            E secure_boot: Secure Boot requires mode "factory": This resource cannot pass signing keys to the imager. Set mode = "factory" to have the image signed with the factory's keys."#]],
     );
     check(
         imager_config(),
         |config| config.builder = None,
         &expect![[
-            r#"E builder: A builder is missing: The imager runs in a container on a host that is reached by SSH: builder { host = "…" }."#
+            r#"E builder: Missing builder block: The imager runs in a container on a host that the provider reaches over SSH. Add builder { host = "…" }."#
         ]],
     );
     check(
         imager_config(),
         |config| config.image_format = text("qcow2"),
         &expect![[
-            r#"E image_format: The imager makes no qcow2: Its flags know ISO and raw disk images: take "iso" or "raw", or mode "factory"."#
+            r#"E image_format: The imager cannot build qcow2 images: Set image_format to "iso" or "raw", or set mode = "factory"."#
         ]],
     );
     check(
         imager_config(),
         |config| config.proxmox[0].transfer = text("download"),
         &expect![
-            "E proxmox.0.transfer: Nothing to download from: A node can fetch an image from a factory only. Images of the imager are uploaded: remove transfer."
+            "E proxmox.0.transfer: No URL to download from: A node can download only images from an Image Factory. Remove transfer to upload the image instead."
         ],
     );
     check(
@@ -258,10 +258,10 @@ fn modes_have_attributes_of_their_own() {
             builder.base_installer = text("x");
         },
         &expect![[r#"
-            E extension_images.0: Invalid image: "ghcr.io/x/y": It has neither a tag nor a digest, so it could be any image.
-            E extension_images.1: Invalid image: "y:v1": A repository is a registry and a path, such as ghcr.io/example/installer.
-            E builder.base_installer: Invalid image: "x": A repository is a registry and a path, such as ghcr.io/example/installer.
-            W builder.imager: The imager is of another version: The imager decides which kernel is in the image: ghcr.io/siderolabs/imager:v1.12.0 makes Talos v1.12.0, while talos_version is v1.11.5."#]],
+            E extension_images.0: Invalid image: "ghcr.io/x/y": The reference must include a tag or a digest.
+            E extension_images.1: Invalid image: "y:v1": A repository must include a registry and a path, such as ghcr.io/example/installer.
+            E builder.base_installer: Invalid image: "x": A repository must include a registry and a path, such as ghcr.io/example/installer.
+            W builder.imager: Imager version differs from talos_version: The imager determines the kernel in the image. ghcr.io/siderolabs/imager:v1.12.0 builds Talos v1.12.0, but talos_version is v1.11.5."#]],
     );
     check(
         imager_config(),
@@ -270,15 +270,15 @@ fn modes_have_attributes_of_their_own() {
             config.proxmox.clear();
         },
         &expect![[
-            r#"E artifact_repository: Nothing would keep the image: The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or set image_format = "none" to build only an installer."#
+            r#"E artifact_repository: The image has no destination: The build host does not keep what it builds. Set artifact_repository, local_file or a proxmox block, or set image_format = "none" to build only an installer."#
         ]],
     );
     check(
         imager_config(),
         |config| config.artifact_repository = None,
-        &expect![
-            "W artifact_repository: The image is kept on Proxmox storages only: An image cannot be downloaded from a storage, and no two builds have the same bytes. If a file is lost or a node is added, the image is rebuilt and replaced on every storage. Set artifact_repository or local_file to keep it."
-        ],
+        &expect![[
+            r#"W artifact_repository: The image is kept on Proxmox storages only: An image cannot be downloaded from a storage, and no two builds have the same bytes. If a file is lost or a node is added, the image is rebuilt and replaced on every storage. Set artifact_repository or local_file to keep it."#
+        ]],
     );
     check(
         imager_config(),
@@ -292,13 +292,13 @@ fn modes_have_attributes_of_their_own() {
             };
         },
         &expect![[
-            r#"E installer: Nothing would be made: image_format is "none" and there is no installer block."#
+            r#"E installer: Nothing to build: Add an installer block, or set image_format to a value other than "none"."#
         ]],
     );
 }
 
 #[test]
-fn content_that_cannot_work_or_has_no_effect_is_named() {
+fn reports_invalid_and_ineffective_content() {
     check(
         config(),
         |config| {
@@ -311,10 +311,10 @@ fn content_that_cannot_work_or_has_no_effect_is_named() {
             ]);
         },
         &expect![[r#"
-            E kernel_args.4: Invalid argument for the kernel: An argument is one word without spaces; each is an entry of its own.
-            E kernel_args.0: talos.platform contradicts the platform: talos.platform=metal would overwrite the nocloud of the image: the node would not read what it is given there, such as its address. Remove it, or set platform.
-            W kernel_args.1: talos.platform is set already: Images of platform nocloud say so themselves: remove talos.platform=nocloud.
-            W kernel_args.2: An argument without effect: From Talos 1.11 on there is one hierarchy of control groups, and a node only logs that this asks for another. It is part of the id all the same: without it, the image has another one."#]],
+            E kernel_args.4: Invalid kernel argument: A kernel argument must not be empty or contain whitespace. Use one list element for each argument.
+            E kernel_args.0: talos.platform conflicts with platform: talos.platform=metal would override the image's platform, nocloud, so the node would ignore that platform's metadata, such as its IP address. Remove the argument, or change platform.
+            W kernel_args.1: Redundant talos.platform argument: Images for platform nocloud already set this argument. Remove talos.platform=nocloud.
+            W kernel_args.2: Kernel argument has no effect: Talos 1.11 and later always use the unified cgroup hierarchy, and only log this argument. Removing it still changes the image ID."#]],
     );
     check(
         config(),
@@ -323,7 +323,7 @@ fn content_that_cannot_work_or_has_no_effect_is_named() {
             config.kernel_args = texts(&["console=ttyS0"]);
         },
         &expect![
-            "W kernel_args: Arguments of the kernel are not in the installer: They are in the image, and gone after the installation: before Talos 1.10 an installer takes them from machine.install.extraKernelArgs of the machine configuration."
+            "W kernel_args: The installer ignores kernel arguments: The arguments apply to the boot image but are lost after installation. Before Talos 1.10, the installer reads them from machine.install.extraKernelArgs in the machine configuration."
         ],
     );
     check(
@@ -335,14 +335,14 @@ fn content_that_cannot_work_or_has_no_effect_is_named() {
             config.bootloader = text("grub");
         },
         &expect![[r#"
-            W bootloader: The boot loader reaches nothing: It is chosen for disk images, and for ISOs from Talos 1.12 on. It is part of the id all the same.
-            W meta: META reaches nothing: Only images hold META, installers do not, and image_format is "none"."#]],
+            W bootloader: bootloader has no effect: It applies only to disk images, and to ISOs since Talos 1.12. It still changes the schematic ID.
+            W meta: meta has no effect: Only boot images contain META values, and image_format is "none"."#]],
     );
     check(
         config(),
         |config| config.meta = BTreeMap::from([("0x0a".to_owned(), "x".to_owned())]),
         &expect![[
-            r#"E meta.0x0a: Invalid key of META: "0x0a" is not a number from 0 to 255, such as "10"."#
+            r#"E meta.0x0a: Invalid META key: "0x0a" is not a number from 0 to 255, such as "10"."#
         ]],
     );
     check(
@@ -352,22 +352,22 @@ fn content_that_cannot_work_or_has_no_effect_is_named() {
             config.bootloader = text("dual-boot");
         },
         &expect![[r#"
-            E bootloader: Secure boot needs sd-boot: Images with secure boot are started by sd-boot; dual-boot cannot be verified.
-            W bootloader: The boot loader reaches nothing: It is chosen for disk images, and for ISOs from Talos 1.12 on. It is part of the id all the same."#]],
+            E bootloader: Secure Boot requires sd-boot: Secure Boot images boot with sd-boot, because dual-boot cannot be verified. Set bootloader to sd-boot, or remove it.
+            W bootloader: bootloader has no effect: It applies only to disk images, and to ISOs since Talos 1.12. It still changes the schematic ID."#]],
     );
     check(
         config(),
         |config| config.bootloader = text("sd-boot"),
         &expect![
-            "W bootloader: The boot loader reaches nothing: It is chosen for disk images, and for ISOs from Talos 1.12 on. It is part of the id all the same."
+            "W bootloader: bootloader has no effect: It applies only to disk images, and to ISOs since Talos 1.12. It still changes the schematic ID."
         ],
     );
     check(
         config(),
         |config| config.extensions = texts(&["qemu-guest-agent", "siderolabs/a", "siderolabs/a"]),
         &expect![[r#"
-            E extensions.0: Invalid name of an extension: "qemu-guest-agent" is not a name such as siderolabs/qemu-guest-agent. Images of extensions need mode "imager" and extension_images.
-            E extensions.2: An extension stands twice: "siderolabs/a" stands above already; it would make another id of the same content."#]],
+            E extensions.0: Invalid extension name: "qemu-guest-agent" is not an extension name such as siderolabs/qemu-guest-agent. To use a container image, set mode = "imager" and list it in extension_images.
+            E extensions.2: Duplicate extension: "siderolabs/a" is listed more than once, which would give the same image a different schematic ID. Remove the duplicate."#]],
     );
     check(
         config(),
@@ -379,7 +379,7 @@ fn content_that_cannot_work_or_has_no_effect_is_named() {
                 options: BTreeMap::new(),
             });
         },
-        &expect!["E overlay: No overlays in this version: Overlays came with Talos 1.7."],
+        &expect!["E overlay: Overlays not supported: Overlays require Talos 1.7 or later."],
     );
     check(
         imager_config(),
@@ -395,28 +395,28 @@ fn content_that_cannot_work_or_has_no_effect_is_named() {
             });
         },
         &expect![[r#"
-            E overlay.image: Invalid image: "siderolabs" is no registry: write the host in full, such as docker.io/siderolabs/sbc-raspberrypi.
-            E overlay.options: Invalid option of an overlay: The imager takes a as one text that does not begin with "@".
-            E overlay.options: Invalid option of an overlay: The imager takes b as one text that does not begin with "@"."#]],
+            E overlay.image: Invalid image: "siderolabs" is not a registry. Include the registry host, such as docker.io/siderolabs/sbc-raspberrypi.
+            E overlay.options: Invalid overlay option: Option a must be a single string, and neither its name nor its value may start with "@".
+            E overlay.options: Invalid overlay option: Option b must be a single string, and neither its name nor its value may start with "@"."#]],
     );
 }
 
 #[test]
-fn image_and_installer_of_different_platforms_are_warned_about() {
+fn warns_if_image_and_installer_platforms_differ() {
     check(
         config(),
         |config| config.installer = installer("ghcr.io/x/installer", None, Some("metal")),
         &expect![
-            "W installer.platform: Image and installer are of different platforms: From Talos 1.10 on the installer fixes the platform: a node that boots the nocloud image and is installed with the metal installer reads no nocloud data (host name, addresses) after the installation. Put its network into the machine configuration, or leave installer.platform out."
+            "W installer.platform: Image and installer have different platforms: Since Talos 1.10, the installer sets the platform. A node that boots the nocloud image and installs the metal installer no longer reads nocloud metadata, such as its hostname and addresses. Configure its network in the machine configuration, or remove installer.platform."
         ],
     );
-    // With the imager, it is a choice.
+    // With the imager, a different platform is deliberate.
     let chosen = Config {
         installer: installer("ghcr.io/x/installer", None, Some("metal")),
         ..imager_config()
     };
     assert_eq!(problems(&chosen), "");
-    // Before 1.10 there was one installer for all of them.
+    // Before Talos 1.10, all platforms shared one installer.
     let old = Config {
         talos_version: "v1.9.5".to_owned(),
         installer: installer("ghcr.io/x/installer", None, Some("metal")),
@@ -426,47 +426,47 @@ fn image_and_installer_of_different_platforms_are_warned_about() {
 }
 
 #[test]
-fn names_and_places_are_checked() {
+fn validates_names_and_destinations() {
     check(
         config(),
         |config| config.file_name = text("talos frr.iso"),
         &expect![[
-            r#"E file_name: Invalid file name: Proxmox would store it as "talos_frr.iso": a file name is letters, digits, "_", "." and "-", without a directory."#
+            r#"E file_name: Invalid file name: Proxmox would rename the file to "talos_frr.iso". Use only letters, digits, "_", "." and "-", without a directory."#
         ]],
     );
     check(
         config(),
         |config| config.file_name = text("x.raw.xz"),
         &expect![[
-            r#"E file_name: Invalid file name: The file of image_format "iso" ends with .iso or .img. Proxmox cannot use packed images; raw images are unpacked on the way."#
+            r#"E file_name: Invalid file name: With image_format "iso", the file name must end with .iso or .img. Proxmox cannot use compressed images, so the provider decompresses raw images before the upload."#
         ]],
     );
     check(
         config(),
         |config| config.factory_url = text("factory.example"),
         &expect![[
-            r#"E factory_url: Invalid URL: "factory.example" is not a scheme and a host such as https://factory.talos.dev, with nothing else. A login is given in the factory block of the provider."#
+            r#"E factory_url: Invalid URL: "factory.example" must consist of only a scheme and a host, such as https://factory.talos.dev. Set credentials in the provider's factory block."#
         ]],
     );
     check(
         config(),
         |config| config.installer = installer("installer", Some("v1.11.5+frr"), None),
         &expect![[r#"
-            E installer.repository: Invalid repository: A repository is a registry and a path, such as ghcr.io/example/installer.
-            E installer.tag: Invalid tag: A tag has no plus sign: registries refuse it. Write "-" instead."#]],
+            E installer.repository: Invalid repository: A repository must include a registry and a path, such as ghcr.io/example/installer.
+            E installer.tag: Invalid tag: Registries do not allow a plus sign in a tag. Use "-" instead."#]],
     );
     check(
         config(),
         |config| config.installer = installer("ghcr.io/x/installer", None, Some("nocluod")),
         &expect![[
-            r#"E installer.platform: Invalid platform: "nocluod" is no platform of Talos. Did you mean "nocloud"?"#
+            r#"E installer.platform: Invalid platform: "nocluod" is not a Talos platform. Did you mean "nocloud"?"#
         ]],
     );
     check(
         config(),
         |config| config.artifact_repository = text("Images"),
         &expect![
-            "E artifact_repository: Invalid repository: A repository is a registry and a path, such as ghcr.io/example/installer."
+            "E artifact_repository: Invalid repository: A repository must include a registry and a path, such as ghcr.io/example/installer."
         ],
     );
     check(
@@ -476,13 +476,13 @@ fn names_and_places_are_checked() {
             config.file_name = text("x.iso");
         },
         &expect![[r#"
-            E file_name: There is no file: image_format is "none", so file_name has no use.
-            E proxmox: There is no image: image_format is "none", so proxmox has nothing to hold."#]],
+            E file_name: No image to name: With image_format = "none" there is no image file. Remove file_name.
+            E proxmox: No image to store: With image_format = "none" there is no image file. Remove proxmox."#]],
     );
 }
 
 #[test]
-fn storages_and_nodes_are_checked() {
+fn validates_storages_and_nodes() {
     check(
         config(),
         |config| {
@@ -496,12 +496,12 @@ fn storages_and_nodes_are_checked() {
             config.proxmox[3].transfer = text("scp");
         },
         &expect![[r#"
-            E proxmox.1.nodes: A node stands twice: pve03 has the image on storage resources already, and talos_image_file_ids has one id for each node.
-            E proxmox.2.storage: Invalid storage: "a:b" is not the id of a storage, such as local.
-            E proxmox.2.nodes: No nodes: Name the nodes that use the image, also on a shared storage: each gets its file id.
-            E proxmox.3.nodes: Invalid node: "pve05.example" is not the name of a node, such as pve01 (no domain).
-            E proxmox.3.nodes: A node stands twice: pve06 is in this list already.
-            E proxmox.3.transfer: Invalid transfer: "scp" is neither upload nor download."#]],
+            E proxmox.1.nodes: Duplicate node: pve03 already receives the image on storage resources. A node may appear in only one proxmox block, because talos_image_file_ids has one ID per node.
+            E proxmox.2.storage: Invalid storage: "a:b" is not a valid storage ID, such as local.
+            E proxmox.2.nodes: No nodes listed: List the nodes that use the image, even for a shared storage. Each node gets an entry in talos_image_file_ids.
+            E proxmox.3.nodes: Invalid node: "pve05.example" is not a valid node name. Use the name without a domain, such as pve01.
+            E proxmox.3.nodes: Duplicate node: pve06 is listed more than once.
+            E proxmox.3.transfer: Invalid transfer: "scp" is not one of upload, download."#]],
     );
     check(
         config(),
@@ -509,14 +509,14 @@ fn storages_and_nodes_are_checked() {
             config.image_format = text("raw");
             config.proxmox[0].transfer = text("download");
         },
-        &expect![
-            "E proxmox.0.transfer: A node cannot unpack this image: Raw images come packed. Upload it, which unpacks it on the way, or take qcow2."
-        ],
+        &expect![[
+            r#"E proxmox.0.transfer: Nodes cannot download raw images: The factory serves raw images compressed. Set transfer = "upload", which decompresses the image first, or use image_format = "qcow2"."#
+        ]],
     );
 }
 
 #[test]
-fn a_copy_needs_something_to_copy() {
+fn a_copy_requires_a_source_with_an_image() {
     let source = read(&config());
     let world = World::new(&[]);
     let check = |change: fn(&mut Handle), expected: Expect| {
@@ -531,19 +531,19 @@ fn a_copy_needs_something_to_copy() {
     check(
         |given| given.format = "none".to_owned(),
         expect![[r#"
-        E source: The source has no image: It was made with image_format = "none", so there is nothing to copy.
-        E proxmox: There is no image: image_format is "none", so proxmox has nothing to hold."#]],
+            E source: The source has no image: The source has image_format = "none", so there is nothing to copy.
+            E proxmox: No image to store: With image_format = "none" there is no image file. Remove proxmox."#]],
     );
     check(
         |given| given.url = None,
         expect![
-            "E source: The source can be fetched from nowhere: It has no url, oci or path. Set artifact_repository or local_file on the talos_artifact that builds it."
+            "E source: The source has no location: The source has no url, oci or path. Set artifact_repository or local_file on the talos_artifact that builds it."
         ],
     );
 }
 
 #[test]
-fn what_a_copy_takes_from_its_source_is_checked() {
+fn validates_the_attributes_of_a_source() {
     let source = Handle {
         artifact_id: "a".to_owned(),
         talos_version: "v1.11.5".to_owned(),
@@ -599,7 +599,7 @@ fn what_a_copy_takes_from_its_source_is_checked() {
     ] {
         assert_eq!(with(member, good), 0, "{good}");
         let is_place = !good.starts_with("0a");
-        assert_eq!(with(member, Handle::OPEN) == 0, is_place);
+        assert_eq!(with(member, Handle::UNKNOWN) == 0, is_place);
         for text in bad {
             assert_eq!(with(member, text), 1, "{text}");
         }

@@ -16,7 +16,7 @@ fn id() -> SchematicId {
 }
 
 #[test]
-fn names_images_at_the_factory() {
+fn builds_image_paths_and_file_names() {
     let plain = variant("v1.11.5", "nocloud", false);
     let secure = variant("v1.11.5", "metal", true);
     for (variant, format, path) in [
@@ -39,7 +39,7 @@ fn names_images_at_the_factory() {
 }
 
 #[test]
-fn names_installers_by_platform_from_1_10_on() {
+fn installer_name_includes_the_platform_since_1_10() {
     let factory = FactoryUrl::parse("https://factory.talos.dev/").expect("a URL");
     for (version, platform, secure_boot, image) in [
         ("v1.11.5", "nocloud", false, "nocloud-installer"),
@@ -57,7 +57,7 @@ fn names_installers_by_platform_from_1_10_on() {
 }
 
 #[test]
-fn tags_carry_what_makes_another_installer() {
+fn default_tags_distinguish_installers() {
     let plain = variant("v1.11.5", "nocloud", false);
     assert_eq!(
         default_tag(&plain, "nocloud", "37656798"),
@@ -79,7 +79,7 @@ fn tags_carry_what_makes_another_installer() {
 }
 
 #[test]
-fn knows_tags_repositories_and_images() {
+fn validates_tags_repositories_and_images() {
     for (tag, good) in [
         ("v1.11.5", true),
         ("v1.12.0-frr-1.0.19", true),
@@ -88,7 +88,7 @@ fn knows_tags_repositories_and_images() {
         ("-a", false),
         ("", false),
     ] {
-        assert_eq!(tag_fault(tag).is_none(), good, "{tag}");
+        assert_eq!(tag_error(tag).is_none(), good, "{tag}");
     }
     for (repository, good) in [
         ("ghcr.io/sulibot/talos-frr-installer", true),
@@ -105,7 +105,7 @@ fn knows_tags_repositories_and_images() {
         ("ghcr.io/x_", false),
         ("ghcr.io/x___y", false),
     ] {
-        assert_eq!(repository_fault(repository).is_none(), good, "{repository}");
+        assert_eq!(repository_error(repository).is_none(), good, "{repository}");
     }
     for (image, good) in [
         ("ghcr.io/sulibot/talos-frr-extension:v1.0.18", true),
@@ -114,13 +114,13 @@ fn knows_tags_repositories_and_images() {
         ("ghcr.io/x", false),
         ("ghcr.io/x@sha256:12", false),
     ] {
-        assert_eq!(image_fault(image).is_none(), good, "{image}");
+        assert_eq!(image_error(image).is_none(), good, "{image}");
     }
-    assert_eq!(image_fault(&format!("ghcr.io/x:v1@sha256:{ID}")), None);
+    assert_eq!(image_error(&format!("ghcr.io/x:v1@sha256:{ID}")), None);
 }
 
 #[test]
-fn knows_factories() {
+fn parses_factory_urls() {
     for (text, host) in [
         ("https://factory.talos.dev", Some("factory.talos.dev")),
         ("http://127.0.0.1:8080/", Some("127.0.0.1:8080")),

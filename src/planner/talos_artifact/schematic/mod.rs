@@ -1,8 +1,8 @@
-//! Schematics: what is in an image, as an Image Factory understands it, and the id that it gets there.
+//! Image Factory schematics and their IDs.
 //!
-//! The id is the SHA-256 of canonical bytes, so it is known without asking. Sources: image-factory
-//! v1.0.3 `pkg/schematic`, and the reference of v1.5 for the keys that came later. Reading is as
-//! strict as there and stricter where the factory would drop something in silence.
+//! The ID is the SHA-256 of the canonical YAML, so it can be computed offline. The sources are
+//! image-factory v1.0.3 `pkg/schematic`, and the v1.5 reference for newer keys. Parsing is as
+//! strict as the factory's, and also rejects input that the factory would silently drop.
 
 mod node;
 mod plain;
@@ -16,93 +16,73 @@ use serde::{Deserialize, Serialize};
 use crate::rendered::sha256;
 use write::Tree;
 
-/// What is in an image besides Talos itself.
+/// The customisations of an image.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Schematic {
-    /// Its account; only factories with accounts know it.
+    /// The owning account. Only factories with accounts support it.
     pub owner: String,
-    /// For boards that need one.
     pub overlay: Overlay,
-    /// A machine configuration inside of the image.
     pub embedded_machine_configuration: String,
-    /// Arguments for the kernel, in order.
     pub kernel_args: Vec<String>,
-    /// Initial contents of the META partition, in order.
     pub meta: Vec<Meta>,
     /// Names of official system extensions; the order is part of the id.
     pub extensions: Vec<String>,
-    /// Boot loader of disk images.
     pub bootloader: Bootloader,
-    /// When firmware takes the keys of secure boot; `None` if safe.
+    /// `None` means `if-safe`.
     pub enroll_keys: Option<EnrollKeys>,
-    /// Whether the well-known certificates of UEFI are enrolled too.
+    /// Whether to also enrol the well-known UEFI certificates.
     pub well_known_certificates: bool,
-    /// Bytes of a sector of disk images; 0 for the default.
+    /// The sector size of disk images in bytes, or 0 for the default.
     pub sector_size: u64,
 }
 
-/// An overlay: firmware and settings of a board.
+/// Firmware and settings for a single-board computer.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Overlay {
-    /// Image with the overlay.
     pub image: String,
-    /// Name inside of the image.
     pub name: String,
-    /// Options by name; written in natural order.
+    /// Serialized in natural key order.
     pub options: Vec<(String, Value)>,
 }
 
-/// One value of META.
+/// One value in the META partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Meta {
     /// Tag of the value, such as 10 (network) or 12 (reserved for users).
     pub key: u8,
-    /// The text.
     pub value: String,
 }
 
-/// Any value of YAML, for options.
+/// An arbitrary YAML value in the overlay's options.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// Nothing.
     Null,
-    /// True or false.
     Bool(bool),
-    /// A whole number.
     Int(i64),
-    /// A whole number above the signed ones.
+    /// An integer above `i64::MAX`.
     Uint(u64),
-    /// Another number.
     Float(f64),
-    /// A point in time, as RFC 3339.
+    /// In RFC 3339 format.
     Timestamp(String),
-    /// Text.
     Text(String),
-    /// Values in order.
     List(Vec<Self>),
-    /// Values by key.
     Map(Vec<(Self, Self)>),
 }
 
-/// Boot loader of disk images.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Bootloader {
-    /// What Talos chooses.
+    /// Talos chooses the bootloader.
     #[default]
     Automatic,
     /// sd-boot for UEFI, GRUB for BIOS.
     DualBoot,
-    /// sd-boot.
     SdBoot,
-    /// GRUB.
     Grub,
 }
 
 impl Bootloader {
-    /// All of them.
     pub const ALL: [Self; 4] = [Self::Automatic, Self::DualBoot, Self::SdBoot, Self::Grub];
 
-    /// Talos' word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Automatic => "none",
@@ -113,23 +93,20 @@ impl Bootloader {
     }
 }
 
-/// When firmware takes the keys of secure boot.
+/// When the firmware enrols the Secure Boot keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum EnrollKeys {
-    /// Never.
     #[default]
     Off,
-    /// When a person says so.
+    /// On request from the boot menu.
     Manual,
-    /// At once.
+    /// Automatically.
     Force,
 }
 
 impl EnrollKeys {
-    /// All of them.
     pub const ALL: [Self; 3] = [Self::Off, Self::Manual, Self::Force];
 
-    /// Talos' word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Off => "off",
@@ -139,47 +116,49 @@ impl EnrollKeys {
     }
 }
 
-/// Why a text is no schematic: everything that was found.
+/// All errors found in a schematic.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
-pub struct InvalidSchematic(pub Vec<Fault>);
+pub struct InvalidSchematic(pub Vec<ParseError>);
 
-/// One fault, with its place in the text.
+/// One error and its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
-    /// From 1.
+pub struct ParseError {
+    /// 1-based.
     pub line: usize,
-    /// From 1.
+    /// 1-based.
     pub column: usize,
-    /// A lower-case fragment.
-    pub what: String,
+    /// A lowercase sentence fragment.
+    pub message: String,
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for ParseError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { line, column, what } = self;
-        write!(formatter, "line {line}, column {column}: {what}")
+        let Self {
+            line,
+            column,
+            message,
+        } = self;
+        write!(formatter, "line {line}, column {column}: {message}")
     }
 }
 
-/// Id of a schematic: 64 lower-case hexadecimal digits.
+/// 64 lowercase hexadecimal digits.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SchematicId(String);
 
 impl SchematicId {
-    /// Reads an id, such as a factory's answer.
     pub fn parse(text: &str) -> Option<Self> {
         let is_hex = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
         (text.len() == 64 && text.bytes().all(is_hex)).then(|| Self(text.to_owned()))
     }
 
-    /// The text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The first 8 digits, for names.
+    /// The first 8 digits, for file names and tags.
     pub fn short(&self) -> &str {
         &self.0[..8]
     }
@@ -192,20 +171,22 @@ impl fmt::Display for SchematicId {
 }
 
 impl Schematic {
-    /// Reads YAML (or JSON).
+    /// Parses YAML or JSON.
     ///
     /// # Errors
-    /// [`InvalidSchematic`] with every unknown field, doubled key and wrong type, each with its place.
+    ///
+    /// [`InvalidSchematic`] lists every unknown field, duplicate key and wrong type with its
+    /// position.
     pub fn parse(yaml: &str) -> Result<Self, InvalidSchematic> {
         read::read(yaml)
     }
 
-    /// The bytes that the id is made of, as the factory writes them.
+    /// The YAML that the factory would serialize, from which the ID is hashed.
     pub fn canonical(&self) -> String {
         write::document(&self.tree())
     }
 
-    /// The id that a factory without accounts gives it.
+    /// The ID that a factory without accounts assigns.
     pub fn id(&self) -> SchematicId {
         SchematicId(sha256(self.canonical().as_bytes()))
     }

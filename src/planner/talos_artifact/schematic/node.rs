@@ -1,28 +1,27 @@
-//! YAML text as a tree of nodes with positions: anchors resolved, merge keys expanded, scalars left
-//! as they were written, because what a plain scalar means depends on the reader (go-yaml here).
+//! Parses YAML into a tree with positions. Aliases and merge keys are expanded. Scalars are left
+//! unresolved, because their types must follow go-yaml's rules.
 
 use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, Span, StrInput, Tag};
 
-use super::{Fault, InvalidSchematic};
+use super::{InvalidSchematic, ParseError};
 
-/// Nodes of a document after aliases are followed: a schematic has some dozens.
-const MOST_NODES: usize = 20_000;
+/// The node limit after alias expansion. A real schematic has a few dozen nodes.
+const MAX_NODES: usize = 20_000;
 
-/// Collections in collections.
-const DEEPEST: usize = 64;
+/// The nesting limit.
+const MAX_DEPTH: usize = 64;
 
-/// A node of the document.
 #[derive(Clone, Debug)]
 pub(super) struct Node {
-    pub(super) at: At,
+    pub(super) at: Position,
     pub(super) kind: Kind,
 }
 
-/// Line and column, from 1.
+/// A 1-based line and column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct At {
+pub(super) struct Position {
     pub(super) line: usize,
     pub(super) column: usize,
 }
@@ -31,7 +30,7 @@ pub(super) struct At {
 pub(super) enum Kind {
     Scalar {
         text: String,
-        /// Quoted, a block, or tagged as a string: never anything but text.
+        /// Whether the scalar is always a string: quoted, in block style, or tagged `!!str`.
         is_text: bool,
     },
     List(Vec<Node>),
@@ -39,12 +38,11 @@ pub(super) enum Kind {
 }
 
 impl Node {
-    /// A fault at its place.
-    pub(super) fn fault(&self, what: impl Into<String>) -> Fault {
-        self.at.fault(what)
+    pub(super) fn error_here(&self, message: impl Into<String>) -> ParseError {
+        self.at.error_here(message)
     }
 
-    /// Whether it stands for nothing: `~`, `null` or an empty place.
+    /// Whether the node is `~`, `null` or empty.
     pub(super) fn is_null(&self) -> bool {
         matches!(&self.kind, Kind::Scalar { text, is_text: false }
             if matches!(text.as_str(), "" | "~" | "null" | "Null" | "NULL"))
@@ -66,17 +64,17 @@ impl Node {
     }
 }
 
-impl At {
-    pub(super) fn fault(self, what: impl Into<String>) -> Fault {
-        Fault {
+impl Position {
+    pub(super) fn error_here(self, message: impl Into<String>) -> ParseError {
+        ParseError {
             line: self.line,
             column: self.column,
-            what: what.into(),
+            message: message.into(),
         }
     }
 }
 
-impl From<Marker> for At {
+impl From<Marker> for Position {
     fn from(marker: Marker) -> Self {
         Self {
             line: marker.line().max(1),
@@ -85,14 +83,14 @@ impl From<Marker> for At {
     }
 }
 
-/// Reads the one document of a text; `None` if there is none.
+/// Parses a single document. Returns `None` if the input has none.
 pub(super) fn compose(text: &str) -> Result<Option<Node>, InvalidSchematic> {
-    // YAML 1.1, which the factory reads, folds lines there; YAML 1.2 does not.
+    // YAML 1.1, which the factory parses, treats these as line breaks. YAML 1.2 does not.
     if let Some((line, column)) = position(text, |char| {
         matches!(char, '\u{85}' | '\u{2028}' | '\u{2029}')
     }) {
-        let fault = At { line, column }.fault(
-            "a line separator that is not a line feed: write it as an escape in double quotes",
+        let fault = Position { line, column }.error_here(
+            "unsupported Unicode line separator; write it as an escape in double quotes",
         );
         return Err(InvalidSchematic(vec![fault]));
     }
@@ -101,8 +99,8 @@ pub(super) fn compose(text: &str) -> Result<Option<Node>, InvalidSchematic> {
         .zip(1..)
         .find(|(line, _)| !line.trim().is_empty() && !line.starts_with('#'));
     if let Some((directive, line)) = first.filter(|(line, _)| line.starts_with('%')) {
-        let fault = At { line, column: 1 }.fault(format!(
-            "the directive {directive} has no place in a schematic; the factory reads YAML 1.1"
+        let fault = Position { line, column: 1 }.error_here(format!(
+            "the directive {directive} is not allowed in a schematic; the factory parses YAML 1.1"
         ));
         return Err(InvalidSchematic(vec![fault]));
     }
@@ -117,9 +115,9 @@ pub(super) fn compose(text: &str) -> Result<Option<Node>, InvalidSchematic> {
         .map_err(|fault| InvalidSchematic(vec![fault]))
 }
 
-fn position(text: &str, wanted: impl Fn(char) -> bool) -> Option<(usize, usize)> {
+fn position(text: &str, expected: impl Fn(char) -> bool) -> Option<(usize, usize)> {
     text.split('\n').enumerate().find_map(|(line, content)| {
-        let column = content.chars().position(&wanted)?;
+        let column = content.chars().position(&expected)?;
         Some((line + 1, column + 1))
     })
 }
@@ -132,28 +130,28 @@ struct Composer<'a> {
 }
 
 impl<'a> Composer<'a> {
-    fn next(&mut self) -> Result<(Event<'a>, Span), Fault> {
+    fn next(&mut self) -> Result<(Event<'a>, Span), ParseError> {
         match self.parser.next_event() {
             Some(Ok(found)) => Ok(found),
-            Some(Err(error)) => Err(At::from(*error.marker()).fault(error.info())),
+            Some(Err(error)) => Err(Position::from(*error.marker()).error_here(error.info())),
             None => Ok((Event::StreamEnd, Span::default())),
         }
     }
 
-    /// Refuses the escape that YAML 1.2 has for JSON's sake and YAML 1.1 has not.
-    fn escapes(&self, span: Span) -> Result<(), Fault> {
+    /// Rejects `\/`, which YAML 1.2 added for JSON compatibility and YAML 1.1 lacks.
+    fn escapes(&self, span: Span) -> Result<(), ParseError> {
         let source = &self.text[..span.end.index().min(self.text.len())];
         let mut source = source.iter().skip(span.start.index());
         while let Some(char) = source.next() {
             if *char == '\\' && source.next() == Some(&'/') {
-                return Err(At::from(span.start)
-                    .fault("the escape \\/, which the factory does not know: write / alone"));
+                return Err(Position::from(span.start)
+                    .error_here("the factory does not support the escape \\/; write / instead"));
             }
         }
         Ok(())
     }
 
-    fn document(&mut self) -> Result<Option<Node>, Fault> {
+    fn document(&mut self) -> Result<Option<Node>, ParseError> {
         let mut found = None;
         loop {
             let (event, span) = self.next()?;
@@ -161,28 +159,33 @@ impl<'a> Composer<'a> {
                 Event::StreamEnd => return Ok(found),
                 Event::StreamStart | Event::DocumentEnd | Event::Nothing => {}
                 Event::DocumentStart(_) if found.is_some() => {
-                    return Err(At::from(span.start)
-                        .fault("a second document: the factory reads the first one only"));
+                    return Err(Position::from(span.start).error_here(
+                        "unexpected second document; the factory reads only the first",
+                    ));
                 }
                 Event::DocumentStart(_) => {
                     let (event, span) = self.next()?;
                     found = Some(self.node(event, span, 0)?);
                 }
-                _ => return Err(At::from(span.start).fault("content outside of a document")),
+                _ => {
+                    return Err(
+                        Position::from(span.start).error_here("content outside of a document")
+                    );
+                }
             }
         }
     }
 
-    fn node(&mut self, event: Event<'a>, span: Span, depth: usize) -> Result<Node, Fault> {
-        let at = At::from(span.start);
+    fn node(&mut self, event: Event<'a>, span: Span, depth: usize) -> Result<Node, ParseError> {
+        let at = Position::from(span.start);
         self.nodes += 1;
-        if self.nodes > MOST_NODES || depth > DEEPEST {
-            return Err(at.fault("the document is too large for a schematic"));
+        if self.nodes > MAX_NODES || depth > MAX_DEPTH {
+            return Err(at.error_here("the document is too large for a schematic"));
         }
         let (anchor, kind) = match event {
             Event::Alias(anchor) => {
                 let Some(node) = self.anchors.get(&anchor).cloned() else {
-                    return Err(at.fault("an anchor that contains itself"));
+                    return Err(at.error_here("an anchor must not contain itself"));
                 };
                 self.nodes += node.count();
                 return Ok(Node { at, ..node });
@@ -191,7 +194,7 @@ impl<'a> Composer<'a> {
                 let is_text = style != ScalarStyle::Plain || is_string(tag.as_deref(), at)?;
                 let text = text.into_owned();
                 if style == ScalarStyle::Plain {
-                    begins_plainly(&text, at)?;
+                    check_plain_start(&text, at)?;
                 } else if style == ScalarStyle::DoubleQuoted {
                     self.escapes(span)?;
                 }
@@ -223,7 +226,7 @@ impl<'a> Composer<'a> {
                 }
                 (anchor, Kind::Map(merged(unique(entries)?)?))
             }
-            _ => return Err(at.fault("the document ends too early")),
+            _ => return Err(at.error_here("unexpected end of document")),
         };
         let node = Node { at, kind };
         if anchor != 0 {
@@ -233,51 +236,51 @@ impl<'a> Composer<'a> {
     }
 }
 
-/// Refuses what begins like something else: YAML has such signs for itself, and not every parser
-/// minds in every place.
-fn begins_plainly(text: &str, at: At) -> Result<(), Fault> {
+/// Rejects a plain scalar that starts with a YAML indicator, which some parsers accept in some
+/// positions.
+fn check_plain_start(text: &str, at: Position) -> Result<(), ParseError> {
     match text.chars().next() {
         Some(sign) if ",[]{}#&*!|>'\"%@`".contains(sign) => {
-            Err(at.fault(format!("a text that begins with {sign} needs quotes")))
+            Err(at.error_here(format!("a string that starts with {sign} must be quoted")))
         }
         _ => Ok(()),
     }
 }
 
-/// Whether a tag says string; the only tag with a use here.
-fn is_string(tag: Option<&Tag>, at: At) -> Result<bool, Fault> {
+/// Whether the tag is `!!str`, the only scalar tag that is allowed.
+fn is_string(tag: Option<&Tag>, at: Position) -> Result<bool, ParseError> {
     match tag {
         None => Ok(false),
         Some(tag) if tag.is_yaml_core_schema() && tag.suffix == "str" => Ok(true),
-        Some(tag) => Err(at.fault(format!("the tag {tag} has no place in a schematic"))),
+        Some(tag) => Err(at.error_here(format!("the tag {tag} is not allowed in a schematic"))),
     }
 }
 
-fn untagged(tag: Option<&Tag>, own: &str, at: At) -> Result<(), Fault> {
+fn untagged(tag: Option<&Tag>, own: &str, at: Position) -> Result<(), ParseError> {
     match tag {
         Some(tag) if !(tag.is_yaml_core_schema() && tag.suffix == own) => {
-            Err(at.fault(format!("the tag {tag} has no place in a schematic")))
+            Err(at.error_here(format!("the tag {tag} is not allowed in a schematic")))
         }
         _ => Ok(()),
     }
 }
 
-/// Refuses a key that stands twice.
-fn unique(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, Fault> {
-    let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
+/// Rejects duplicate keys.
+fn unique(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
+    let mut actual: BTreeMap<&str, usize> = BTreeMap::new();
     for (key, _) in &entries {
         let Kind::Scalar { text, .. } = &key.kind else {
-            return Err(key.fault("a list or mapping as a key"));
+            return Err(key.error_here("a key must not be a list or a mapping"));
         };
-        if let Some(line) = seen.insert(text, key.at.line) {
-            return Err(key.fault(format!("key {text} stands already in line {line}")));
+        if let Some(line) = actual.insert(text, key.at.line) {
+            return Err(key.error_here(format!("key {text} is already defined in line {line}")));
         }
     }
     Ok(entries)
 }
 
-/// Entries with what `<<` brings: the mapping's own first, then each merged one.
-fn merged(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, Fault> {
+/// Expands `<<`. The mapping's own entries take precedence, then each merged mapping in order.
+fn merged(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, ParseError> {
     let (merges, mut own): (Vec<_>, Vec<_>) =
         entries.into_iter().partition(|(key, _)| key.is_merge());
     let sources = merges.into_iter().flat_map(|(_, value)| match value.kind {
@@ -287,7 +290,7 @@ fn merged(entries: Vec<(Node, Node)>) -> Result<Vec<(Node, Node)>, Fault> {
     for source in sources {
         let at = source.at;
         let Kind::Map(more) = source.kind else {
-            return Err(at.fault("<< merges a mapping or a list of mappings"));
+            return Err(at.error_here("the value of << must be a mapping or a list of mappings"));
         };
         for (key, value) in more {
             let is_new = own.iter().all(|(known, _)| !same_key(known, &key));

@@ -1,21 +1,22 @@
-//! What a plain scalar means to go-yaml (v4, `resolve.go`), and so which texts need quotes.
+//! Resolves plain scalars as go-yaml v4 does (`resolve.go`). This determines which strings need
+//! quotes.
 
-/// A scalar by its meaning.
+/// The resolved type and value of a plain scalar.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Plain {
     Null,
     Bool(bool),
     Int(i64),
-    /// Above the largest signed number.
+    /// Above `i64::MAX`.
     Uint(u64),
     Float(f64),
-    /// In the form in which it is written.
+    /// In its serialized form.
     Timestamp(String),
     Text,
 }
 
-/// What `text` means without quotes.
-pub(super) fn meaning(text: &str) -> Plain {
+/// Resolves `text` as an unquoted scalar.
+pub(super) fn resolve(text: &str) -> Plain {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return Plain::Null,
         "true" | "True" | "TRUE" => return Plain::Bool(true),
@@ -35,8 +36,9 @@ pub(super) fn meaning(text: &str) -> Plain {
     }
 }
 
-/// Whether YAML 1.1 reads a boolean or a number where YAML 1.2 reads text; quoted for its sake.
-pub(super) fn is_old(text: &str) -> bool {
+/// Whether YAML 1.1 resolves `text` to a boolean or number while YAML 1.2 does not. go-yaml quotes
+/// such strings.
+pub(super) fn is_yaml_1_1_scalar(text: &str) -> bool {
     matches!(
         text,
         "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" | "<<"
@@ -78,7 +80,8 @@ fn number(text: &str) -> Plain {
     Plain::Text
 }
 
-/// A number as Go reads it with base 0: `0x`, `0o`, `0b` and a leading 0 for octal.
+/// Parses an integer as Go does with base 0: prefixes `0x`, `0o` and `0b`, and a leading 0 for
+/// octal.
 fn integer(text: &str) -> Option<Plain> {
     let (is_negative, digits) = match text.as_bytes().first()? {
         b'-' => (true, &text[1..]),
@@ -146,7 +149,8 @@ fn float(text: &str) -> Plain {
     }
 }
 
-/// As Go writes it: shortest digits, with an exponent below 1e-04 and from 1e+06 on (`%g`).
+/// Formats a float like Go's `%g`: the shortest digits, with an exponent below 1e-04 and from
+/// 1e+06.
 pub(super) fn write_float(number: f64) -> String {
     if number.is_nan() {
         return ".nan".to_owned();
@@ -154,7 +158,7 @@ pub(super) fn write_float(number: f64) -> String {
     if number.is_infinite() {
         return if number > 0.0 { ".inf" } else { "-.inf" }.to_owned();
     }
-    // Rust's shortest digits are Go's; only the layout differs.
+    // Rust and Go produce the same digits. Only the layout differs.
     let scientific = format!("{number:e}");
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or_default();
@@ -165,8 +169,8 @@ pub(super) fn write_float(number: f64) -> String {
     format!("{mantissa}e{sign}{:02}", exponent.unsigned_abs())
 }
 
-/// Reads what go-yaml takes for a timestamp and gives it as Go writes it (RFC 3339, no zeros at the
-/// end of the fraction).
+/// Parses a go-yaml timestamp and formats it as Go does: RFC 3339 without trailing zeros in the
+/// fraction.
 fn timestamp(text: &str) -> Option<String> {
     let mut reader = Reader(text);
     let year = reader.digits(4, 4)?;
@@ -220,8 +224,8 @@ fn days(year: u32, month: u32) -> u32 {
 struct Reader<'a>(&'a str);
 
 impl Reader<'_> {
-    fn literal(&mut self, wanted: &str) -> Option<()> {
-        self.0 = self.0.strip_prefix(wanted)?;
+    fn literal(&mut self, expected: &str) -> Option<()> {
+        self.0 = self.0.strip_prefix(expected)?;
         Some(())
     }
 
@@ -233,7 +237,7 @@ impl Reader<'_> {
         (found >= least).then(|| digits.parse().ok()).flatten()
     }
 
-    /// `.5` for `.500` and `,500`; to the nanosecond, the rest is cut.
+    /// Normalises `.500` and `,500` to `.5`, truncated to nanoseconds.
     fn fraction(&mut self) -> String {
         let Some(after) = self.0.strip_prefix(['.', ',']) else {
             return String::new();

@@ -1,19 +1,19 @@
-//! From nodes to a schematic: every field by name, nothing unknown, nothing of another type.
+//! Converts a YAML tree to a schematic, rejecting unknown fields and wrong types.
 
 use super::{
-    Bootloader, EnrollKeys, Fault, InvalidSchematic, Meta, Overlay, Schematic, Value,
+    Bootloader, EnrollKeys, InvalidSchematic, Meta, Overlay, ParseError, Schematic, Value,
     node::{self, Kind, Node},
     plain::{self, Plain},
 };
 use crate::near::nearest;
 
-/// Reads a schematic, collecting all faults.
+/// Parses a schematic and collects all errors.
 pub(super) fn read(text: &str) -> Result<Schematic, InvalidSchematic> {
     let Some(root) = node::compose(text)? else {
-        let fault = Fault {
+        let fault = ParseError {
             line: 1,
             column: 1,
-            what: "there is no document; an empty schematic is written customization: {}"
+            message: "the document is empty; for an empty schematic, write customization: {}"
                 .to_owned(),
         };
         return Err(InvalidSchematic(vec![fault]));
@@ -21,10 +21,10 @@ pub(super) fn read(text: &str) -> Result<Schematic, InvalidSchematic> {
     let mut reader = Reader::default();
     let mut schematic = Schematic::default();
     reader.schematic(&root, &mut schematic);
-    if reader.faults.is_empty() {
+    if reader.errors.is_empty() {
         Ok(schematic)
     } else {
-        Err(InvalidSchematic(reader.faults))
+        Err(InvalidSchematic(reader.errors))
     }
 }
 
@@ -46,7 +46,7 @@ const DISK_IMAGE: [&str; 1] = ["sectorSize"];
 
 #[derive(Default)]
 struct Reader {
-    faults: Vec<Fault>,
+    errors: Vec<ParseError>,
 }
 
 impl Reader {
@@ -114,8 +114,8 @@ impl Reader {
             }
             let text = reader.text(value);
             if text == "if-safe" {
-                reader.faults.push(value.fault(
-                    "if-safe is what holds without enrollKeys: leave the key out, so that the id is clear",
+                reader.errors.push(value.error_here(
+                    "if-safe is the default; remove enrollKeys so that the schematic ID is unambiguous",
                 ));
             } else if !value.is_null() {
                 schematic.enroll_keys =
@@ -126,7 +126,7 @@ impl Reader {
 
     fn meta(&mut self, node: &Node) -> Meta {
         let mut meta = Meta::default();
-        self.fields(node, "an entry of meta", &META, |reader, key, value| {
+        self.fields(node, "a meta entry", &META, |reader, key, value| {
             if key == "key" {
                 let number = reader.number(value, u64::from(u8::MAX));
                 meta.key = u8::try_from(number).unwrap_or_default();
@@ -148,7 +148,7 @@ impl Reader {
             return;
         }
         let Kind::Map(entries) = &node.kind else {
-            return self.mistyped(node, &format!("{what} is a mapping"));
+            return self.mistyped(node, &format!("{what} must be a mapping"));
         };
         for (key, value) in entries {
             let name = key_text(key);
@@ -157,11 +157,11 @@ impl Reader {
                 continue;
             }
             let known = nearest(name, known.iter().copied()).map_or_else(
-                || format!("there are {}", known.join(", ")),
+                || format!("expected one of {}", known.join(", ")),
                 |near| format!("did you mean {near}?"),
             );
-            self.faults
-                .push(key.fault(format!("field {name} is unknown in {what} ({known})")));
+            self.errors
+                .push(key.error_here(format!("unknown field {name} in {what} ({known})")));
         }
     }
 
@@ -172,14 +172,15 @@ impl Reader {
                 .iter()
                 .map(|node| {
                     if node.is_null() {
-                        // The factory drops it without a word.
-                        self.faults.push(node.fault("an item that is empty"));
+                        // The factory would silently drop it.
+                        self.errors
+                            .push(node.error_here("a list item must not be empty"));
                     }
                     item(self, node)
                 })
                 .collect(),
             _ => {
-                self.mistyped(node, "a list is wanted");
+                self.mistyped(node, "expected a list");
                 Vec::new()
             }
         }
@@ -189,13 +190,13 @@ impl Reader {
         self.list(node, Self::text)
     }
 
-    /// Any scalar is text, as it was written.
+    /// Accepts any scalar as a string, exactly as written.
     fn text(&mut self, node: &Node) -> String {
         match &node.kind {
             _ if node.is_null() => String::new(),
             Kind::Scalar { text, .. } => text.clone(),
             _ => {
-                self.mistyped(node, "text is wanted");
+                self.mistyped(node, "expected a string");
                 String::new()
             }
         }
@@ -203,7 +204,7 @@ impl Reader {
 
     fn bool(&mut self, node: &Node) -> bool {
         if let Kind::Scalar { text, is_text } = &node.kind {
-            if !is_text && let Plain::Bool(value) = plain::meaning(text) {
+            if !is_text && let Plain::Bool(value) = plain::resolve(text) {
                 return value;
             }
             match text.as_str() {
@@ -213,7 +214,7 @@ impl Reader {
             }
         }
         if !node.is_null() {
-            self.mistyped(node, "true or false is wanted");
+            self.mistyped(node, "expected true or false");
         }
         false
     }
@@ -227,7 +228,7 @@ impl Reader {
             is_text: false,
         } = &node.kind
         {
-            let number = match plain::meaning(text) {
+            let number = match plain::resolve(text) {
                 Plain::Int(number) => u64::try_from(number).ok(),
                 Plain::Uint(number) => Some(number),
                 _ => None,
@@ -236,7 +237,7 @@ impl Reader {
                 return number;
             }
         }
-        self.mistyped(node, &format!("a whole number from 0 to {most} is wanted"));
+        self.mistyped(node, &format!("expected an integer from 0 to {most}"));
         0
     }
 
@@ -256,8 +257,9 @@ impl Reader {
             let near = nearest(text, all.iter().copied())
                 .map(|near| format!(" (did you mean {near}?)"))
                 .unwrap_or_default();
-            self.faults
-                .push(node.fault(format!("\"{text}\" is none of {}{near}", all.join(", "))));
+            self.errors.push(
+                node.error_here(format!("\"{text}\" is not one of {}{near}", all.join(", "))),
+            );
             T::default()
         })
     }
@@ -267,13 +269,14 @@ impl Reader {
             return Vec::new();
         }
         let Kind::Map(entries) = &node.kind else {
-            self.mistyped(node, "options is a mapping");
+            self.mistyped(node, "options must be a mapping");
             return Vec::new();
         };
         let mut options = Vec::new();
         for (key, value) in entries {
             if key.is_null() {
-                self.faults.push(key.fault("an option without a name"));
+                self.errors
+                    .push(key.error_here("an option must have a name"));
             }
             options.push((key_text(key).to_owned(), self.value(value)));
         }
@@ -286,7 +289,7 @@ impl Reader {
                 text,
                 is_text: true,
             } => Value::Text(text.clone()),
-            Kind::Scalar { text, .. } => match plain::meaning(text) {
+            Kind::Scalar { text, .. } => match plain::resolve(text) {
                 Plain::Null => Value::Null,
                 Plain::Bool(value) => Value::Bool(value),
                 Plain::Int(number) => Value::Int(number),
@@ -301,8 +304,8 @@ impl Reader {
                 for (key, value) in entries {
                     let name = self.value(key);
                     if found.iter().any(|(known, _)| *known == name) {
-                        self.faults
-                            .push(key.fault(format!("key {} stands twice", key_text(key))));
+                        self.errors
+                            .push(key.error_here(format!("duplicate key {}", key_text(key))));
                     }
                     found.push((name, self.value(value)));
                 }
@@ -311,14 +314,14 @@ impl Reader {
         }
     }
 
-    fn mistyped(&mut self, node: &Node, wanted: &str) {
+    fn mistyped(&mut self, node: &Node, expected: &str) {
         let found = match &node.kind {
             Kind::Scalar { text, .. } => format!("\"{text}\""),
             Kind::List(_) => "a list".to_owned(),
             Kind::Map(_) => "a mapping".to_owned(),
         };
-        self.faults
-            .push(node.fault(format!("{wanted}, not {found}")));
+        self.errors
+            .push(node.error_here(format!("{expected}, not {found}")));
     }
 }
 

@@ -2,7 +2,7 @@ use expect_test::expect;
 
 use super::*;
 
-/// YAML and the id that is published for it (image-factory's docs and tests, the Talos docs).
+/// Schematics and their published IDs, from image-factory's docs and tests and the Talos docs.
 const PUBLISHED: [(&str, &str); 14] = [
     (
         "customization: {}",
@@ -67,7 +67,7 @@ const PUBLISHED: [(&str, &str); 14] = [
 ];
 
 #[test]
-fn gives_the_published_ids() {
+fn matches_the_published_ids() {
     for (yaml, id) in PUBLISHED {
         let schematic = Schematic::parse(yaml).unwrap_or_else(|error| panic!("{yaml}: {error}"));
         assert_eq!(
@@ -87,23 +87,24 @@ struct Vector {
     input: String,
     #[serde(default)]
     id: String,
-    /// The factory's words, if it takes no such schematic.
+    /// The factory's error message, if it rejects the input.
     #[serde(default)]
     refused: String,
 }
 
-/// What the factory takes and YAML 1.2 does not, or what has no use: refused here, with a place. An
-/// id is never another one for that.
-fn is_only_taken_there(error: &InvalidSchematic) -> bool {
+/// Whether the error is about input that the factory accepts but that is invalid YAML 1.2 or
+/// useless. Rejecting such input can never produce a wrong ID.
+fn is_deliberately_stricter(error: &InvalidSchematic) -> bool {
     let reasons = [
         "plain scalar cannot start with '-' followed by ,[]{}",
         "invalid indentation",
         "the tag !",
     ];
-    error
-        .0
-        .iter()
-        .all(|fault| reasons.iter().any(|reason| fault.what.starts_with(reason)))
+    error.0.iter().all(|fault| {
+        reasons
+            .iter()
+            .any(|reason| fault.message.starts_with(reason))
+    })
 }
 
 #[test]
@@ -116,7 +117,7 @@ fn agrees_with_the_factory_on_every_vector() {
             Ok(schematic) if schematic.id().as_str() == vector.id => {
                 same += 1;
                 let again = Schematic::parse(&schematic.canonical());
-                // What the writer there cannot write, its reader cannot read.
+                // The factory cannot parse some of its own output either.
                 if let Ok(again) = again {
                     assert_eq!(again.canonical(), schematic.canonical(), "{}", vector.input);
                 }
@@ -128,7 +129,7 @@ fn agrees_with_the_factory_on_every_vector() {
                 vector.refused
             )),
             Err(_) if vector.id.is_empty() => refused += 1,
-            Err(error) if is_only_taken_there(&error) => {}
+            Err(error) if is_deliberately_stricter(&error) => {}
             Err(error) => wrong.push(format!("{:?}: {error}", vector.input)),
         }
     }
@@ -195,8 +196,8 @@ fn quotes_scalars_as_the_factory_does() {
     assert_eq!(written(&long), long, "lines are not folded");
 }
 
-/// What is wrong with a schematic, a line each.
-fn faults(yaml: &str) -> String {
+/// The errors in a schematic, one per line.
+fn errors(yaml: &str) -> String {
     match Schematic::parse(yaml) {
         Ok(schematic) => panic!("{yaml} is {schematic:?}"),
         Err(error) => error
@@ -209,14 +210,14 @@ fn faults(yaml: &str) -> String {
 }
 
 #[test]
-fn names_every_fault_with_its_place() {
+fn reports_every_error_with_its_position() {
     expect![[r#"
-        line 1, column 1: field customisation is unknown in a schematic (did you mean customization?)
-        line 3, column 3: field extraKernelArg is unknown in customization (did you mean extraKernelArgs?)
-        line 5, column 12: a whole number from 0 to 255 is wanted, not "300"
-        line 6, column 14: text is wanted, not a list
-        line 7, column 3: field customExtensions is unknown in customization (did you mean systemExtensions?)
-        line 8, column 15: "sdboot" is none of none, dual-boot, sd-boot, grub (did you mean sd-boot?)"#]].assert_eq(&faults(
+        line 1, column 1: unknown field customisation in a schematic (did you mean customization?)
+        line 3, column 3: unknown field extraKernelArg in customization (did you mean extraKernelArgs?)
+        line 5, column 12: expected an integer from 0 to 255, not "300"
+        line 6, column 14: expected a string, not a list
+        line 7, column 3: unknown field customExtensions in customization (did you mean systemExtensions?)
+        line 8, column 15: "sdboot" is not one of none, dual-boot, sd-boot, grub (did you mean sd-boot?)"#]].assert_eq(&errors(
         "customisation: {}\ncustomization:\n  extraKernelArg: [a]\n  meta:\n    - key: 300\n      value: [a]\n  \
          customExtensions: []\n  bootloader: sdboot\n",
     ));
@@ -224,25 +225,27 @@ fn names_every_fault_with_its_place() {
         (
             "",
             expect![
-                "line 1, column 1: there is no document; an empty schematic is written customization: {}"
+                "line 1, column 1: the document is empty; for an empty schematic, write customization: {}"
             ],
         ),
         (
             "customization: {}\ncustomization: {}\n",
-            expect!["line 2, column 1: key customization stands already in line 1"],
+            expect!["line 2, column 1: key customization is already defined in line 1"],
         ),
         (
             "customization:\n  extraKernelArgs:\n    - a\n    -\n",
-            expect!["line 4, column 6: an item that is empty"],
+            expect!["line 4, column 6: a list item must not be empty"],
         ),
         (
             "customization: {}\n---\ncustomization: {}\n",
-            expect!["line 2, column 1: a second document: the factory reads the first one only"],
+            expect![
+                "line 2, column 1: unexpected second document; the factory reads only the first"
+            ],
         ),
         (
             "customization: {secureboot: {enrollKeys: if-safe}}",
             expect![
-                "line 1, column 42: if-safe is what holds without enrollKeys: leave the key out, so that the id is clear"
+                "line 1, column 42: if-safe is the default; remove enrollKeys so that the schematic ID is unambiguous"
             ],
         ),
         (
@@ -252,16 +255,16 @@ fn names_every_fault_with_its_place() {
         (
             "customization: {extraKernelArgs: [\"a\u{2028}b\"]}",
             expect![
-                "line 1, column 37: a line separator that is not a line feed: write it as an escape in double quotes"
+                "line 1, column 37: unsupported Unicode line separator; write it as an escape in double quotes"
             ],
         ),
     ] {
-        expected.assert_eq(&faults(yaml));
+        expected.assert_eq(&errors(yaml));
     }
 }
 
 #[test]
-fn a_bomb_of_aliases_is_refused() {
+fn rejects_an_alias_bomb() {
     let levels = (1..9).map(|level| {
         let before = format!("*a{}", level - 1);
         format!(
@@ -271,17 +274,17 @@ fn a_bomb_of_aliases_is_refused() {
     });
     let first = "overlay:\n  options:\n    a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     let yaml: String = std::iter::once(first).chain(levels).collect();
-    assert!(faults(&yaml).contains("too large"));
+    assert!(errors(&yaml).contains("too large"));
     let deep = format!(
         "overlay: {{options: {{a: {}x{}}}}}",
         "[".repeat(100),
         "]".repeat(100)
     );
-    assert!(!faults(&deep).is_empty());
+    assert!(!errors(&deep).is_empty());
 }
 
 #[test]
-fn order_is_kept_and_part_of_the_id() {
+fn extension_order_changes_the_id_and_options_are_sorted() {
     let id = |list: &str| {
         let yaml = format!("customization: {{systemExtensions: {{officialExtensions: [{list}]}}}}");
         Schematic::parse(&yaml).map(|schematic| schematic.id())

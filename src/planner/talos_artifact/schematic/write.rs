@@ -8,15 +8,15 @@ use super::{
     plain::{self, Plain},
 };
 
-/// Keys longer than that, in bytes, stand after a `?`.
-const LONGEST_SIMPLE_KEY: usize = 128;
+/// Keys longer than this many bytes use the explicit `?` form.
+const MAX_SIMPLE_KEY_BYTES: usize = 128;
 
 const STEP: usize = 4;
 
-/// What is to be written.
+/// A value to serialize.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Tree {
-    /// Quoted where that is needed.
+    /// Quoted if necessary.
     Text(String),
     /// Never quoted.
     Plain(String),
@@ -29,7 +29,7 @@ impl Tree {
         Self::Text(text.to_owned())
     }
 
-    /// A mapping with texts as keys.
+    /// A mapping with string keys.
     pub(super) fn map<'a>(entries: impl IntoIterator<Item = (&'a str, Self)>) -> Self {
         Self::Map(
             entries
@@ -67,8 +67,7 @@ impl From<&Value> for Tree {
     }
 }
 
-/// Order of keys: numbers and booleans by value, then by kind, then texts in natural order
-/// (`sorter.go`).
+/// Sorts numbers and booleans by value, then by kind, and strings in natural order (`sorter.go`).
 fn order(left: &Value, right: &Value) -> Ordering {
     let by_kind = || kind(left).cmp(&kind(right));
     match (number(left), number(right)) {
@@ -85,7 +84,7 @@ fn order(left: &Value, right: &Value) -> Ordering {
 
 #[expect(
     clippy::cast_precision_loss,
-    reason = "keys are compared as floating point numbers there too"
+    reason = "go-yaml also compares keys as floating point numbers"
 )]
 fn number(value: &Value) -> Option<f64> {
     match value {
@@ -97,7 +96,7 @@ fn number(value: &Value) -> Option<f64> {
     }
 }
 
-/// In the order of Go's kinds.
+/// The value's `reflect.Kind` in Go.
 fn kind(value: &Value) -> u8 {
     match value {
         Value::Bool(_) => 1,
@@ -112,7 +111,7 @@ fn kind(value: &Value) -> u8 {
     }
 }
 
-/// `c2` before `c10`; letters after other signs, but after digits before them.
+/// Sorts `c2` before `c10`. A letter sorts after other characters, except directly after a digit.
 fn natural(left: &str, right: &str) -> Ordering {
     let (left, right): (Vec<char>, Vec<char>) = (left.chars().collect(), right.chars().collect());
     let mut after_digits = false;
@@ -129,7 +128,7 @@ fn natural(left: &str, right: &str) -> Ordering {
             (false, true) if after_digits => Ordering::Greater,
             (false, true) => Ordering::Less,
             (false, false) => {
-                // Zeros within a number are digits of it, zeros before it are not.
+                // Leading zeros are ignored, but zeros inside a number count.
                 let within = (one == '0' || other == '0')
                     && left[..at]
                         .iter()
@@ -175,7 +174,7 @@ pub(super) fn document(tree: &Tree) -> String {
     writer.text
 }
 
-/// How a text is written.
+/// The style of a scalar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Style {
     Plain,
@@ -187,9 +186,9 @@ enum Style {
 struct Writer {
     text: String,
     column: usize,
-    /// The last thing written separates from the next.
+    /// Whether the last character written is a separator.
     after_space: bool,
-    /// Nothing but spaces and indicators on this line.
+    /// Whether this line has only spaces and indicators so far.
     at_indent: bool,
 }
 
@@ -205,7 +204,7 @@ impl Writer {
         self.at_indent = true;
     }
 
-    /// Goes to column `indent`: on this line if nothing stands there, else on the next.
+    /// Moves to column `indent`, on a new line unless this one is still empty.
     fn line(&mut self, indent: usize) {
         let is_beyond = self.column > indent || (self.column == indent && !self.after_space);
         if !self.at_indent || is_beyond {
@@ -228,7 +227,7 @@ impl Writer {
         self.at_indent &= keeps_indent;
     }
 
-    /// Writes a node inside of a collection at `parent`.
+    /// Writes a node inside a collection that is indented to column `parent`.
     fn node(&mut self, tree: &Tree, parent: Option<usize>, in_list: bool) {
         let indent = deeper(parent, in_list);
         match tree {
@@ -301,7 +300,7 @@ impl Writer {
             Style::Literal => {
                 self.indicator("|", true, false);
                 if text.starts_with(|char| char == ' ' || is_break(char)) {
-                    // Its number is that of the step, whatever the depth.
+                    // go-yaml writes the indentation step here, regardless of the depth.
                     self.indicator(&STEP.to_string(), false, false);
                 }
                 let mut ends = text.chars().rev();
@@ -317,7 +316,7 @@ impl Writer {
         }
     }
 
-    /// Lines of a literal or of single quotes, each after the first indented.
+    /// Writes the lines of a literal or single-quoted scalar, indenting each continuation line.
     fn lines(&mut self, text: &str, indent: usize, is_quoted: bool) {
         let mut is_broken = !is_quoted;
         for char in text.chars() {
@@ -339,7 +338,7 @@ impl Writer {
     }
 
     fn escaped(&mut self, text: &str) {
-        // A byte order mark at the front makes every sign of the text look like one there.
+        // After a leading byte order mark, go-yaml escapes every character.
         let is_marked = text.starts_with('\u{feff}');
         for char in text.chars() {
             let is_kept =
@@ -381,37 +380,37 @@ impl Writer {
     }
 }
 
-/// Column of what stands inside of a collection at `parent`.
+/// The column for the content of a collection that is indented to column `parent`.
 fn deeper(parent: Option<usize>, in_list: bool) -> usize {
     match parent {
         None => STEP,
-        // Beside the "- ".
+        // Directly after the "- ".
         Some(indent) if in_list => indent + 2,
         Some(indent) => STEP * ((indent + STEP) / STEP),
     }
 }
 
 fn is_simple_key(text: &str) -> bool {
-    text.len() <= LONGEST_SIMPLE_KEY && !text.contains(is_break)
+    text.len() <= MAX_SIMPLE_KEY_BYTES && !text.contains(is_break)
 }
 
-/// The style of a text: the plainest one that reads back as this text.
+/// The simplest style that round-trips `text`.
 fn style(text: &str, is_key: bool) -> Style {
     let shape = Shape::of(text);
     let is_multiline = text.contains('\n');
-    let wanted = if is_multiline {
+    let expected = if is_multiline {
         let is_blank = text.chars().all(char::is_whitespace);
         if is_blank {
             Style::Double
         } else {
             Style::Literal
         }
-    } else if plain::meaning(text) == Plain::Text && !plain::is_old(text) {
+    } else if plain::resolve(text) == Plain::Text && !plain::is_yaml_1_1_scalar(text) {
         Style::Plain
     } else {
         Style::Double
     };
-    match wanted {
+    match expected {
         Style::Plain if shape.is_plain => Style::Plain,
         Style::Plain if shape.is_single => Style::Single,
         Style::Literal if shape.is_block && !is_key => Style::Literal,
@@ -419,7 +418,7 @@ fn style(text: &str, is_key: bool) -> Style {
     }
 }
 
-/// In which styles a text can be written.
+/// The styles that can represent a string.
 struct Shape {
     is_plain: bool,
     is_single: bool,
@@ -454,8 +453,8 @@ impl Shape {
             .iter()
             .any(|char| *char != '\t' && !is_printable(*char));
         let has_tab = text.contains('\t');
-        let at_ends = |wanted: fn(char) -> bool| {
-            at(0).is_some_and(wanted) || chars.last().copied().is_some_and(wanted)
+        let at_ends = |expected: fn(char) -> bool| {
+            at(0).is_some_and(expected) || chars.last().copied().is_some_and(expected)
         };
         let is_padded = at_ends(is_space) || at_ends(is_break);
         let break_space = has_pair(is_break, is_space);
@@ -478,7 +477,8 @@ fn is_break(char: char) -> bool {
     matches!(char, '\n' | '\r' | '\u{85}' | '\u{2028}' | '\u{2029}')
 }
 
-/// What stands in a document as it is. Signs beyond the first plane do not, in this writer.
+/// Whether go-yaml writes the character unescaped. It escapes everything outside the Basic
+/// Multilingual Plane.
 fn is_printable(char: char) -> bool {
     matches!(char, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}')
 }

@@ -1,4 +1,4 @@
-//! Making and changing an artifact.
+//! Create and update.
 
 use std::sync::Arc;
 
@@ -12,9 +12,9 @@ use tf_plugin::{
 };
 
 use super::{
-    Kind, Target, asks_factory, called, made, placed,
-    plan::{creation, taken},
-    server_id, shut, stored, target,
+    Kind, Target, assigns_own_ids, at_attribute, cluster_error, display_name, outcome,
+    plan::{claim_files, creation_owner},
+    server_id, stored, target,
 };
 use crate::{
     change_plan::{self, CHANGE_PLAN},
@@ -26,7 +26,7 @@ use crate::{
     session,
     talos_artifact::{
         build::Builder,
-        error::Fault,
+        error::ArtifactError,
         factory::Factory,
         observe::{self, Depth},
         state,
@@ -46,8 +46,8 @@ pub(in crate::talos_artifact) async fn create(
     }
 }
 
-/// The id that the factory gives, where it gives ids of its own.
-async fn asked_id(
+/// The schematic ID from the factory, if the factory assigns its own IDs.
+async fn factory_assigned_id(
     kind: Kind,
     context: &Context,
     values: &Value,
@@ -61,7 +61,7 @@ async fn asked_id(
     let Source::Factory { url, schematic, .. } = &desired.source else {
         return Ok(None);
     };
-    if !asks_factory(services, &desired) {
+    if !assigns_own_ids(services, &desired) {
         return Ok(None);
     }
     let asked = async {
@@ -69,8 +69,8 @@ async fn asked_id(
         factory.ensure_schematic(&schematic.canonical()).await
     };
     asked.await.map(Some).map_err(|error| {
-        Fault::from(error)
-            .diagnostic("The factory did not return the schematic's id")
+        ArtifactError::from(error)
+            .diagnostic("The factory did not return the schematic ID")
             .into()
     })
 }
@@ -88,26 +88,28 @@ async fn try_create(kind: Kind, setup: &Setup, change: &Change) -> Result<Outcom
             diagnostics.push(diagnostic);
             return Err(diagnostics);
         }
-        // An error would taint what is there already, and the next apply would throw it away.
+        // An error would taint the resource, and the next apply would delete what was already
+        // written.
         diagnostic.severity = tf_plugin::Severity::Warning;
         diagnostics.push(diagnostic);
     }
-    state::set_seen(&mut values, kind, &desired, &observed);
+    state::set_observed(&mut values, kind, &desired, &observed);
     set_applied(&mut values, &desired, &change.prior);
-    Ok(made(values, &observed, diagnostics))
+    Ok(outcome(values, &observed, diagnostics))
 }
 
-/// After an apply nothing is drift: what is not done yet is work.
+/// Drift is empty after an apply. Whatever remains is pending work.
 fn set_applied(values: &mut Value, desired: &Desired, prior: &Value) {
     values.set("drift", Value::List(Vec::new()));
     if values.get(CHANGE_PLAN).is_unknown() {
-        let announced = planner_artifact::announce_creation(desired);
-        change_plan::announce(values, prior, announced);
+        let steps = planner_artifact::describe_creation(desired);
+        change_plan::announce(values, prior, steps);
     }
 }
 
-/// What a run came to: facts, warnings, the configuration, and why it did not come to its end.
-type Ended = (Observed, Diagnostics, Desired, Option<Diagnostic>);
+/// The result of a run: the last observation, warnings, the desired state, and the error that
+/// stopped it.
+type RunResult = (Observed, Diagnostics, Desired, Option<Diagnostic>);
 
 async fn run(
     kind: Kind,
@@ -115,47 +117,47 @@ async fn run(
     change: &Change,
     (id, before): (&str, Observed),
     operation: &str,
-) -> Result<Ended, Diagnostics> {
-    let server_id = asked_id(kind, context, &change.planned, &change.prior).await?;
+) -> Result<RunResult, Diagnostics> {
+    let server_id = factory_assigned_id(kind, context, &change.planned, &change.prior).await?;
     let Target { desired, host } = target(kind, context, &change.planned, server_id)?;
     let builder = host.map(|host| Builder::new(context, host)).transpose()?;
-    let what = called(&desired);
+    let what = display_name(&desired);
     let limits = limits(context, &change.planned, operation);
-    // What a person has to decide comes before anything that takes long.
-    let seen = observe::all(context, &desired, &before, Depth::Apply).await;
-    if let Some(shut) = shut(&seen) {
-        return Err(shut.into());
+    // Report errors that the user must resolve before starting anything slow.
+    let actual = observe::all(context, &desired, &before, Depth::Apply).await;
+    if let Some(error) = cluster_error(&actual) {
+        return Err(error.into());
     }
-    let refusals = planner_artifact::plan(&desired, &seen).refusals;
+    let refusals = planner_artifact::plan(&desired, &actual).refusals;
     if !refusals.is_empty() {
         return Err(report::problems(Problems(refusals)));
     }
-    let who = if change.prior.is_null() {
-        creation(&desired)
+    let owner = if change.prior.is_null() {
+        creation_owner(&desired)
     } else {
         id.to_owned()
     };
-    let taken = taken(context, &who, &desired, &seen).await;
-    if taken.has_errors() {
-        return Err(taken);
+    let conflict = claim_files(context, &owner, &desired, &actual).await;
+    if conflict.has_errors() {
+        return Err(conflict);
     }
-    let announced = announced(change, &desired, &before);
+    let approved = approved(change, &desired, &before);
     let work = ArtifactWork::new(context, (id, &desired), builder, before, limits.timeout)
-        .announced(announced);
+        .approved(approved);
     let result = executor::run(&work, limits).await;
     let (observed, warnings) = work.end(result.is_ok()).await;
     let failed = result.err().map(|error| {
-        let next = "What is in its place stays there; the next apply goes on from there.";
+        let next = "Completed steps are kept, and the next apply continues from there.";
         let diagnostic = report::run(&what, &error, next);
-        placed(diagnostic, &desired, &observed, &error)
+        at_attribute(diagnostic, &desired, &observed, &error)
     });
     Ok((observed, warnings, desired, failed))
 }
 
-/// The steps that the plan of an update said, by the facts that it was made on.
-fn announced(change: &Change, desired: &Desired, before: &Observed) -> Option<Vec<Step>> {
-    let is_said = !change.prior.is_null() && change.planned.get(CHANGE_PLAN).is_wholly_known();
-    is_said.then(|| planner_artifact::plan(desired, before).steps)
+/// Recomputes the steps of an update's plan from the observation that the plan used.
+fn approved(change: &Change, desired: &Desired, before: &Observed) -> Option<Vec<Step>> {
+    let is_planned = !change.prior.is_null() && change.planned.get(CHANGE_PLAN).is_wholly_known();
+    is_planned.then(|| planner_artifact::plan(desired, before).steps)
 }
 
 pub(in crate::talos_artifact) async fn update(
@@ -190,31 +192,34 @@ pub(in crate::talos_artifact) async fn update(
     if change.planned.get("forget_unreachable").as_bool() == Some(true) {
         for place in planner_artifact::forget_unreachable(&desired, &mut observed) {
             diagnostics.warning(
-                format!("{place} was forgotten"),
-                "It is no longer configured there, and its storage does not answer: the file will remain when the \
-                 storage is back.",
+                format!("{place} is no longer tracked"),
+                "The file is no longer configured and its storage is unreachable, so it was \
+                 removed from the state. It remains on the storage.",
             );
         }
     }
     if let Some(diagnostic) = failed {
         diagnostics.push(diagnostic);
-        // What was done is remembered, so that nothing is done twice and all of it is ours.
+        // Save the progress, so that no step is repeated and written files stay owned.
         let state = with_settings(&change.prior, &change.planned);
-        return made(state, &observed, diagnostics);
+        return outcome(state, &observed, diagnostics);
     }
     let mut values = change.planned.clone();
-    state::set_seen(&mut values, kind, &desired, &observed);
+    state::set_observed(&mut values, kind, &desired, &observed);
     set_applied(&mut values, &desired, &change.prior);
-    if let Some(name) = state::broken_promise(&change.planned, &values) {
-        // Core would take it for a fault of the provider.
+    if let Some(name) = state::changed_output(&change.planned, &values) {
+        // Core would report the difference as a bug in the provider.
         diagnostics.error(
-            format!("{}: the facts changed since the plan", called(&desired)),
             format!(
-                "{name} differs from the plan. What was done is remembered.\nHint: Run plan \
-                 again, read what it says now, and apply that."
+                "{}: the infrastructure changed since the plan",
+                display_name(&desired)
+            ),
+            format!(
+                "{name} differs from its planned value. Completed steps are saved in the \
+                 state.\nHint: Run plan again, review the new plan, and apply it."
             ),
         );
         return unchanged(observed.store(), diagnostics);
     }
-    made(values, &observed, diagnostics)
+    outcome(values, &observed, diagnostics)
 }

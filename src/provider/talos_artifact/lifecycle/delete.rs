@@ -1,4 +1,4 @@
-//! Removing what an artifact wrote, and nothing else.
+//! Destroy, which removes only the files that the resource wrote.
 
 use planner::{
     facts::Fact,
@@ -9,7 +9,7 @@ use tf_plugin::{
     provider::{Current, Outcome},
 };
 
-use super::{Kind, Target, called, placed, server_id, shut, stored, target};
+use super::{Kind, Target, at_attribute, cluster_error, display_name, server_id, stored, target};
 use crate::{
     common::text,
     context::{Context, Setup, ready},
@@ -24,18 +24,21 @@ use crate::{
     timeouts::limits,
 };
 
-/// Gives up the files of others that an object uses.
-fn release(context: &Context, id: &str, recorded: &Recorded) {
-    for file in recorded.files.iter().filter(|file| !file.is_ours) {
-        context.places.leave(id, &Place::Volume(file.begun()));
+/// Releases the resource's claims on adopted files.
+fn release_adopted(context: &Context, id: &str, recorded: &Recorded) {
+    for file in recorded.files.iter().filter(|file| !file.is_owned) {
+        context.claims.release(id, &Place::Volume(file.key()));
     }
-    for local in recorded.local.iter().filter(|local| !local.is_ours) {
-        context.places.leave(id, &Place::Local(local.path.clone()));
+    for local in recorded.local.iter().filter(|local| !local.is_owned) {
+        context
+            .claims
+            .release(id, &Place::Local(local.path.clone()));
     }
 }
 
-/// Leaves files to other objects of this run that use them, and says which others may miss them. The
-/// deletion itself runs in a process that may meet none of those objects.
+/// Hands over files that other resources of this run use, and warns about the files that will be
+/// removed. This happens at plan time, because the delete runs in a process that may never see
+/// those resources.
 pub(in crate::talos_artifact) fn plan_delete(
     setup: &Setup,
     current: Current,
@@ -48,47 +51,54 @@ pub(in crate::talos_artifact) fn plan_delete(
         Err(too_new) => return (current.private, too_new),
     };
     let id = text(&current.state, "id").unwrap_or_default();
-    context.places.note(&id, &mut observed.recorded);
-    release(&context, &id, &observed.recorded);
+    context.claims.register(&id, &mut observed.recorded);
+    release_adopted(&context, &id, &observed.recorded);
     let mut diagnostics = Diagnostics::new();
-    let (mut stay, mut go) = (Vec::new(), Vec::new());
+    let (mut kept, mut removed) = (Vec::new(), Vec::new());
     for file in &mut observed.recorded.files {
-        if !file.is_ours {
+        if !file.is_owned {
             continue;
         }
-        file.is_ours = !context.places.leave(&id, &Place::Volume(file.begun()));
-        let list = if file.is_ours { &mut go } else { &mut stay };
+        file.is_owned = !context.claims.release(&id, &Place::Volume(file.key()));
+        let list = if file.is_owned {
+            &mut removed
+        } else {
+            &mut kept
+        };
         list.push(format!("{}:{} on {}", file.storage, file.volume, file.node));
     }
     for local in observed
         .recorded
         .local
         .iter_mut()
-        .filter(|local| local.is_ours)
+        .filter(|local| local.is_owned)
     {
-        local.is_ours = !context.places.leave(&id, &Place::Local(local.path.clone()));
-        if !local.is_ours {
-            stay.push(local.path.clone());
+        local.is_owned = !context
+            .claims
+            .release(&id, &Place::Local(local.path.clone()));
+        if !local.is_owned {
+            kept.push(local.path.clone());
         }
     }
-    if !stay.is_empty() {
+    if !kept.is_empty() {
         diagnostics.warning(
-            "Files stay for another resource",
+            "Files kept for another resource",
             format!(
-                "Another resource of this configuration uses the same: {}. If it takes them over as files that \
-                 were there, it will not remove them either. A resource that is only renamed keeps what is \
-                 its own with a `moved` block.",
-                stay.join(", ")
+                "Another resource in this configuration uses these files: {}. If it adopts them \
+                 as existing files, it will not remove them either. To rename a resource \
+                 without losing ownership of its files, use a `moved` block.",
+                kept.join(", ")
             ),
         );
     }
-    if !go.is_empty() {
+    if !removed.is_empty() {
         diagnostics.warning(
-            "Others may use what is removed",
+            "Files to be removed may still be in use",
             format!(
-                "The provider cannot see other states. Any resource that took over a file of this resource there \
-                 (\"A file of this name is there\"), and machines that boot from it, will miss it: {}.",
-                go.join(", ")
+                "The provider cannot see other states. These files will be removed even if a \
+                 resource in another state has adopted them (with the warning \"File already \
+                 exists\") or VMs boot from them: {}.",
+                removed.join(", ")
             ),
         );
     }
@@ -127,32 +137,33 @@ async fn try_delete(
     let state = &current.state;
     let server_id = server_id(kind, state, state, Some(&context.services));
     let Target { desired, .. } = target(kind, &context, state, server_id)?;
-    let mut seen = observe::all(&context, &desired, &before, Depth::Plan).await;
+    let mut actual = observe::all(&context, &desired, &before, Depth::Plan).await;
     let id = text(state, "id").unwrap_or_default();
-    context.places.note(&id, &mut seen.recorded);
-    release(&context, &id, &seen.recorded);
-    if let Some(shut) = shut(&seen)
-        && seen.recorded.files.iter().any(|file| file.is_ours)
+    context.claims.register(&id, &mut actual.recorded);
+    release_adopted(&context, &id, &actual.recorded);
+    if let Some(error) = cluster_error(&actual)
+        && actual.recorded.files.iter().any(|file| file.is_owned)
     {
-        return Err(shut.into());
+        return Err(error.into());
     }
     let forgets = state.get("forget_unreachable").as_bool() == Some(true);
     let mut diagnostics = Diagnostics::new();
-    for file in seen.recorded.files.iter().filter(|file| file.is_ours) {
-        let Some(Fact::Unknown(why)) = seen.storage(&file.storage, &file.node) else {
+    for file in actual.recorded.files.iter().filter(|file| file.is_owned) {
+        let Some(Fact::Unknown(reason)) = actual.storage(&file.storage, &file.node) else {
             continue;
         };
         let place = format!("{}:{} on {}", file.storage, file.volume, file.node);
         if forgets {
-            diagnostics.warning(format!("{place} was forgotten"), sentence(why));
+            diagnostics.warning(format!("{place} is no longer tracked"), sentence(reason));
         } else {
             diagnostics.push(
                 Diagnostic::error(
-                    format!("{place} cannot be removed now"),
+                    format!("Cannot remove {place}"),
                     format!(
-                        "{}\nNothing was removed.\nHint: Run destroy again when it answers. If it is \
-                         gone for good, set forget_unreachable = true, apply, and destroy again.",
-                        sentence(why)
+                        "{}\nNothing was removed.\nHint: Run destroy again when the storage is \
+                         reachable. If it is permanently lost, set forget_unreachable = true, \
+                         apply, and destroy again.",
+                        sentence(reason)
                     ),
                 )
                 .at(error::storage()),
@@ -162,21 +173,21 @@ async fn try_delete(
     if diagnostics.has_errors() {
         return Err(diagnostics);
     }
-    for sentence in planner_artifact::left_by_removal(&seen) {
-        diagnostics.warning(planner_artifact::EXCHANGED, sentence);
+    for sentence in planner_artifact::kept_modified_files(&actual) {
+        diagnostics.warning(planner_artifact::MODIFIED_FILE, sentence);
     }
-    let steps = planner_artifact::plan_removal(&seen);
-    let what = called(&desired);
+    let steps = planner_artifact::plan_removal(&actual);
+    let what = display_name(&desired);
     let limits = limits(&context, state, "delete");
     let subject = (id.as_str(), &desired);
-    let work = ArtifactWork::new(&context, subject, None, seen, limits.timeout).removing(steps);
+    let work = ArtifactWork::new(&context, subject, None, actual, limits.timeout).removing(steps);
     let result = executor::run(&work, limits).await;
     let (observed, warnings) = work.end(result.is_ok()).await;
     diagnostics.extend(warnings);
     if let Err(error) = result {
-        let next = "What is left stays in the state; run destroy again.";
+        let next = "The remaining files stay in the state. Run destroy again.";
         let diagnostic = report::run(&format!("Removal of {what}"), &error, next);
-        diagnostics.push(placed(diagnostic, &desired, &observed, &error));
+        diagnostics.push(at_attribute(diagnostic, &desired, &observed, &error));
     }
     Ok((observed, diagnostics))
 }

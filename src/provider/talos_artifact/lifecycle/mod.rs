@@ -10,7 +10,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Value, provider::Outcome};
 
 use super::{
     config::{self, BuildHost},
-    error::{self, Fault},
+    error::{self, ArtifactError},
 };
 use crate::{
     common::text,
@@ -25,7 +25,6 @@ pub(super) use delete::{delete, plan_delete};
 pub(super) use plan::plan;
 pub(super) use read::read;
 
-/// Which of the two resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     /// `talos_artifact`.
@@ -56,7 +55,8 @@ fn services(setup: &Setup) -> Option<&Services> {
     }
 }
 
-/// The id that a factory with logins gave to this content, if a state has one.
+/// The schematic ID in the prior state, if it still applies. A factory with accounts assigns its
+/// own IDs.
 fn server_id(
     kind: Kind,
     values: &Value,
@@ -70,10 +70,10 @@ fn server_id(
             _ => None,
         }
     };
-    let told = text(prior, "schematic_id")?;
+    let assigned = text(prior, "schematic_id")?;
     let (_, before) = local(prior)?;
     let (url, now) = local(values)?;
-    // Another factory gives another id, or the usual one.
+    // A different factory may assign a different ID.
     let served = text(prior.get("image"), "url").or_else(|| {
         let own = prior.get("installer").is_null();
         let image = text(prior, "installer_image").filter(|_| own)?;
@@ -83,11 +83,11 @@ fn server_id(
         let host = served.split_once("//").map_or("", |(_, rest)| rest);
         host.split('/').next() == Some(url.host())
     });
-    (now == before && (told == now || is_same_factory)).then_some(told)
+    (now == before && (assigned == now || is_same_factory)).then_some(assigned)
 }
 
-/// Whether the factory gives ids of its own, which only it can tell.
-fn asks_factory(services: Option<&Services>, desired: &Desired) -> bool {
+/// Whether the factory may assign its own IDs, which cannot be computed locally.
+fn assigns_own_ids(services: Option<&Services>, desired: &Desired) -> bool {
     match (&desired.source, services) {
         (Source::Factory { url, .. }, Some(services)) => {
             services.factory_at(Some(url)).credentials.is_some()
@@ -96,8 +96,8 @@ fn asks_factory(services: Option<&Services>, desired: &Desired) -> bool {
     }
 }
 
-/// What it is called in sentences.
-fn called(desired: &Desired) -> String {
+/// The name of the artifact in diagnostics.
+fn display_name(desired: &Desired) -> String {
     if desired.has_image() {
         format!("Talos image {}", desired.file_name)
     } else {
@@ -106,7 +106,7 @@ fn called(desired: &Desired) -> String {
     }
 }
 
-/// An artifact that can be worked on.
+/// A fully known, valid configuration.
 struct Target {
     desired: Desired,
     host: Option<BuildHost>,
@@ -139,7 +139,7 @@ fn stored(private: &[u8]) -> Result<Observed, Diagnostics> {
         })
 }
 
-fn made(state: Value, observed: &Observed, diagnostics: Diagnostics) -> Outcome {
+fn outcome(state: Value, observed: &Observed, diagnostics: Diagnostics) -> Outcome {
     Outcome {
         state,
         private: observed.store(),
@@ -148,56 +148,59 @@ fn made(state: Value, observed: &Observed, diagnostics: Diagnostics) -> Outcome 
     }
 }
 
-/// Why nothing may be done with what is on the storages, if something stands against it: neither is a
-/// storage that is gone.
-fn shut(observed: &Observed) -> Option<Diagnostic> {
+/// The error for a Proxmox cluster that rejects the connection or is not the recorded cluster.
+/// Neither case may be treated as a lost storage.
+fn cluster_error(observed: &Observed) -> Option<Diagnostic> {
     if let Some(refused) = &observed.refused {
-        return Some(refusal(refused));
+        return Some(connection_error(refused));
     }
-    observed.is_elsewhere().then(elsewhere)
+    observed
+        .is_different_cluster()
+        .then(different_cluster_error)
 }
 
-fn elsewhere() -> Diagnostic {
+fn different_cluster_error() -> Diagnostic {
     Diagnostic::error(
-        "Another Proxmox cluster answers",
-        "The files of this resource are on a cluster with another CA than the one that the provider's \
-         endpoint leads to now; the same names mean other files there. Nothing was changed.\n\
-         Hint: Set endpoint in the proxmox block of the provider back, or give each cluster a provider of \
-         its own with `alias`. To leave the files where they are, take the resource out of the state \
-         (`tofu state rm ADDRESS`) and apply: it is made anew here, and takes over what is there already.",
+        "The endpoint belongs to a different Proxmox cluster",
+        "The cluster at the provider's endpoint has a different CA than the cluster that holds \
+         this resource's files, so the same names refer to different files. Nothing was \
+         changed.\nHint: Restore the previous endpoint in the provider's proxmox block, or \
+         configure one provider per cluster with `alias`. To abandon the old files, remove the \
+         resource from the state (`tofu state rm ADDRESS`) and apply. It is then recreated on this \
+         cluster and adopts any existing files.",
     )
     .at(error::storage())
 }
 
-fn refusal(refused: &Refused) -> Diagnostic {
-    let (summary, why, hint) = match refused {
-        Refused::Login(why) => (
-            "The Proxmox cluster refuses the login",
-            why,
-            "Set api_token, or username and password, in the proxmox block of the provider.",
+fn connection_error(refused: &Refused) -> Diagnostic {
+    let (summary, reason, hint) = match refused {
+        Refused::Login(reason) => (
+            "Proxmox authentication failed",
+            reason,
+            "Set api_token, or username and password, in the provider's proxmox block.",
         ),
-        Refused::Certificate(why) => (
+        Refused::Certificate(reason) => (
             "The certificate of the Proxmox node is not trusted",
-            why,
-            "Set ca_file or fingerprint in the proxmox block of the provider.",
+            reason,
+            "Set ca_file or fingerprint in the provider's proxmox block.",
         ),
     };
     Diagnostic::error(
         summary,
         format!(
-            "{}\nNothing of the storages is known, and nothing was changed.\nHint: {hint}",
-            sentence(why)
+            "{}\nThe storages could not be checked, and nothing was changed.\nHint: {hint}",
+            sentence(reason)
         ),
     )
     .at(error::storage())
 }
 
-/// Why a run ended, at the user's own attribute where one is known to be at fault.
-fn placed(
+/// Attaches the diagnostic of a failed run to the responsible attribute, if there is one.
+fn at_attribute(
     diagnostic: Diagnostic,
     desired: &Desired,
     observed: &Observed,
-    error: &executor::Error<Step, Fault>,
+    error: &executor::Error<Step, ArtifactError>,
 ) -> Diagnostic {
     let place = match error {
         executor::Error::Step { step, source, .. } => source.place_in(desired, step),

@@ -1,11 +1,11 @@
-//! What an apply will do, and what stands against it.
+//! Plans a create or an update, and runs the plan-time checks.
 
 use std::{sync::Arc, time::Duration};
 
 use planner::{
     problem::Problems,
     talos_artifact::{
-        self as planner_artifact, Desired, Observed, Offer, Source, Step, check_offer,
+        self as planner_artifact, Desired, FactoryCatalog, Observed, Source, Step, check_catalog,
     },
 };
 use tf_plugin::{
@@ -13,7 +13,7 @@ use tf_plugin::{
     provider::{Change, Plan},
 };
 
-use super::{Kind, asks_factory, called, server_id, services, shut, stored};
+use super::{Kind, assigns_own_ids, cluster_error, display_name, server_id, services, stored};
 use crate::{
     change_plan,
     common::{self, text},
@@ -22,7 +22,7 @@ use crate::{
     services::Services,
     talos_artifact::{
         build::Builder,
-        claims::{Place, places},
+        claims::{Place, locations},
         config, copy,
         factory::Factory,
         observe::{self, Depth},
@@ -30,8 +30,8 @@ use crate::{
     },
 };
 
-/// Longest wait of a plan for the build host: its engine may be busy with another's image.
-const PROBE: Duration = Duration::from_secs(20);
+/// How long a plan waits for the build host, whose container engine may be busy with another image.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(in crate::talos_artifact) async fn plan(kind: Kind, setup: &Setup, change: Change) -> Plan {
     let mut diagnostics = Diagnostics::new();
@@ -41,12 +41,20 @@ pub(in crate::talos_artifact) async fn plan(kind: Kind, setup: &Setup, change: C
     let has_server_id = server_id.is_some();
     let read = kind.config(&planned, services, server_id, &mut diagnostics);
     let mut diagnostics = errors(&diagnostics);
-    let is_open = read
+    let is_id_unknown = read
         .desired
         .as_ref()
-        .is_some_and(|desired| asks_factory(services, desired) && !has_server_id);
+        .is_some_and(|desired| assigns_own_ids(services, desired) && !has_server_id);
     if change.prior.is_null() {
-        plan_creation(kind, setup, &mut planned, &read, is_open, &mut diagnostics).await;
+        plan_creation(
+            kind,
+            setup,
+            &mut planned,
+            &read,
+            is_id_unknown,
+            &mut diagnostics,
+        )
+        .await;
     } else {
         let before = (&change.prior, &change.private[..]);
         plan_update(
@@ -55,7 +63,7 @@ pub(in crate::talos_artifact) async fn plan(kind: Kind, setup: &Setup, change: C
             before,
             &mut planned,
             &read,
-            is_open,
+            is_id_unknown,
             &mut diagnostics,
         )
         .await;
@@ -68,9 +76,9 @@ pub(in crate::talos_artifact) async fn plan(kind: Kind, setup: &Setup, change: C
     }
 }
 
-/// Marks everything that apply settles as unknown.
-fn open(kind: Kind, planned: &mut Value) {
-    common::unknown(planned, &schema::MADE[1..]);
+/// Marks all attributes that the apply determines as unknown.
+fn mark_unknown(kind: Kind, planned: &mut Value) {
+    common::unknown(planned, &schema::KNOWN_AFTER_APPLY[1..]);
     common::unknown(planned, &["change_plan", "status"]);
     match kind {
         Kind::Artifact => common::unknown(planned, &state::FROM_ID),
@@ -83,32 +91,32 @@ async fn plan_creation(
     setup: &Setup,
     planned: &mut Value,
     read: &config::Read,
-    is_open: bool,
+    is_id_unknown: bool,
     diagnostics: &mut Diagnostics,
 ) {
-    open(kind, planned);
+    mark_unknown(kind, planned);
     common::unknown(planned, &["id"]);
     planned.set("drift", Value::List(Vec::new()));
     let Some(desired) = &read.desired else { return };
     let nothing = Observed::default();
-    let announced = planner_artifact::plan(desired, &nothing).steps;
-    if !is_open {
-        state::set_planned(planned, kind, desired, &nothing, &announced);
-        state::set_unsettled(planned, kind, desired, &nothing);
-        if !is_from_open_source(kind, planned) {
-            let sentences = planner_artifact::sentences(&announced);
+    let planned_steps = planner_artifact::plan(desired, &nothing).steps;
+    if !is_id_unknown {
+        state::set_planned(planned, kind, desired, &nothing, &planned_steps);
+        state::set_apply_time_outputs(planned, kind, desired, &nothing);
+        if !has_unknown_source(kind, planned) {
+            let sentences = planner_artifact::sentences(&planned_steps);
             change_plan::announce(planned, &Value::Null, sentences);
         }
     }
     let Ok(context) = ready(setup) else { return };
     if let Some(config) = &read.config {
-        diagnostics.extend(offered(&context.services, config, desired).await);
+        diagnostics.extend(check_factory(&context.services, config, desired).await);
     }
-    let seen = observe::all(&context, desired, &nothing, Depth::Plan).await;
-    obstacles(desired, &seen, is_open, diagnostics);
-    let steps = planner_artifact::plan(desired, &seen).steps;
+    let actual = observe::all(&context, desired, &nothing, Depth::Plan).await;
+    report_blockers(desired, &actual, is_id_unknown, diagnostics);
+    let steps = planner_artifact::plan(desired, &actual).steps;
     diagnostics.extend(build_host(&context, read, &steps).await);
-    diagnostics.extend(taken(&context, &creation(desired), desired, &seen).await);
+    diagnostics.extend(claim_files(&context, &creation_owner(desired), desired, &actual).await);
 }
 
 async fn plan_update(
@@ -117,12 +125,12 @@ async fn plan_update(
     (prior, private): (&Value, &[u8]),
     planned: &mut Value,
     read: &config::Read,
-    is_open: bool,
+    is_id_unknown: bool,
     diagnostics: &mut Diagnostics,
 ) {
     planned.set("drift", Value::List(Vec::new()));
-    let (Some(desired), false) = (&read.desired, is_open) else {
-        open(kind, planned);
+    let (Some(desired), false) = (&read.desired, is_id_unknown) else {
+        mark_unknown(kind, planned);
         return;
     };
     let observed = match stored(private) {
@@ -131,59 +139,59 @@ async fn plan_update(
     };
     if let Ok(context) = ready(setup) {
         let id = text(prior, "id").unwrap_or_default();
-        diagnostics.extend(taken(&context, &id, desired, &observed).await);
+        diagnostics.extend(claim_files(&context, &id, desired, &observed).await);
     }
     let plan = planner_artifact::plan(desired, &observed);
     state::set_planned(planned, kind, desired, &observed, &plan.steps);
     let has_drift = !common::texts(prior, "drift").is_empty();
-    // A node that is to see what a shared storage has already needs no step, and has to be looked at.
-    let is_unseen = |look: &planner_artifact::Query| {
-        let fact = observed.storage(&look.storage, &look.node);
+    // A node that is added to a shared storage needs no step, but the apply must observe it.
+    let is_unobserved = |observation: &planner_artifact::Query| {
+        let fact = observed.storage(&observation.storage, &observation.node);
         fact.is_none()
     };
     let has_new_places = planned.get("proxmox") != prior.get("proxmox")
         && planner_artifact::queries(desired, &observed)
             .iter()
-            .any(is_unseen);
+            .any(is_unobserved);
     if plan.steps.is_empty() && !has_drift && !has_new_places {
-        // Another configuration is another status, though nothing is to be done for it: a node that went away and
-        // is wanted no more does not keep it from being ready.
+        // A configuration change can change the status without any step, for example when an
+        // unreachable node is removed.
         if *planned != *prior {
             common::unknown(planned, &["status"]);
-            state::set_unsettled(planned, kind, desired, &observed);
+            state::set_apply_time_outputs(planned, kind, desired, &observed);
         }
-        obstacles(desired, &observed, false, diagnostics);
+        report_blockers(desired, &observed, false, diagnostics);
         return;
     }
-    if is_from_open_source(kind, planned) {
+    if has_unknown_source(kind, planned) {
         common::unknown(planned, &["change_plan"]);
     } else {
         let sentences = planner_artifact::sentences(&plan.steps);
         change_plan::announce(planned, prior, sentences);
     }
     common::unknown(planned, &["status"]);
-    state::set_unsettled(planned, kind, desired, &observed);
+    state::set_apply_time_outputs(planned, kind, desired, &observed);
     let is_other_content = observed
         .recorded
         .image
         .as_ref()
         .is_none_or(|image| image.content != desired.content());
     if let (Setup::Ready(context), Some(config), true) = (setup, &read.config, is_other_content) {
-        diagnostics.extend(offered(&context.services, config, desired).await);
+        diagnostics.extend(check_factory(&context.services, config, desired).await);
     }
-    // The refresh observed the prior places: what stands at the new ones is said here too.
-    let seen = match ready(setup) {
+    // The refresh observed only the previous destinations, so check the new ones now.
+    let actual = match ready(setup) {
         Ok(context) => observe::all(&context, desired, &observed, Depth::Plan).await,
         Err(_) => observed,
     };
-    obstacles(desired, &seen, false, diagnostics);
+    report_blockers(desired, &actual, false, diagnostics);
     if let Setup::Ready(context) = setup {
         diagnostics.extend(build_host(context, read, &plan.steps).await);
     }
 }
 
-/// Warns if something is to be built and the build host could not do it now: it may be made, or
-/// mended, before the apply.
+/// Warns if a build is planned and the build host is not ready. This is not an error, because the
+/// host may be created or repaired before the apply.
 async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step]) -> Diagnostics {
     let builds = |step: &Step| matches!(step, Step::Build { .. });
     let (Some(desired), Some(host), true) =
@@ -197,11 +205,11 @@ async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step])
     };
     let mut diagnostics = Diagnostics::new();
     let summary = format!(
-        "{}: {} cannot build it now",
-        called(desired),
+        "{}: build host {} is not ready",
+        display_name(desired),
         builder.host()
     );
-    match tokio::time::timeout(PROBE, builder.probe()).await {
+    match tokio::time::timeout(PROBE_TIMEOUT, builder.probe()).await {
         Ok(Ok(())) => {}
         Ok(Err(fault)) => {
             let mut warning = fault.diagnostic(summary);
@@ -209,7 +217,10 @@ async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step])
             diagnostics.push(warning);
         }
         Err(_) => {
-            let detail = format!("It did not answer within {} s.", PROBE.as_secs());
+            let detail = format!(
+                "The host did not respond within {} s.",
+                PROBE_TIMEOUT.as_secs()
+            );
             let place = Path::attribute("builder").member("host");
             diagnostics.push(Diagnostic::warning(summary, detail).at(place));
         }
@@ -217,65 +228,77 @@ async fn build_host(context: &Arc<Context>, read: &config::Read, steps: &[Step])
     diagnostics
 }
 
-/// What a creation is called before it has an id. Two of the same content may share their files.
-pub(super) fn creation(desired: &Desired) -> String {
+/// The claim owner for a resource that has no ID yet. New resources with the same content may share
+/// files.
+pub(super) fn creation_owner(desired: &Desired) -> String {
     format!("new {}", desired.content())
 }
 
-/// Claims the places of what is wanted; an error if another object of this run wants something else
-/// at one of them. Both would be written, again and again, or one be taken for the other.
-pub(super) async fn taken(
+/// Claims the desired file locations. Fails if another resource of this run claims one of them for
+/// different content, because the two would keep overwriting or adopting each other's file.
+pub(super) async fn claim_files(
     context: &Context,
-    who: &str,
+    owner: &str,
     desired: &Desired,
-    seen: &Observed,
+    actual: &Observed,
 ) -> Diagnostics {
-    let wanted = places(desired, seen);
-    let taken = context.places.want(who, &desired.content(), wanted).await;
-    let (attribute, file) = match taken {
+    let expected = locations(desired, actual);
+    let conflict = context
+        .claims
+        .claim(owner, &desired.content(), expected)
+        .await;
+    let (attribute, file) = match conflict {
         None => return Diagnostics::new(),
         Some(Place::Volume(file)) => ("file_name", format!("{}:{}", file.storage, file.volume)),
         Some(Place::Local(path)) => ("local_file", path),
     };
     Diagnostic::error(
-        "Two resources want one file",
+        "Two resources write the same file",
         format!(
-            "Another talos_artifact or talos_artifact_copy of this configuration puts other content at \
-             {file}.\nHint: Give one of them another {attribute}."
+            "Another talos_artifact or talos_artifact_copy in this configuration writes \
+             different content to {file}.\nHint: Change {attribute} in one of them."
         ),
     )
     .at(Path::attribute(attribute))
     .into()
 }
 
-/// Whether something of a copy's source is known only after another apply.
-fn is_from_open_source(kind: Kind, planned: &Value) -> bool {
+/// Whether part of a copy's source is unknown until apply.
+fn has_unknown_source(kind: Kind, planned: &Value) -> bool {
     kind == Kind::Copy && !planned.get("source").is_wholly_known()
 }
 
-/// Tells what stands against the configuration: what a person must decide as errors, what does not answer as
-/// warnings, because it may answer by the time of the apply.
-fn obstacles(desired: &Desired, seen: &Observed, is_open: bool, diagnostics: &mut Diagnostics) {
-    if let Some(shut) = shut(seen) {
-        diagnostics.push(shut);
+/// Reports blockers. Problems that the user must resolve are errors. Outages are warnings, because
+/// they may end before the apply.
+fn report_blockers(
+    desired: &Desired,
+    actual: &Observed,
+    is_id_unknown: bool,
+    diagnostics: &mut Diagnostics,
+) {
+    if let Some(error) = cluster_error(actual) {
+        diagnostics.push(error);
         return;
     }
-    let plan = planner_artifact::plan(desired, seen);
-    if !is_open {
+    let plan = planner_artifact::plan(desired, actual);
+    if !is_id_unknown {
         diagnostics.extend(report::problems(Problems(plan.refusals)));
         diagnostics.extend(report::problems(Problems(plan.warnings)));
     }
     for wait in plan.waits {
         diagnostics.push(report::warned(
-            format!("{}: an apply would have to wait", called(desired)),
-            sentence(&wait.why),
+            format!(
+                "{}: a required service is unreachable",
+                display_name(desired)
+            ),
+            sentence(&wait.reason),
             wait.place,
         ));
     }
 }
 
-/// Compares versions and names of extensions with what the factory offers.
-async fn offered(
+/// Checks the version, extensions and overlay against what the factory offers.
+async fn check_factory(
     services: &Services,
     config: &planner::talos_artifact::Config,
     desired: &Desired,
@@ -285,28 +308,28 @@ async fn offered(
     };
     let version = desired.variant.version.to_string();
     let factory = || Factory::new(&services.factory_at(Some(url)));
-    let versions = observe::found(async { Ok(factory()?.versions().await?) }).await;
+    let versions = observe::try_observe(async { Ok(factory()?.versions().await?) }).await;
     let is_offered = versions
         .known()
         .is_some_and(|versions| versions.contains(&version));
     let extensions = if is_offered && !schematic.extensions.is_empty() {
         let names = async { Ok(factory()?.extensions(&version).await?) };
-        Some(observe::found(names).await)
+        Some(observe::try_observe(names).await)
     } else {
         None
     };
     let overlays = if is_offered && !schematic.overlay.name.is_empty() {
         let names = async { Ok(factory()?.overlays(&version).await?) };
-        Some(observe::found(names).await)
+        Some(observe::try_observe(names).await)
     } else {
         None
     };
-    let offer = Offer {
+    let catalog = FactoryCatalog {
         versions,
         extensions,
         overlays,
     };
     let mut problems = Problems::default();
-    check_offer(config, desired, &offer, &mut problems);
+    check_catalog(config, desired, &catalog, &mut problems);
     report::problems(problems)
 }

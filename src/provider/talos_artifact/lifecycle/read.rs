@@ -1,4 +1,4 @@
-//! What holds now, and what did not answer.
+//! Refresh.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use tf_plugin::{
     provider::{Current, Outcome},
 };
 
-use super::{Kind, Target, called, made, server_id, shut, stored, target};
+use super::{Kind, Target, cluster_error, display_name, outcome, server_id, stored, target};
 use crate::{
     change_plan,
     common::text,
@@ -37,9 +37,9 @@ pub(in crate::talos_artifact) async fn read(
         Ok(before) => before,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
-    // Before anything that takes long: what is deleted meanwhile is to know of it.
+    // Register the files before anything slow, so that a concurrent delete knows about them.
     let id = text(&current.state, "id").unwrap_or_default();
-    context.places.note(&id, &mut before.recorded);
+    context.claims.register(&id, &mut before.recorded);
     let server_id = server_id(
         kind,
         &current.state,
@@ -51,71 +51,72 @@ pub(in crate::talos_artifact) async fn read(
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
     let limit = timeouts::limit(&current.state, "read");
-    let look = observe::all(&context, &desired, &before, Depth::Plan);
-    let Ok(mut observed) = tokio::time::timeout(limit, look).await else {
+    let observation = observe::all(&context, &desired, &before, Depth::Plan);
+    let Ok(mut observed) = tokio::time::timeout(limit, observation).await else {
         let mut diagnostics = Diagnostics::new();
         diagnostics.warning(
-            format!("{}: nothing was seen", called(&desired)),
+            format!("{}: refresh timed out", display_name(&desired)),
             format!(
-                "Looking took longer than {} s. The last known state is used.",
+                "The refresh took longer than {} s. The last known state is used.",
                 limit.as_secs()
             ),
         );
         return Outcome::unchanged(current, diagnostics);
     };
-    let diagnostics = unseen(&desired, &observed);
+    let diagnostics = outage_warnings(&desired, &observed);
     if diagnostics.has_errors() {
         return Outcome::unchanged(current, diagnostics);
     }
-    let seen = observed.clone();
-    observed.recorded.reconcile(&desired, &seen);
+    let actual = observed.clone();
+    observed.recorded.reconcile(&desired, &actual);
     let mut values = current.state;
-    context.places.note(&id, &mut observed.recorded);
-    state::set_seen(&mut values, kind, &desired, &observed);
-    // What an apply found done already it did not do, whatever its plan said.
-    if let Some(done) = &observed.recorded.done {
+    context.claims.register(&id, &mut observed.recorded);
+    state::set_observed(&mut values, kind, &desired, &observed);
+    // Replace the planned steps with those that the apply actually took.
+    if let Some(done) = &observed.recorded.completed_steps {
         change_plan::correct(&mut values, done);
     }
-    made(values, &observed, diagnostics)
+    outcome(values, &observed, diagnostics)
 }
 
-/// What is said of everything that did not answer, once for each reason. A login that is refused and a
-/// cluster that is another one are errors: a plan would say for ever that all is well.
-fn unseen(desired: &Desired, observed: &Observed) -> Diagnostics {
-    if let Some(shut) = shut(observed) {
-        return shut.into();
+/// Warns about unreachable services, once per reason. A rejected login and a different cluster are
+/// errors, because plans would otherwise report no changes forever.
+fn outage_warnings(desired: &Desired, observed: &Observed) -> Diagnostics {
+    if let Some(error) = cluster_error(observed) {
+        return error.into();
     }
-    let mut silent: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    let mut note = |why, what| silent.entry(why).or_default().push(what);
+    let mut unreachable: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut note = |reason, what| unreachable.entry(reason).or_default().push(what);
     for (id, fact) in &observed.schematics {
-        if let Fact::Unknown(why) = fact {
-            note(why, format!("the schematic {id}"));
+        if let Fact::Unknown(reason) = fact {
+            note(reason, format!("schematic {id}"));
         }
     }
     for (storage, nodes) in &observed.storages {
         let mut alike: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (node, fact) in nodes {
-            if let Fact::Unknown(why) = fact {
-                alike.entry(why).or_default().push(node.clone());
+            if let Fact::Unknown(reason) = fact {
+                alike.entry(reason).or_default().push(node.clone());
             }
         }
-        for (why, nodes) in alike {
-            note(why, format!("storage {storage} on {}", listed(&nodes)));
+        for (reason, nodes) in alike {
+            note(reason, format!("storage {storage} on {}", listed(&nodes)));
         }
     }
     for (tag, fact) in &observed.tags {
-        if let Fact::Unknown(why) = fact {
-            note(why, format!("tag {tag}"));
+        if let Fact::Unknown(reason) = fact {
+            note(reason, format!("tag {tag}"));
         }
     }
     let mut diagnostics = Diagnostics::new();
-    for (why, what) in silent {
+    for (reason, what) in unreachable {
         diagnostics.warning(
-            format!("{}: {} was not seen", called(desired), what.join(", ")),
             format!(
-                "{} What is known of it from before still counts.",
-                sentence(why)
+                "{}: {} could not be checked",
+                display_name(desired),
+                what.join(", ")
             ),
+            format!("{} The last known state is used.", sentence(reason)),
         );
     }
     diagnostics

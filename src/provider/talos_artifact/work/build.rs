@@ -1,49 +1,58 @@
-//! What the imager makes.
+//! The build step.
 
-use planner::talos_artifact::{Done, ImagerOutput, Source};
+use planner::talos_artifact::{ImagerOutput, Source, StepOutcome};
 use tokio::time::Instant;
 
 use super::{ArtifactWork, bytes};
-use crate::talos_artifact::error::Fault;
+use crate::talos_artifact::error::ArtifactError;
 
 impl ArtifactWork<'_> {
-    /// Runs the imager, unless a former run did that could not put the result in its place.
-    pub(super) async fn build(&self, output: ImagerOutput, platform: &str) -> Result<Done, Fault> {
+    /// Runs the imager, unless an earlier run left its output in the cache.
+    pub(super) async fn build(
+        &self,
+        output: ImagerOutput,
+        platform: &str,
+    ) -> Result<StepOutcome, ArtifactError> {
         let Source::Imager(inputs) = &self.desired.source else {
-            return Err(Fault::Wait("only the imager builds".to_owned()));
+            return Err(ArtifactError::Wait(
+                "a build requires mode imager".to_owned(),
+            ));
         };
-        let builder = self.builder.as_ref().ok_or_else(|| Fault::Refused {
-            why: "there is no host to build on".to_owned(),
-            hint: "give the resource a builder block.".to_owned(),
-            place: Some("builder"),
-        })?;
+        let builder = self
+            .builder
+            .as_ref()
+            .ok_or_else(|| ArtifactError::Refused {
+                reason: "no build host is configured".to_owned(),
+                hint: "add a builder block to the resource.".to_owned(),
+                place: Some("builder"),
+            })?;
         let is_installer = output == ImagerOutput::Installer;
         let content = self.desired.installer_content().filter(|_| is_installer);
         let slot = match &content {
             Some(content) => self.lock(content).await?,
             None => self.slot().await?,
         };
-        let fetched = if let Some(found) = slot.found().await {
+        let fetched = if let Some(found) = slot.cached().await {
             found
         } else {
             let to = slot.unfinished();
             let limit = self.deadline.saturating_duration_since(Instant::now());
-            let made = builder.build(inputs, output, platform, limit, &to);
-            let (fetched, is_packed) = made.await?;
-            slot.finish(fetched, is_packed).await?
+            let build = builder.build(inputs, output, platform, limit, &to);
+            let (fetched, is_compressed) = build.await?;
+            slot.finish(fetched, is_compressed).await?
         };
-        let done = Done {
+        let done = StepOutcome {
             is_changed: true,
-            ..Done::default()
+            ..StepOutcome::default()
         };
         if is_installer {
             *self.installer.lock().await = Some(slot);
-            self.last().installer_at_hand = content;
+            self.last().cached_installer = content;
             return Ok(done);
         }
         let image = bytes(&fetched);
         self.keep(slot, &image).await;
-        Ok(Done {
+        Ok(StepOutcome {
             bytes: Some(image),
             ..done
         })

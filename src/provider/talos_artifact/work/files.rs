@@ -1,61 +1,66 @@
-//! Files on storages of the Proxmox cluster.
+//! Steps for files on Proxmox storages.
 
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
 
-use planner::talos_artifact::{Bytes, ContentKind, Done, FilePlace, RecordedFile, Source};
+use planner::talos_artifact::{Bytes, ContentKind, FilePlace, RecordedFile, Source, StepOutcome};
 use proxmox::{Distribution, Target, Transfer, Watch};
 use tf_plugin::Diagnostic;
 
-use super::{ArtifactWork, fetch::packed};
+use super::{ArtifactWork, fetch::is_zstd};
 use crate::{
     common::held,
     talos_artifact::{
-        cache::{self, Note},
+        cache::{self, JournalEntry},
         claims::Place,
-        error::Fault,
+        error::ArtifactError,
         progress::Progress,
     },
 };
 
-/// Restarts of a transfer that broke off.
+/// How often an interrupted transfer is restarted.
 const RESTARTS: u32 = 2;
 
 impl ArtifactWork<'_> {
-    fn proxmox(&self) -> Result<&proxmox::Client, Fault> {
-        let client = self.context.services.proxmox().ok_or(Fault::NoProxmox)?;
+    fn proxmox(&self) -> Result<&proxmox::Client, ArtifactError> {
+        let client = self
+            .context
+            .services
+            .proxmox()
+            .ok_or(ArtifactError::NoProxmox)?;
         Ok(client.map_err(Clone::clone)?)
     }
 
-    /// Takes over a foreign file, if it can be ours.
-    pub(super) fn adopt(&self, place: &FilePlace) -> Result<Done, Fault> {
-        let wanted = self.bytes()?;
+    /// Adopts an existing file if its size matches the image.
+    pub(super) fn adopt(&self, place: &FilePlace) -> Result<StepOutcome, ArtifactError> {
+        let expected = self.bytes()?;
         for node in &place.nodes {
-            let seen = self.last().storage(&place.storage, node).cloned();
-            let size = seen
+            let actual = self.last().storage(&place.storage, node).cloned();
+            let size = actual
                 .as_ref()
                 .and_then(|fact| fact.known()?.files.get(&place.volume).copied());
-            if let Some(size) = size.filter(|size| *size != wanted.size_bytes) {
-                return Err(Fault::Refused {
-                    why: format!(
-                        "{} on {node} has {size} bytes, the image has {}",
+            if let Some(size) = size.filter(|size| *size != expected.size_bytes) {
+                return Err(ArtifactError::Refused {
+                    reason: format!(
+                        "{} on {node} has {size} bytes, but the image has {}",
                         place.volid(),
-                        wanted.size_bytes
+                        expected.size_bytes
                     ),
-                    hint: "a different file already has this name: give another file_name, or set \
-                           overwrite = true."
-                        .to_owned(),
+                    hint:
+                        "a different file already has this name. Choose another file_name, or set \
+                     overwrite = true."
+                            .to_owned(),
                     place: Some("file_name"),
                 });
             }
         }
-        let is_begun = self.last().begun.contains(&place.begun());
-        Ok(Done {
-            is_changed: is_begun,
-            bytes: Some(wanted),
-            ..Done::default()
+        let is_unfinished = self.last().unfinished_uploads.contains(&place.key());
+        Ok(StepOutcome {
+            is_changed: is_unfinished,
+            bytes: Some(expected),
+            ..StepOutcome::default()
         })
     }
 
@@ -64,7 +69,7 @@ impl ArtifactWork<'_> {
         place: &FilePlace,
         transfer: Transfer,
         is_replacing: bool,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ArtifactError> {
         let client = self.proxmox()?;
         let targets = place.nodes.iter().map(|node| Target {
             node: node.clone(),
@@ -81,82 +86,95 @@ impl ArtifactWork<'_> {
         };
         let outcomes = proxmox::distribute(client, &distribution, Some(watch())).await;
         // A shared storage has the file as soon as one transfer succeeded.
-        let is_through = place.is_shared && outcomes.iter().any(|outcome| outcome.result.is_ok());
+        let is_stored = place.is_shared && outcomes.iter().any(|outcome| outcome.result.is_ok());
         for outcome in outcomes {
-            if let (Err(error), false) = (outcome.result, is_through) {
+            if let (Err(error), false) = (outcome.result, is_stored) {
                 return Err(error.into());
             }
         }
         Ok(())
     }
 
-    pub(super) async fn upload(&self, place: &FilePlace, replaces: bool) -> Result<Done, Fault> {
-        let wanted = self.bytes()?;
+    pub(super) async fn upload(
+        &self,
+        place: &FilePlace,
+        replaces: bool,
+    ) -> Result<StepOutcome, ArtifactError> {
+        let expected = self.bytes()?;
         let path = self.image().await?;
         if let Some(slot) = self.slot.lock().await.as_ref() {
             let cluster = self.last().cluster.clone();
-            let file = place.begun();
-            slot.note(&Note { cluster, file }).await?;
+            let file = place.key();
+            slot.journal(&JournalEntry { cluster, file }).await?;
         }
-        let source = proxmox::Source::file(&path, &wanted.sha256)
+        let source = proxmox::Source::file(&path, &expected.sha256)
             .await
             .map_err(|source| cache::Error::File { path, source })?;
         let is_changed = match self.place(place, Transfer::Upload(source), replaces).await {
             Ok(()) => true,
-            // Another apply that wants the same was there first.
-            Err(fault) if fault.is_there_with(wanted.size_bytes) => false,
+            // A concurrent apply has already uploaded the same image.
+            Err(fault) if fault.exists_with_size(expected.size_bytes) => false,
             Err(fault) => return Err(fault),
         };
-        Ok(Done {
+        Ok(StepOutcome {
             is_changed,
-            bytes: Some(wanted),
-            ..Done::default()
+            bytes: Some(expected),
+            ..StepOutcome::default()
         })
     }
 
-    pub(super) async fn download(&self, place: &FilePlace, replaces: bool) -> Result<Done, Fault> {
-        let wanted = self.bytes()?;
+    pub(super) async fn download(
+        &self,
+        place: &FilePlace,
+        replaces: bool,
+    ) -> Result<StepOutcome, ArtifactError> {
+        let expected = self.bytes()?;
         let url = self.desired.image_url().unwrap_or_default();
-        if packed(&url) {
-            return Err(Fault::Refused {
-                why: "nodes cannot unpack a raw image that they fetch".to_owned(),
+        if is_zstd(&url) {
+            return Err(ArtifactError::Refused {
+                reason: "nodes cannot decompress a raw image that they download".to_owned(),
                 hint: "set transfer = \"upload\", or image_format = \"qcow2\".".to_owned(),
                 place: None,
             });
         }
-        let was_there = place.nodes.iter().all(|node| {
+        let existed = place.nodes.iter().all(|node| {
             let last = self.last();
             let fact = last
                 .storage(&place.storage, node)
                 .and_then(|fact| fact.known().cloned());
-            fact.is_some_and(|seen| seen.files.contains_key(&place.volume))
+            fact.is_some_and(|actual| actual.files.contains_key(&place.volume))
         });
         let transfer = Transfer::Download {
             url: url.clone(),
-            sha256: Some(wanted.sha256.clone()),
-            size_bytes: Some(wanted.size_bytes),
+            sha256: Some(expected.sha256.clone()),
+            size_bytes: Some(expected.size_bytes),
         };
         if let Err(fault) = self.place(place, transfer, replaces).await {
-            return Err(self.other_download(fault, &url, &wanted).await);
+            return Err(self.diagnose_mismatch(fault, &url, &expected).await);
         }
-        Ok(Done {
-            is_changed: replaces || !was_there,
-            bytes: Some(wanted),
-            ..Done::default()
+        Ok(StepOutcome {
+            is_changed: replaces || !existed,
+            bytes: Some(expected),
+            ..StepOutcome::default()
         })
     }
 
-    /// What it means that a node got other bytes than it was told: the source has them, or they were
-    /// changed on their way to the node.
-    async fn other_download(&self, fault: Fault, url: &str, wanted: &Bytes) -> Fault {
-        let Some(got) = fault.arrived() else {
+    /// Diagnoses a checksum mismatch on a node: either the source has changed, or the data was
+    /// corrupted in transit.
+    async fn diagnose_mismatch(
+        &self,
+        fault: ArtifactError,
+        url: &str,
+        expected: &Bytes,
+    ) -> ArtifactError {
+        let Some(got) = fault.received_sha256() else {
             return fault;
         };
         if let Source::Copy(_) = &self.desired.source {
             return cache::Error::Checksum {
                 place: url.to_owned(),
                 found: got.to_owned(),
-                wanted: wanted.sha256.clone(),
+                expected: expected.sha256.clone(),
             }
             .into();
         }
@@ -166,23 +184,24 @@ impl ArtifactWork<'_> {
         }
     }
 
-    /// A file that may not be removed stays, with a warning: nothing depends on its being gone.
-    pub(super) async fn remove_old(
+    /// Removes an obsolete file. A missing privilege causes only a warning, because nothing depends
+    /// on the removal.
+    pub(super) async fn remove_file(
         &self,
         storage: &str,
         node: &str,
         volume: &str,
-    ) -> Result<Done, Fault> {
+    ) -> Result<StepOutcome, ArtifactError> {
         let place = self
             .last()
             .recorded
             .file(storage, node, volume)
-            .map(RecordedFile::begun)
+            .map(RecordedFile::key)
             .map(Place::Volume);
-        let _nobody_finds_it = self.context.places.removing().await;
-        if place.is_some_and(|place| self.context.places.leave(&self.id, &place)) {
-            self.stays(&format!("{storage}:{volume} on {node}"));
-            return Ok(Done::default());
+        let _removing = self.context.claims.removing().await;
+        if place.is_some_and(|place| self.context.claims.release(&self.id, &place)) {
+            self.warn_handed_over(&format!("{storage}:{volume} on {node}"));
+            return Ok(StepOutcome::default());
         }
         let name = volume.split_once('/').map_or(volume, |(_, name)| name);
         let kind = content(ContentKind::of(name));
@@ -195,35 +214,38 @@ impl ArtifactWork<'_> {
                 return Err(error.into());
             }
             self.warn(Diagnostic::warning(
-                format!("{storage}:{volume} stays on {node}"),
+                format!("{storage}:{volume} was not removed from {node}"),
                 format!(
-                    "The login may not delete it: {}. Delete it by hand when nothing boots from it, or \
-                     give the login that privilege.",
+                    "The Proxmox user is not allowed to delete it: {}. Delete the file manually \
+                     once no VM boots from it, or grant the privilege.",
                     crate::report::chain(&error)
                 ),
             ));
-            return Ok(Done::default());
+            return Ok(StepOutcome::default());
         }
-        Ok(Done {
+        Ok(StepOutcome {
             is_changed: true,
-            ..Done::default()
+            ..StepOutcome::default()
         })
     }
 }
 
-/// As Proxmox calls it.
+/// Converts to the Proxmox client's type.
 fn content(kind: ContentKind) -> proxmox::ContentKind {
-    kind.as_str().parse().expect("both have Proxmox' words")
+    kind.as_str()
+        .parse()
+        .expect("both types use Proxmox's names")
 }
 
-/// Tells how far uploads are, each node by itself.
+/// Logs upload progress separately for each node.
 fn watch() -> Watch {
-    let told: Mutex<BTreeMap<String, Progress>> = Mutex::default();
-    Arc::new(move |seen| {
-        let what = format!("sending to {} on {}", seen.storage, seen.node);
-        let mut told = held(&told);
-        told.entry(what.clone())
+    let progress_by_target: Mutex<BTreeMap<String, Progress>> = Mutex::default();
+    Arc::new(move |actual| {
+        let what = format!("uploading to {} on {}", actual.storage, actual.node);
+        let mut progress_by_target = held(&progress_by_target);
+        progress_by_target
+            .entry(what.clone())
             .or_insert_with(|| Progress::new(what))
-            .at(seen.done_bytes, Some(seen.total_bytes));
+            .at(actual.done_bytes, Some(actual.total_bytes));
     })
 }

@@ -1,4 +1,4 @@
-//! One arm for each step: what the planner says is done, and nothing else.
+//! Executes the planner's steps. Makes no decisions of its own.
 
 mod build;
 mod fetch;
@@ -18,15 +18,16 @@ use std::{
 
 use async_trait::async_trait;
 use planner::talos_artifact::{
-    self as planner_artifact, Begun, Bytes, Desired, Done, Observed, Recorded, RecordedFile, Step,
+    self as planner_artifact, Bytes, Desired, Observed, Recorded, RecordedFile, Step, StepOutcome,
+    VolumeKey,
 };
 use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::{sync::Mutex as AsyncMutex, time::Instant};
 
 use super::{
     build::Builder,
-    cache::{self, LockedImage, Note},
-    error::Fault,
+    cache::{self, JournalEntry, LockedImage},
+    error::ArtifactError,
     factory::Fetched,
     observe::{self, Depth},
     progress::Progress,
@@ -37,30 +38,28 @@ use crate::{
     executor::{Ensure, Next, Retry, Work},
 };
 
-/// Work on one artifact or copy.
+/// One apply of an artifact or a copy.
 pub(super) struct ArtifactWork<'a> {
     pub(super) context: &'a Arc<Context>,
-    /// Id of the object.
+    /// The resource's `id`.
     id: String,
     pub(super) desired: &'a Desired,
     pub(super) builder: Option<Builder>,
-    /// When the operation gives up.
     pub(super) deadline: Instant,
     last: Mutex<Observed>,
     /// Files that were written before this run.
-    before: BTreeSet<Begun>,
-    /// What should be said though nothing failed.
+    before: BTreeSet<VolumeKey>,
     warnings: Mutex<Diagnostics>,
-    /// The image on this machine, while it is needed.
+    /// The locked cache entry of the image.
     slot: AsyncMutex<Option<LockedImage>>,
-    /// The installer that the imager made, while it is needed.
+    /// The locked cache entry of the installer that the imager built.
     installer: AsyncMutex<Option<LockedImage>>,
-    /// Whether another run had an image in hand that this run needs.
+    /// Whether this run has already logged that it is waiting for a cache lock.
     has_waited: AtomicBool,
-    /// Work that is given instead of what the planner says: a removal.
+    /// The steps of a destroy, which replace the planner's.
     removal: Option<Vec<Step>>,
-    /// The steps that the plan said; `None` where nothing was agreed to, as in a creation.
-    announced: Option<Vec<Step>>,
+    /// The steps of the plan. `None` if there is no plan to enforce, as in a create.
+    approved: Option<Vec<Step>>,
 }
 
 impl<'a> ArtifactWork<'a> {
@@ -81,11 +80,11 @@ impl<'a> ArtifactWork<'a> {
                 .recorded
                 .files
                 .iter()
-                .map(RecordedFile::begun)
+                .map(RecordedFile::key)
                 .collect(),
             last: Mutex::new(Observed {
                 recorded: Recorded {
-                    done: Some(Vec::new()),
+                    completed_steps: Some(Vec::new()),
                     ..before.recorded
                 },
                 ..before
@@ -95,17 +94,17 @@ impl<'a> ArtifactWork<'a> {
             installer: AsyncMutex::new(None),
             has_waited: AtomicBool::new(false),
             removal: None,
-            announced: None,
+            approved: None,
         }
     }
 
-    /// Takes no steps but these.
-    pub(super) fn announced(mut self, steps: Option<Vec<Step>>) -> Self {
-        self.announced = steps;
+    /// Restricts the run to these steps.
+    pub(super) fn approved(mut self, steps: Option<Vec<Step>>) -> Self {
+        self.approved = steps;
         self
     }
 
-    /// Does these steps only.
+    /// Runs these removal steps instead of planning.
     pub(super) fn removing(mut self, steps: Vec<Step>) -> Self {
         self.removal = Some(steps);
         self
@@ -122,58 +121,58 @@ impl<'a> ArtifactWork<'a> {
         }
     }
 
-    /// What was seen last and what was done, and what is to be said. The image on this machine goes
-    /// if everything has arrived.
+    /// Returns the last observation and the warnings. Clears the cache entries if the apply is
+    /// complete.
     pub(super) async fn end(self, is_complete: bool) -> (Observed, Diagnostics) {
         if is_complete {
-            let settled = self.settled_notes();
+            let finished = self.finished_uploads();
             let content = self.desired.content();
             let mut slot = self.slot.into_inner();
-            // A run that only took over what another one had sent has not had its image in hand.
+            // A run that only adopted another run's upload has not locked the entry yet.
             if slot.is_none() && cache::has(&content) {
                 let taken = LockedImage::lock(&content, &self.context.operator).await;
                 slot = taken.ok();
             }
             for slot in [slot, self.installer.into_inner()].into_iter().flatten() {
-                slot.clear(&settled);
+                slot.clear(&finished);
             }
         }
         let mut observed = self
             .last
             .into_inner()
             .unwrap_or_else(PoisonError::into_inner);
-        observed.at_hand = None;
-        observed.installer_at_hand = None;
+        observed.cached_image = None;
+        observed.cached_installer = None;
         if is_complete {
-            observed.begun.clear();
+            observed.unfinished_uploads.clear();
         }
         observed.recorded.reconcile(self.desired, &observed.clone());
         let warnings = self.warnings.into_inner();
         (observed, warnings.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Notes of files that this run, or one before it, brought to their end.
-    fn settled_notes(&self) -> BTreeSet<Note> {
+    /// The journal entries of the uploads that this run or an earlier one completed.
+    fn finished_uploads(&self) -> BTreeSet<JournalEntry> {
         let last = self.last();
-        let written = last.recorded.files.iter().map(RecordedFile::begun);
+        let written = last.recorded.files.iter().map(RecordedFile::key);
         let files = written.chain(self.before.iter().cloned());
-        let note = |file| Note {
+        let note = |file| JournalEntry {
             cluster: last.cluster.clone(),
             file,
         };
         files.map(note).collect()
     }
 
-    /// The place of the image on this machine; ours already if this run has it in hand.
-    async fn slot(&self) -> Result<LockedImage, Fault> {
+    /// Takes the image's cache entry, locking it unless this run already holds it.
+    async fn slot(&self) -> Result<LockedImage, ArtifactError> {
         match self.slot.lock().await.take() {
             Some(slot) => Ok(slot),
             None => self.lock(&self.desired.content()).await,
         }
     }
 
-    /// The place of some content on this machine. Names its holder once.
-    async fn lock(&self, content: &str) -> Result<LockedImage, Fault> {
+    /// Locks the cache entry for `content`. Logs the current holder once.
+    async fn lock(&self, content: &str) -> Result<LockedImage, ArtifactError> {
         let slot = LockedImage::lock(content, &self.context.operator).await;
         if let Err(cache::Error::Busy { by }) = &slot
             && !self.has_waited.swap(true, Ordering::Relaxed)
@@ -183,32 +182,33 @@ impl<'a> ArtifactWork<'a> {
         Ok(slot?)
     }
 
-    /// Keeps an image for the steps that need its bytes.
+    /// Holds the cache entry for the steps that need the image.
     async fn keep(&self, slot: LockedImage, image: &Bytes) {
         *self.slot.lock().await = Some(slot);
-        self.last().at_hand = Some(image.sha256.clone());
+        self.last().cached_image = Some(image.sha256.clone());
     }
 
-    fn bytes(&self) -> Result<Bytes, Fault> {
+    fn bytes(&self) -> Result<Bytes, ArtifactError> {
         let last = self.last();
         last.bytes(self.desired)
-            .ok_or_else(|| Fault::Wait("the checksum of the image is not known".to_owned()))
+            .ok_or_else(|| ArtifactError::Wait("the checksum of the image is not known".to_owned()))
     }
 
-    /// Where the image lies on this machine.
-    async fn image(&self) -> Result<PathBuf, Fault> {
+    /// The path of the cached image.
+    async fn image(&self) -> Result<PathBuf, ArtifactError> {
         let slot = self.slot.lock().await;
         let slot = slot.as_ref();
         slot.map(LockedImage::image)
-            .ok_or_else(|| Fault::Wait("the image is not on this machine".to_owned()))
+            .ok_or_else(|| ArtifactError::Wait("the image is not on this machine".to_owned()))
     }
 
-    /// Says that a file of ours is left to another object of this run.
-    fn stays(&self, what: &str) {
+    /// Warns that an owned file was handed over to another resource of this run.
+    fn warn_handed_over(&self, what: &str) {
         self.warn(Diagnostic::warning(
-            format!("{what} stays"),
-            "Another resource of this configuration uses it. If that one has taken it over as a file that \
-             was there, it will not remove it either: delete the file by hand when you no longer need it.",
+            format!("{what} was not removed"),
+            "Another resource in this configuration uses the file. If that resource adopted it \
+             as an existing file, it will not remove it either. Delete the file manually when \
+             you no longer need it.",
         ));
     }
 }
@@ -224,10 +224,10 @@ fn listener(progress: Progress) -> registry::Progress {
     registry::Progress::to(move |seen| progress.at(seen.done, Some(seen.total)))
 }
 
-/// Steps of a removal that are not done yet.
+/// The removal steps that are still pending.
 fn left_of(steps: &[Step], recorded: &Recorded) -> Next<Step> {
     let is_left = |step: &&Step| match step {
-        Step::RemoveOld {
+        Step::RemoveFile {
             storage,
             node,
             volume,
@@ -247,26 +247,29 @@ fn left_of(steps: &[Step], recorded: &Recorded) -> Next<Step> {
 #[async_trait]
 impl Work for ArtifactWork<'_> {
     type Step = Step;
-    type Error = Fault;
+    type Error = ArtifactError;
 
-    async fn next(&self) -> Result<Next<Step>, Fault> {
+    async fn next(&self) -> Result<Next<Step>, ArtifactError> {
         let before = self.last().clone();
         if let Some(steps) = &self.removal {
             return Ok(left_of(steps, &before.recorded));
         }
         let mut seen = observe::all(self.context, self.desired, &before, Depth::Apply).await;
-        // What another object of this run wrote is taken over as what a killed run wrote.
+        // A file that another resource of this run wrote is adopted like one from an interrupted
+        // run.
         let content = self.desired.content();
-        seen.begun
-            .extend(self.context.places.written(&self.id, &content));
+        seen.unfinished_uploads
+            .extend(self.context.claims.written(&self.id, &content));
         let plan = planner_artifact::plan(self.desired, &seen);
-        if let Some(announced) = &self.announced
+        if let Some(approved) = &self.approved
             && let Some(step) =
-                planner_artifact::unannounced(self.desired, &seen, announced, &plan.steps)
+                planner_artifact::first_unapproved_step(self.desired, &seen, approved, &plan.steps)
         {
-            return Err(Fault::Refused {
-                why: format!("the facts changed since the plan: it did not say \"{step}\""),
-                hint: "run plan again, read what it says now, and apply that.".to_owned(),
+            return Err(ArtifactError::Refused {
+                reason: format!(
+                    "the infrastructure changed since the plan, which did not include \"{step}\""
+                ),
+                hint: "run plan again, review the new plan, and apply it.".to_owned(),
                 place: None,
             });
         }
@@ -281,7 +284,7 @@ impl Work for ArtifactWork<'_> {
         })
     }
 
-    async fn apply(&self, step: &Step) -> Result<Ensure, Fault> {
+    async fn apply(&self, step: &Step) -> Result<Ensure, ArtifactError> {
         let done = match step {
             Step::EnsureSchematic { .. } => self.ensure_schematic().await?,
             Step::FetchImage {
@@ -297,34 +300,34 @@ impl Work for ArtifactWork<'_> {
             }
             Step::CopyInstaller { from, place, .. } => self.copy_installer(from, place).await?,
             Step::PublishArtifact { place, replaces } => self.publish(place, *replaces).await?,
-            Step::AskInstaller { from } => self.ask_installer(from).await?,
-            Step::AdoptTag { place, .. } => Done {
+            Step::ResolveInstallerDigest { from } => self.resolve_installer_digest(from).await?,
+            Step::AdoptTag { place, .. } => StepOutcome {
                 bytes: (self.desired.artifact.as_ref() == Some(place))
                     .then(|| self.last().bytes(self.desired))
                     .flatten(),
-                ..Done::default()
+                ..StepOutcome::default()
             },
             Step::WriteLocal { path } => self.write_local(path).await?,
-            Step::AdoptLocal { .. } => Done {
+            Step::AdoptLocal { .. } => StepOutcome {
                 bytes: Some(self.bytes()?),
-                ..Done::default()
+                ..StepOutcome::default()
             },
             Step::RemoveLocal { path } => self.remove_local(path).await?,
             Step::RestoreTag { place, digest } => self.restore_tag(place, digest).await?,
-            Step::RemoveOld {
+            Step::RemoveFile {
                 storage,
                 node,
                 volume,
                 ..
-            } => self.remove_old(storage, node, volume).await?,
+            } => self.remove_file(storage, node, volume).await?,
         };
         let mut last = self.last();
-        last.recorded.note(self.desired, step, &done);
-        let account = last.recorded.done.get_or_insert_default();
+        last.recorded.record(self.desired, step, &done);
+        let account = last.recorded.completed_steps.get_or_insert_default();
         account.push(step.to_string());
-        // What was left to another object is noted as that one's.
-        if !matches!(step, Step::RemoveOld { .. } | Step::RemoveLocal { .. }) {
-            self.context.places.note(&self.id, &mut last.recorded);
+        // After a removal, the file may have been handed over, and must not be registered again.
+        if !matches!(step, Step::RemoveFile { .. } | Step::RemoveLocal { .. }) {
+            self.context.claims.register(&self.id, &mut last.recorded);
         }
         drop(last);
         Ok(if done.is_changed {
@@ -338,15 +341,15 @@ impl Work for ArtifactWork<'_> {
         step.lane()
     }
 
-    fn retry(&self, error: &Fault) -> Retry {
+    fn retry(&self, error: &ArtifactError) -> Retry {
         match (error, &self.builder) {
-            (Fault::Builder(error), Some(builder)) => builder.retry(error),
+            (ArtifactError::Builder(error), Some(builder)) => builder.retry(error),
             _ => error.retry(),
         }
     }
 
     fn may_be_cut(&self, _: &Step) -> bool {
-        // What is cut off is found again, or was never in its place.
+        // An interrupted step either had no effect or is detected by the next observation.
         true
     }
 }

@@ -1,6 +1,6 @@
-//! Tags in registries: of installers, and of the image as an artifact.
+//! Steps for the registry tags of the installer and of the OCI artifact.
 
-use planner::talos_artifact::{Done, Tagged};
+use planner::talos_artifact::{StepOutcome, Tagged};
 use registry::{Artifact, Image, Outcome, Pushed};
 use tf_plugin::Diagnostic;
 
@@ -9,7 +9,7 @@ use crate::{
     report::sentence,
     talos_artifact::{
         cache::LockedImage,
-        error::Fault,
+        error::ArtifactError,
         observe::{self, reference},
         progress::Progress,
         publish,
@@ -17,41 +17,46 @@ use crate::{
 };
 
 impl ArtifactWork<'_> {
-    /// The digest of the factory's installer. Everything is in its place without it, so a factory that
-    /// does not tell it is no reason to fail.
-    pub(super) async fn ask_installer(&self, from: &str) -> Result<Done, Fault> {
+    /// Resolves the digest of the factory's installer. No other step needs it, so a failure is only
+    /// a warning.
+    pub(super) async fn resolve_installer_digest(
+        &self,
+        from: &str,
+    ) -> Result<StepOutcome, ArtifactError> {
         let digest = observe::digest(self.context.services.registries(), from).await;
-        let why = match digest {
+        let reason = match digest {
             Ok(Some(digest)) => {
-                return Ok(Done {
+                return Ok(StepOutcome {
                     is_changed: true,
                     digest: Some(digest),
-                    ..Done::default()
+                    ..StepOutcome::default()
                 });
             }
-            Ok(None) => format!("there is no {from}"),
+            Ok(None) => format!("{from} does not exist"),
             Err(fault) => fault.line(),
         };
         self.warn(Diagnostic::warning(
-            "The digest of the installer is not known",
+            "Cannot resolve the installer digest",
             format!(
-                "{} installer_image leads to it by tag; installer_image_digest is null until the \
-                 artifact changes or is replaced.",
-                sentence(&why)
+                "{} installer_image still refers to the installer by tag. \
+                 installer_image_digest is null until the artifact changes or is replaced.",
+                sentence(&reason)
             ),
         ));
-        Ok(Done::default())
+        Ok(StepOutcome::default())
     }
 
     pub(super) async fn push_installer(
         &self,
         place: &Tagged,
         replaces: bool,
-    ) -> Result<Done, Fault> {
+    ) -> Result<StepOutcome, ArtifactError> {
         let path = {
             let slot = self.installer.lock().await;
             let slot = slot.as_ref().map(LockedImage::image);
-            slot.ok_or_else(|| Fault::Wait("the installer is not on this machine".to_owned()))?
+            slot.ok_or_else(|| {
+                ArtifactError::Wait("the installer is not on this machine".to_owned())
+            })?
         };
         let registries = self.context.services.registries()?;
         let content = self.desired.installer_content().unwrap_or_default();
@@ -65,16 +70,20 @@ impl ArtifactWork<'_> {
 
     fn overwrites_tag(&self) -> bool {
         let installer = self.desired.installer.as_ref();
-        let recorded = installer.is_some_and(|wanted| {
+        let recorded = installer.is_some_and(|expected| {
             let last = self.last();
-            let tag = last.recorded.tag(&wanted.place);
+            let tag = last.recorded.tag(&expected.place);
             tag.is_some_and(|tag| Some(&tag.content) == self.desired.installer_content().as_ref())
         });
-        // A tag of ours that was moved is moved back.
-        recorded || installer.is_some_and(|wanted| wanted.overwrite_tag)
+        // A recorded tag that was moved is restored.
+        recorded || installer.is_some_and(|expected| expected.overwrite_tag)
     }
 
-    pub(super) async fn copy_installer(&self, from: &str, place: &Tagged) -> Result<Done, Fault> {
+    pub(super) async fn copy_installer(
+        &self,
+        from: &str,
+        place: &Tagged,
+    ) -> Result<StepOutcome, ArtifactError> {
         let registries = self.context.services.registries()?;
         let progress = listener(Progress::new(format!("copying {from} to {place}")));
         let (from, to) = (reference(from)?, reference(&place.to_string())?);
@@ -83,24 +92,29 @@ impl ArtifactWork<'_> {
         Ok(done(&pushed))
     }
 
-    pub(super) async fn publish(&self, place: &Tagged, replaces: bool) -> Result<Done, Fault> {
+    pub(super) async fn publish(
+        &self,
+        place: &Tagged,
+        replaces: bool,
+    ) -> Result<StepOutcome, ArtifactError> {
         let registries = self.context.services.registries()?;
-        let wanted = self.bytes()?;
+        let expected = self.bytes()?;
         let content = self.desired.content();
-        let digest = format!("sha256:{}", wanted.sha256);
+        let digest = format!("sha256:{}", expected.sha256);
         let artifact = Artifact {
             path: self.image().await?,
             known: digest
                 .parse()
                 .ok()
-                .map(|digest| (digest, wanted.size_bytes)),
+                .map(|digest| (digest, expected.size_bytes)),
             artifact_type: publish::TYPE.to_owned(),
             media_type: publish::FILE.to_owned(),
-            // Not the user's name for it: the same image is the same artifact.
+            // Use the canonical name, not `file_name`, so that the same image gives the same
+            // artifact.
             file_name: self.desired.variant.fetched_name(self.desired.format),
             annotations: publish::annotations(&content),
         };
-        let progress = listener(Progress::new(format!("putting the image in {place}")));
+        let progress = listener(Progress::new(format!("pushing the image to {place}")));
         let to = reference(&place.to_string())?;
         let pushed = registries
             .push_artifact(&artifact, &to, replaces, &progress)
@@ -108,7 +122,11 @@ impl ArtifactWork<'_> {
         after_push(pushed)
     }
 
-    pub(super) async fn restore_tag(&self, place: &Tagged, digest: &str) -> Result<Done, Fault> {
+    pub(super) async fn restore_tag(
+        &self,
+        place: &Tagged,
+        digest: &str,
+    ) -> Result<StepOutcome, ArtifactError> {
         let registries = self.context.services.registries()?;
         let from = reference(&format!("{}@{digest}", place.repository))?;
         let to = reference(&place.to_string())?;
@@ -118,18 +136,19 @@ impl ArtifactWork<'_> {
     }
 }
 
-/// What came of a push. Where another run was quicker, the next observation tells whether they match.
-fn after_push(pushed: Result<Pushed, registry::Error>) -> Result<Done, Fault> {
+/// Converts the result of a push. If another run pushed first, the next observation compares the
+/// two images.
+fn after_push(pushed: Result<Pushed, registry::Error>) -> Result<StepOutcome, ArtifactError> {
     match pushed {
-        Err(registry::Error::OtherContent { .. }) => Ok(Done::default()),
+        Err(registry::Error::OtherContent { .. }) => Ok(StepOutcome::default()),
         pushed => Ok(done(&pushed?)),
     }
 }
 
-fn done(pushed: &Pushed) -> Done {
-    Done {
+fn done(pushed: &Pushed) -> StepOutcome {
+    StepOutcome {
         is_changed: pushed.outcome != Outcome::Adopted,
         digest: Some(pushed.digest.to_string()),
-        ..Done::default()
+        ..StepOutcome::default()
     }
 }

@@ -1,4 +1,4 @@
-//! What former applies wrote: kept, removed, or left.
+//! Keeping and removing the files of earlier applies.
 
 use expect_test::expect;
 
@@ -6,11 +6,11 @@ use super::{applied, installer};
 use crate::talos_artifact::{
     Config,
     fixture::{config, proxmox, read},
-    left_by_removal, plan_removal,
+    kept_modified_files, plan_removal,
 };
 
 #[test]
-fn new_content_comes_before_the_old_goes() {
+fn uploads_the_new_image_before_removing_the_old_one() {
     let (_, mut world) = applied(&config(), &["resources"]);
     let newer = read(&Config {
         talos_version: "v1.11.6".to_owned(),
@@ -19,14 +19,14 @@ fn new_content_comes_before_the_old_goes() {
     expect![[r#"
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.6/nocloud-amd64.iso
         upload resources:iso/talos-v1.11.6-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared)
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.6
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.6
         remove resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01 (shared)"#]].assert_eq(&world.run(&newer));
     assert_eq!(world.files.len(), 1);
-    assert_eq!(world.told(&newer), "status: ready");
+    assert_eq!(world.describe(&newer), "status: ready");
 }
 
 #[test]
-fn former_files_stay_if_that_is_wanted_or_something_is_missing() {
+fn keeps_old_files_with_keep_previous_or_during_an_outage() {
     let (_, world) = applied(&config(), &[]);
     let newer = Config {
         talos_version: "v1.11.6".to_owned(),
@@ -38,14 +38,14 @@ fn former_files_stay_if_that_is_wanted_or_something_is_missing() {
         ..newer.clone()
     }));
     assert_eq!(keeping.files.len(), 6);
-    // What is wanted nowhere any more is not kept.
+    // Files on a node that was removed from the configuration are not kept.
     keeping.run(&read(&Config {
         keep_previous: true,
         proxmox: vec![proxmox("resources", &["pve01", "pve02"])],
         ..newer.clone()
     }));
     assert_eq!(keeping.files.len(), 4);
-    // Said later, the former ones go.
+    // Turning `keep_previous` off later removes the old files.
     keeping.run(&read(&newer));
     assert_eq!(keeping.files.len(), 3);
     let mut partly = world;
@@ -58,7 +58,7 @@ fn former_files_stay_if_that_is_wanted_or_something_is_missing() {
 }
 
 #[test]
-fn a_content_that_is_still_there_keeps_its_checksum() {
+fn remembers_the_checksum_of_a_kept_image() {
     let (first, mut world) = applied(&config(), &["resources"]);
     let bytes = world.observe(&first).bytes(&first);
     let second = read(&Config {
@@ -72,7 +72,7 @@ fn a_content_that_is_still_there_keeps_its_checksum() {
 }
 
 #[test]
-fn a_removal_takes_what_we_wrote() {
+fn destroy_removes_owned_files() {
     let (desired, mut world) = applied(&installer(config()), &["resources"]);
     let observed = world.observe(&desired);
     let steps = plan_removal(&observed);
@@ -86,20 +86,23 @@ fn a_removal_takes_what_we_wrote() {
 }
 
 #[test]
-fn what_somebody_put_in_the_place_of_ours_is_left() {
+fn keeps_a_file_that_was_overwritten_externally() {
     let (desired, mut world) = applied(&config(), &["resources"]);
     world.files.values_mut().for_each(|file| file.size = 3);
     let observed = world.observe(&desired);
     assert_eq!(plan_removal(&observed), []);
-    assert_eq!(left_by_removal(&observed).len(), 1);
+    assert_eq!(kept_modified_files(&observed).len(), 1);
     let other = read(&Config {
         kernel_args: vec!["quiet".to_owned()],
         ..config()
     });
-    let told = world.told(&other);
-    assert!(!told.contains("remove resources"), "{told}");
-    assert!(told.contains("warned at proxmox: A file is left"), "{told}");
+    let description = world.describe(&other);
+    assert!(!description.contains("remove resources"), "{description}");
+    assert!(
+        description.contains("warned at proxmox: Modified file was not removed"),
+        "{description}"
+    );
     world.run(&other);
-    assert_eq!(world.told(&other), "status: ready", "it is forgotten");
+    assert_eq!(world.describe(&other), "status: ready", "it is forgotten");
     assert_eq!(world.files.len(), 2);
 }

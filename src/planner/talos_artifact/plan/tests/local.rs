@@ -7,8 +7,10 @@ use crate::{
     facts::Fact,
     problem::Problems,
     talos_artifact::{
-        Config, Desired, LocalSeen, Recorded,
-        fixture::{World, bytes, config, copy_config, handle, imager_config, problems, read, told},
+        Config, Desired, ObservedLocalFile, Recorded,
+        fixture::{
+            World, bytes, config, copy_config, describe, handle, imager_config, problems, read,
+        },
         plan_removal,
     },
 };
@@ -34,7 +36,7 @@ fn repairs_a_missing_or_modified_file() {
         drift: /srv/talos.iso is missing
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
         write the image to /srv/talos.iso
-        status: /srv/talos.iso is missing"#]].assert_eq(&world.told(&desired));
+        status: /srv/talos.iso is missing"#]].assert_eq(&world.describe(&desired));
     world.run(&desired);
     assert_eq!(world.local[PATH], image);
     world.local.get_mut(PATH).expect("a file").sha256 = "same size".to_owned();
@@ -42,7 +44,7 @@ fn repairs_a_missing_or_modified_file() {
         drift: /srv/talos.iso has different content
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
         write the image to /srv/talos.iso
-        status: /srv/talos.iso has different content"#]].assert_eq(&world.told(&desired));
+        status: /srv/talos.iso has different content"#]].assert_eq(&world.describe(&desired));
     world.run(&desired);
     assert_eq!(world.local[PATH], image);
 }
@@ -58,7 +60,7 @@ fn a_missing_file_only_warns_if_the_image_has_other_destinations() {
     expect![[r#"
         warned at local_file: The local file is not on this machine
         status: ready"#]]
-    .assert_eq(&world.told(&desired));
+    .assert_eq(&world.describe(&desired));
 }
 
 #[test]
@@ -78,16 +80,16 @@ fn replaces_an_unmanaged_file_only_with_overwrite() {
     let mut world = World::new(&[]);
     world.local.insert(PATH.to_owned(), bytes("another file"));
     expect![[r#"
-        refused at local_file: Another file has this name
-        status: /srv/talos.iso is not this image, and this resource did not write it. Move it, choose another path, or set overwrite = true."#]].assert_eq(&world.told(&read(&only_at(PATH, imager_config()))));
+        refused at local_file: File name already in use
+        status: /srv/talos.iso is not this image, and this resource did not write it. Move it, choose another path, or set overwrite = true."#]].assert_eq(&world.describe(&read(&only_at(PATH, imager_config()))));
     let mut desired = read(&only_at(PATH, config()));
-    assert!(world.told(&desired).contains("warned at local_file"));
+    assert!(world.describe(&desired).contains("warned at local_file"));
     world.run(&desired);
-    assert!(world.told(&desired).contains("refused at local_file"));
+    assert!(world.describe(&desired).contains("refused at local_file"));
     assert_eq!(world.local[PATH], bytes("another file"));
     desired.overwrite = true;
     world.run(&desired);
-    assert_eq!(world.told(&desired), "status: ready");
+    assert_eq!(world.describe(&desired), "status: ready");
 }
 
 #[test]
@@ -111,15 +113,15 @@ fn never_replaces_or_removes_an_adopted_file() {
 #[test]
 fn refuses_paths_that_cannot_hold_a_file() {
     let desired = read(&only_at(PATH, config()));
-    let directory = LocalSeen {
+    let directory = ObservedLocalFile {
         is_directory: true,
-        ..LocalSeen::default()
+        ..ObservedLocalFile::default()
     };
     let denied = Fact::Unknown("Permission denied".to_owned());
     for fact in [Fact::Known(Some(directory)), denied] {
         let mut observed = World::new(&[]).observe(&desired);
         observed.local.insert(PATH.to_owned(), fact);
-        let plan = told(&desired, &observed);
+        let plan = describe(&desired, &observed);
         assert!(plan.contains("refused at local_file"), "{plan}");
     }
     let found = ["", "/srv/", "talos.iso"].map(|path| problems(&only_at(path, config())));
@@ -135,7 +137,7 @@ fn a_copy_warns_if_its_only_source_is_on_another_machine() {
     let config = copy_config(handle(&artifact, &world));
     let copy = Desired::read_copy(&config, &mut Problems::default()).expect("a valid copy");
     let mut machine = World::new(&[]);
-    assert!(machine.told(&copy).contains("warned at source"));
+    assert!(machine.describe(&copy).contains("warned at source"));
     machine.local = world.local;
-    assert!(!machine.told(&copy).contains("warned"));
+    assert!(!machine.describe(&copy).contains("warned"));
 }

@@ -1,4 +1,4 @@
-//! What a plan says, one scenario a test.
+//! Golden plans, one scenario per test.
 
 mod builds;
 mod cleanup;
@@ -21,11 +21,11 @@ fn applied(config: &Config, shared: &[&str]) -> (Desired, World) {
     let desired = read(config);
     let mut world = World::new(shared);
     world.run(&desired);
-    assert_eq!(world.told(&desired), "status: ready");
+    assert_eq!(world.describe(&desired), "status: ready");
     (desired, world)
 }
 
-/// What a plan says after a change of the world.
+/// Applies `config`, changes the world, and compares the resulting plan with `expected`.
 fn check(
     config: &Config,
     shared: &[&str],
@@ -34,7 +34,7 @@ fn check(
 ) -> World {
     let (desired, mut world) = applied(config, shared);
     change(&mut world);
-    expected.assert_eq(&world.told(&desired));
+    expected.assert_eq(&world.describe(&desired));
     world
 }
 

@@ -1,16 +1,16 @@
-//! Files of our name that are not ours.
+//! Existing files that have the desired name.
 
 use expect_test::expect;
 
 use super::applied;
 use crate::talos_artifact::{
-    Begun, Bytes, Config, Desired, Recorded,
-    fixture::{File, World, bytes, config, read, told},
+    Bytes, Config, Desired, Recorded, VolumeKey,
+    fixture::{File, World, bytes, config, describe, read},
     plan_removal,
 };
 
 #[test]
-fn the_same_name_with_other_content_needs_a_word() {
+fn reusing_a_name_for_new_content_requires_overwrite() {
     let named = |version: &str, overwrite| Config {
         talos_version: version.to_owned(),
         file_name: Some("talos.iso".to_owned()),
@@ -21,25 +21,25 @@ fn the_same_name_with_other_content_needs_a_word() {
     let before = world.files.clone();
     let refused = read(&named("v1.11.6", false));
     expect![[r#"
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.6
-        refused at file_name: Another image has this name
-        status: pve01 has resources:iso/talos.iso with other content, and machines may boot from it. Leave file_name out (the default carries the beginning of the id), give another name, or set overwrite = true."#]].assert_eq(&world.told(&refused));
-    // The facts of the last reading are enough to say so.
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.6
+        refused at file_name: File name already in use
+        status: pve01 already has resources:iso/talos.iso with different content, and VMs may boot from it. Remove file_name to get a default name that includes the image ID, choose another name, or set overwrite = true."#]].assert_eq(&world.describe(&refused));
+    // The stored observation is enough to detect the conflict.
     let old = read(&named("v1.11.5", false));
     let stored = world.observe(&old);
     expect![[r#"
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.6
-        refused at file_name: Another image has this name
-        status: pve01 has resources:iso/talos.iso with other content, and machines may boot from it. Leave file_name out (the default carries the beginning of the id), give another name, or set overwrite = true."#]].assert_eq(&told(&refused, &stored));
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.6
+        refused at file_name: File name already in use
+        status: pve01 already has resources:iso/talos.iso with different content, and VMs may boot from it. Remove file_name to get a default name that includes the image ID, choose another name, or set overwrite = true."#]].assert_eq(&describe(&refused, &stored));
     world.run(&refused);
     assert_eq!(world.files, before);
     let overwriting = read(&named("v1.11.6", true));
     expect![[r#"
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.6/nocloud-amd64.iso
-        upload resources:iso/talos.iso on pve01, in place of another
-        upload resources:iso/talos.iso on pve02, in place of another
-        upload resources:iso/talos.iso on pve03, in place of another"#]].assert_eq(&world.run(&overwriting));
-    assert_eq!(world.told(&overwriting), "status: ready");
+        upload resources:iso/talos.iso on pve01, replacing the existing one
+        upload resources:iso/talos.iso on pve02, replacing the existing one
+        upload resources:iso/talos.iso on pve03, replacing the existing one"#]].assert_eq(&world.run(&overwriting));
+    assert_eq!(world.describe(&overwriting), "status: ready");
     assert_ne!(world.files, before);
 }
 
@@ -47,7 +47,7 @@ fn volume(desired: &Desired) -> String {
     format!("iso/{}", desired.file_name)
 }
 
-/// A world with a file of our name that we did not write.
+/// A world with an unmanaged file that has the desired name.
 fn occupied(desired: &Desired, content: &Bytes) -> World {
     let mut world = World::new(&["resources"]);
     let file = File {
@@ -60,36 +60,36 @@ fn occupied(desired: &Desired, content: &Bytes) -> World {
 }
 
 #[test]
-fn a_file_that_was_there_is_taken_over_by_its_size_and_never_removed() {
+fn adopts_a_file_of_the_same_size_and_never_removes_it() {
     let desired = read(&config());
     let image = bytes(&desired.image_url().expect("a factory"));
     let mut world = occupied(&desired, &image);
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
-        take over resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared), if it has the size of the image
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5
-        warned at file_name: A file of this name is there
-        status: not done yet: fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso"#]].assert_eq(&world.told(&desired));
+        adopt resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared) if its size matches the image
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5
+        warned at file_name: File already exists
+        status: not done yet: fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso"#]].assert_eq(&world.describe(&desired));
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
-        take over resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared), if it has the size of the image
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
-    assert_eq!(world.told(&desired), "status: ready");
+        adopt resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared) if its size matches the image
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
+    assert_eq!(world.describe(&desired), "status: ready");
     assert_eq!(plan_removal(&world.observe(&desired)), []);
-    // It was not ours, so what becomes of it is not ours either.
+    // An adopted file is not repaired.
     for file in world.files.values_mut() {
         file.size = 12;
     }
     expect![[r#"
         drift: resources (shared): resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso has 12 bytes instead of 4295927866903
-        refused at file_name: Another image has this name
-        status: resources (shared): resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso has 12 bytes instead of 4295927866903"#]].assert_eq(&world.told(&desired));
+        refused at file_name: File name already in use
+        status: resources (shared): resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso has 12 bytes instead of 4295927866903"#]].assert_eq(&world.describe(&desired));
 }
 
 #[test]
-fn a_file_of_another_size_is_refused_or_replaced() {
+fn a_file_of_a_different_size_requires_overwrite() {
     let desired = read(&config());
     let other = Bytes {
         sha256: String::new(),
@@ -97,20 +97,20 @@ fn a_file_of_another_size_is_refused_or_replaced() {
     };
     let mut world = occupied(&desired, &other);
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
     expect![[r#"
-        refused at file_name: Another image has this name
-        status: pve01 has resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso with other content, and machines may boot from it. Leave file_name out (the default carries the beginning of the id), give another name, or set overwrite = true."#]].assert_eq(&world.told(&desired));
+        refused at file_name: File name already in use
+        status: pve01 already has resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso with different content, and VMs may boot from it. Remove file_name to get a default name that includes the image ID, choose another name, or set overwrite = true."#]].assert_eq(&world.describe(&desired));
     let overwriting = read(&Config {
         overwrite: true,
         ..config()
     });
     expect![[r#"
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
-        upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared), in place of another"#]].assert_eq(&world.run(&overwriting));
-    assert_eq!(world.told(&overwriting), "status: ready");
+        upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared), replacing the existing one"#]].assert_eq(&world.run(&overwriting));
+    assert_eq!(world.describe(&overwriting), "status: ready");
 }
 
 #[test]
@@ -121,34 +121,34 @@ fn a_node_that_downloads_compares_checksums() {
     let image = bytes(&desired.image_url().expect("a factory"));
     let mut world = occupied(&desired, &image);
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
         compute the checksum of the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
-        let the node download resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared)
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
-    assert_eq!(world.told(&desired), "status: ready");
+        download resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared) directly from the factory
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
+    assert_eq!(world.describe(&desired), "status: ready");
     assert_eq!(plan_removal(&world.observe(&desired)), []);
     world.files.clear();
-    expect!["let the node download resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared)"].assert_eq(&world.run(&desired));
+    expect!["download resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared) directly from the factory"].assert_eq(&world.run(&desired));
     assert_eq!(plan_removal(&world.observe(&desired)).len(), 1);
 }
 
 #[test]
-fn a_file_of_a_killed_run_is_ours() {
+fn owns_files_from_an_interrupted_run() {
     for shared in [&["resources"][..], &[]] {
         let (desired, mut world) = applied(&config(), shared);
-        let begun = world.files.keys().map(|(storage, node, volume)| Begun {
+        let unfinished_uploads = world.files.keys().map(|(storage, node, volume)| VolumeKey {
             storage: storage.clone(),
             node: node.clone(),
             volume: volume.clone(),
         });
-        world.begun = begun.collect();
+        world.unfinished_uploads = unfinished_uploads.collect();
         world.recorded = Recorded::default();
-        // Cut off in the middle on the last node.
+        // The upload to the last node was truncated.
         let last = world.files.values_mut().next_back();
         last.expect("a file").size = 5;
         world.run(&desired);
-        assert_eq!(world.told(&desired), "status: ready");
+        assert_eq!(world.describe(&desired), "status: ready");
         let files = &world.recorded.files;
-        assert!(!files.is_empty() && files.iter().all(|file| file.is_ours));
+        assert!(!files.is_empty() && files.iter().all(|file| file.is_owned));
     }
 }

@@ -13,39 +13,41 @@ use crate::{
 };
 
 #[test]
-fn a_schematic_that_the_factory_lost_is_given_again() {
+fn registers_a_schematic_that_the_factory_lost() {
     let mut world = check(
         &config(),
         &[],
         |world| world.schematics.clear(),
         &expect![[r#"
-        drift: the factory https://factory.talos.dev does not know the schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
-        status: the factory https://factory.talos.dev does not know the schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515"#]],
+            drift: the Image Factory https://factory.talos.dev no longer has schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515
+            register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
+            status: the Image Factory https://factory.talos.dev no longer has schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515"#]],
     );
-    expect!["give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev"].assert_eq(&world.run(&read(&config())));
+    expect!["register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev"].assert_eq(&world.run(&read(&config())));
 }
 
 #[test]
-fn another_factory_is_given_the_schematic_too() {
+fn registers_the_schematic_with_a_new_factory() {
     let (_, world) = applied(&config(), &["resources"]);
     let moved = read(&Config {
         factory_url: Some("https://factory.example".to_owned()),
         ..config()
     });
-    let told = world.told(&moved);
+    let description = world.describe(&moved);
     let id = moved.artifact_id();
     assert!(
-        told.contains(&format!("give schematic {id} to https://factory.example")),
-        "{told}"
+        description.contains(&format!(
+            "register schematic {id} with https://factory.example"
+        )),
+        "{description}"
     );
-    // An older record knew the id alone.
+    // Older records hold only the ID.
     let (desired, mut old) = applied(&config(), &["resources"]);
     old.recorded.schematic_factory = None;
-    assert_eq!(old.told(&desired), "status: ready");
+    assert_eq!(old.describe(&desired), "status: ready");
 }
 
-/// A factory's image that is put nowhere: others distribute it.
+/// A factory image without any destination.
 fn nowhere() -> Config {
     Config {
         proxmox: Vec::new(),
@@ -54,14 +56,14 @@ fn nowhere() -> Config {
 }
 
 #[test]
-fn checksum_and_digest_are_known_also_where_nothing_is_put_anywhere() {
+fn reports_checksum_and_digest_without_a_destination() {
     let desired = read(&nowhere());
     let mut world = World::new(&[]);
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
         compute the checksum of the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
-    assert_eq!(world.told(&desired), "status: ready");
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
+    assert_eq!(world.describe(&desired), "status: ready");
     let observed = world.observe(&desired);
     assert!(observed.bytes(&desired).is_some());
     let digest = observed.recorded.installer_digest(&desired);
@@ -71,21 +73,21 @@ fn checksum_and_digest_are_known_also_where_nothing_is_put_anywhere() {
         )),
         "{digest:?}"
     );
-    // With an own installer, the user gets that one's digest.
+    // With an `installer` block, the output is the digest of the pushed installer.
     let own = read(&installer(nowhere()));
     assert_eq!(observed.recorded.installer_digest(&own), None);
-    // The factory is not asked again, also where it did not tell.
+    // The factory is not queried again, even if it returned no digest.
     if let Some(known) = &mut world.recorded.factory_installer {
         known.digest = None;
     }
-    assert_eq!(world.told(&desired), "status: ready");
-    // While it is silent, no step waits for a digest.
+    assert_eq!(world.describe(&desired), "status: ready");
+    // An unreachable factory does not block the plan for the sake of a digest.
     world.recorded.factory_installer = None;
     world.factory_is_down = true;
     expect![[r#"
-        unseen: the factory https://factory.talos.dev does not answer: connection refused
+        unreachable: the Image Factory https://factory.talos.dev is unreachable: connection refused
         status: ready"#]]
-    .assert_eq(&world.told(&desired));
+    .assert_eq(&world.describe(&desired));
 }
 
 #[test]
@@ -95,11 +97,11 @@ fn the_imager_builds_once_for_all_machines() {
     expect![[r#"
         build the ISO for nocloud
         build the installer for nocloud
-        put the image in ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
+        push the image to ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
         push the installer to ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5
         upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01"#]].assert_eq(&world.run(&desired));
-    assert_eq!(world.told(&desired), "status: ready");
-    // Another machine with a state of its own wants the same on another node.
+    assert_eq!(world.describe(&desired), "status: ready");
+    // A second machine with its own state needs the same image on another node.
     let elsewhere = read(&Config {
         proxmox: vec![proxmox("local", &["pve02"])],
         ..imager_config()
@@ -110,29 +112,30 @@ fn the_imager_builds_once_for_all_machines() {
     };
     expect![[r#"
         fetch the image from ghcr.io/sulibot/talos-images@sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        take over ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which leads to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
+        adopt tag ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which points to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
         upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve02
-        take over ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which leads to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&other.run(&elsewhere));
-    assert_eq!(other.told(&elsewhere), "status: ready");
+        adopt tag ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&other.run(&elsewhere));
+    assert_eq!(other.describe(&elsewhere), "status: ready");
     assert_eq!(other.builds, 2);
-    // A file that is gone comes from the registry, and from nowhere while that is silent.
+    // A missing file is restored from the registry, and is not rebuilt while the registry is
+    // unreachable.
     world.files.clear();
     expect![[r#"
         fetch the image from ghcr.io/sulibot/talos-images@sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
         upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01"#]].assert_eq(&world.clone().run(&desired));
     world.registry_is_down = true;
     expect![[r#"
-        drift: pve01: local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso is gone
-        waits: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b does not answer, and the image may be there: connection refused
-        unseen: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b does not answer: connection refused
-        unseen: the registry of ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5 does not answer: connection refused
-        status: pve01: local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso is gone"#]]
-    .assert_eq(&world.told(&desired));
+        drift: pve01: local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso is missing
+        waits: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b is unreachable and may already have the image: connection refused
+        unreachable: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b is unreachable: connection refused
+        unreachable: the registry of ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5 is unreachable: connection refused
+        status: pve01: local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso is missing"#]]
+    .assert_eq(&world.describe(&desired));
     assert_eq!(world.builds, 2);
 }
 
 #[test]
-fn of_two_that_build_at_once_the_first_in_the_registry_made_the_image() {
+fn the_first_of_two_concurrent_builds_in_the_registry_wins() {
     let (desired, first) = applied(&imager_config(), &[]);
     let mut second = World::new(&[]);
     second.builds = 10;
@@ -143,75 +146,75 @@ fn of_two_that_build_at_once_the_first_in_the_registry_made_the_image() {
     second.manifests = first.manifests;
     expect![[r#"
         fetch the image from ghcr.io/sulibot/talos-images@sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        take over ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which leads to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
+        adopt tag ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which points to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
         upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01
-        take over ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which leads to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&second.run(&desired));
-    assert_eq!(second.told(&desired), "status: ready");
+        adopt tag ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&second.run(&desired));
+    assert_eq!(second.describe(&desired), "status: ready");
     assert_eq!(first.recorded.image, second.recorded.image);
 }
 
 #[test]
-fn an_image_that_the_registry_lost_is_built_anew_for_all_places() {
+fn rebuilds_for_all_destinations_if_the_registry_lost_the_image() {
     let (desired, mut world) = applied(&imager_config(), &[]);
     world.tags.clear();
     world.manifests.clear();
     expect![[r#"
         build the ISO for nocloud
         build the installer for nocloud
-        put the image in ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
+        push the image to ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
         push the installer to ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5
         the facts changed"#]].assert_eq(&world.run(&desired));
     expect![[r#"
         fetch the image from ghcr.io/sulibot/talos-images@sha256:2ef78fdafbf20cbc9619a73642f0f0b89e6831394fe34cfff1ac9d87129b8276
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01, in place of another"#]].assert_eq(&world.run(&desired));
-    assert_eq!(world.told(&desired), "status: ready");
+        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01, replacing the existing one"#]].assert_eq(&world.run(&desired));
+    assert_eq!(world.describe(&desired), "status: ready");
 }
 
 #[test]
-fn a_killed_apply_is_taken_up_without_building_again() {
+fn resumes_an_interrupted_apply_without_rebuilding() {
     let (desired, mut world) = applied(&imager_config(), &[]);
     world.recorded = Recorded::default();
     expect![[r#"
-        take over ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which leads to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
-        take over local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01, if it has the size of the image
-        take over ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which leads to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&world.run(&desired));
-    assert_eq!(world.told(&desired), "status: ready");
+        adopt tag ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b, which points to sha256:93bf7aa1932d61a8862141a4f34f9cbeac57a478add6b1f8b4c3e3be9759594b
+        adopt local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01 if its size matches the image
+        adopt tag ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5, which points to sha256:61f8fe51e58185925d8fee6c95dcbc48ba673b81d0a0656361c5c9223b4c997a"#]].assert_eq(&world.run(&desired));
+    assert_eq!(world.describe(&desired), "status: ready");
     assert_eq!(world.builds, 2);
 }
 
 #[test]
-fn a_copy_brings_the_image_of_another_artifact_to_other_nodes() {
+fn a_copy_uploads_the_source_image_to_other_nodes() {
     let (source, mut world) = applied(&config(), &["resources"]);
     let given = handle(&source, &world);
     world.recorded = Recorded::default();
     let mut problems = Problems::default();
     let copy = Desired::read_copy(&copy_config(given), &mut problems).expect("a copy");
     expect![[r#"
-        fetch the image from its source
+        fetch the image from the source artifact
         upload local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04"#]]
     .assert_eq(&world.run(&copy));
-    assert_eq!(world.told(&copy), "status: ready");
+    assert_eq!(world.describe(&copy), "status: ready");
     assert_eq!(copy.file_name, source.file_name);
     assert_eq!(copy.installer_image(), source.installer_image());
     world
         .files
         .retain(|(storage, ..), _| storage == "resources");
     expect![[r#"
-        drift: pve04: local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is gone
-        fetch the image from its source
+        drift: pve04: local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is missing
+        fetch the image from the source artifact
         upload local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04
-        status: pve04: local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is gone"#]]
-    .assert_eq(&world.told(&copy));
+        status: pve04: local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is missing"#]]
+    .assert_eq(&world.describe(&copy));
 }
 
 #[test]
-fn a_copy_whose_hash_is_known_needs_no_bytes_here() {
+fn a_copy_with_a_known_checksum_skips_the_local_fetch() {
     let (source, mut world) = applied(&config(), &["resources"]);
-    let mut wanted = copy_config(handle(&source, &world));
+    let mut configured = copy_config(handle(&source, &world));
     world.recorded = Recorded::default();
-    wanted.proxmox[0].transfer = Some("download".to_owned());
-    let copy = Desired::read_copy(&wanted, &mut Problems::default()).expect("a copy");
-    expect!["let the node download local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04"]
+    configured.proxmox[0].transfer = Some("download".to_owned());
+    let copy = Desired::read_copy(&configured, &mut Problems::default()).expect("a copy");
+    expect!["download local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04 directly from the factory"]
         .assert_eq(&world.run(&copy));
-    assert_eq!(world.told(&copy), "status: ready");
+    assert_eq!(world.describe(&copy), "status: ready");
 }

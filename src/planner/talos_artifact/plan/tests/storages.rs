@@ -1,27 +1,27 @@
-//! Files on storages: shared ones, and those of each node.
+//! Files on shared and node-local storages.
 
 use expect_test::expect;
 
 use super::{applied, check, installer};
 use crate::talos_artifact::{
-    Observed, announce_creation, drift,
-    fixture::{World, config, imager_config, proxmox, read, told},
+    Observed, describe_creation, drift,
+    fixture::{World, config, describe, imager_config, proxmox, read},
     plan, plan_removal,
 };
 
 #[test]
-fn a_creation_is_announced_before_anything_is_known() {
+fn plans_a_create_without_an_observation() {
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
         upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&announce_creation(&read(&config())).join("\n"));
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&describe_creation(&read(&config())).join("\n"));
     expect![[r#"
         build the ISO for nocloud
         build the installer for nocloud
-        put the image in ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
+        push the image to ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b
         push the installer to ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5
-        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01"#]].assert_eq(&announce_creation(&read(&imager_config())).join("\n"));
+        upload local:iso/talos-v1.11.5-nocloud-amd64-4cd0adb5.iso on pve01"#]].assert_eq(&describe_creation(&read(&imager_config())).join("\n"));
 }
 
 #[test]
@@ -29,11 +29,11 @@ fn a_shared_storage_gets_the_image_once() {
     let desired = read(&config());
     let mut world = World::new(&["resources"]);
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
         upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared)
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
-    assert_eq!(world.told(&desired), "status: ready");
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
+    assert_eq!(world.describe(&desired), "status: ready");
     assert_eq!(world.files.len(), 1);
     assert_eq!(world.run(&desired), "");
     let observed = world.observe(&desired);
@@ -42,33 +42,33 @@ fn a_shared_storage_gets_the_image_once() {
 }
 
 #[test]
-fn storages_of_their_own_get_it_each() {
+fn each_local_storage_gets_the_image() {
     let desired = read(&config());
     let mut world = World::new(&[]);
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
         upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01
         upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve02
         upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve03
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
-    assert_eq!(world.told(&desired), "status: ready");
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5"#]].assert_eq(&world.run(&desired));
+    assert_eq!(world.describe(&desired), "status: ready");
 }
 
 #[test]
-fn a_file_that_is_gone_or_other_is_drift_and_is_mended() {
-    let gone = |world: &mut World| {
+fn repairs_a_missing_or_modified_file() {
+    let remove_file = |world: &mut World| {
         world.files.retain(|(_, node, _), _| node != "pve02");
     };
     let mut world = check(
         &config(),
         &[],
-        gone,
+        remove_file,
         &expect![[r#"
-            drift: pve02: resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is gone
+            drift: pve02: resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is missing
             fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
             upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve02
-            status: pve02: resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is gone"#]],
+            status: pve02: resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is missing"#]],
     );
     expect![[r#"
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
@@ -87,45 +87,45 @@ fn a_file_that_is_gone_or_other_is_drift_and_is_mended() {
         &expect![[r#"
             drift: pve03: resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso has 12 bytes instead of 4295927866903
             fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
-            upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve03, in place of another
+            upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve03, replacing the existing one
             status: pve03: resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso has 12 bytes instead of 4295927866903"#]],
     );
     expect![[r#"
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
-        upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve03, in place of another"#]].assert_eq(&world.run(&read(&config())));
+        upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve03, replacing the existing one"#]].assert_eq(&world.run(&read(&config())));
     check(
         &config(),
         &["resources"],
         |world| world.files.clear(),
         &expect![[r#"
-            drift: resources (shared): resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is gone
+            drift: resources (shared): resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is missing
             fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
             upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve01, pve02 and pve03 (shared)
-            status: resources (shared): resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is gone"#]],
+            status: resources (shared): resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso is missing"#]],
     );
 }
 
 #[test]
-fn a_storage_that_cannot_take_it_is_named() {
+fn rejects_a_storage_without_the_content_type_or_space() {
     let desired = read(&config());
     let mut world = World::new(&["resources"]);
     world.content = vec!["images".to_owned()];
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5
-        refused at proxmox.0.storage: The storage does not take such images
-        status: Storage resources has content images, and talos-v1.11.5-nocloud-amd64-ce4c9805.iso needs "iso". Enable it: pvesm set resources --content images,iso"#]].assert_eq(&world.told(&desired));
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5
+        refused at proxmox.0.storage: Storage does not support this content type
+        status: Storage resources allows content images, but talos-v1.11.5-nocloud-amd64-ce4c9805.iso needs "iso". Enable it with: pvesm set resources --content images,iso"#]].assert_eq(&world.describe(&desired));
     world.content = vec!["iso".to_owned()];
     world.available = Some(7);
     world.run(&desired);
     expect![[r#"
-        refused at proxmox.0.storage: The storage is full
-        status: Storage resources has 7 bytes free, the image has 4295927866903."#]]
-    .assert_eq(&world.told(&desired));
+        refused at proxmox.0.storage: Not enough space on the storage
+        status: Storage resources has 7 bytes free, but the image needs 4295927866903."#]]
+    .assert_eq(&world.describe(&desired));
 }
 
 #[test]
-fn a_storage_that_is_not_shared_any_more_leaves_the_file_ours_where_it_is() {
+fn keeps_ownership_when_a_storage_is_no_longer_shared() {
     let (desired, mut world) = applied(&config(), &["resources"]);
     world.shared.clear();
     let files = std::mem::take(&mut world.files);
@@ -135,26 +135,26 @@ fn a_storage_that_is_not_shared_any_more_leaves_the_file_ours_where_it_is() {
             .insert((storage, "pve01".to_owned(), volume), file);
     }
     world.run(&desired);
-    assert_eq!(world.told(&desired), "status: ready");
-    assert!(!world.log.iter().any(|step| step.contains("take over")));
+    assert_eq!(world.describe(&desired), "status: ready");
+    assert!(!world.log.iter().any(|step| step.contains("adopt ")));
     assert_eq!(world.files.len(), 3);
     assert_eq!(plan_removal(&world.observe(&desired)).len(), 3);
 }
 
 #[test]
-fn facts_that_are_missing_are_as_the_record_says() {
+fn trusts_the_record_without_an_observation() {
     let (desired, world) = applied(&installer(config()), &[]);
-    let unlooked = Observed {
+    let unobserved = Observed {
         recorded: world.recorded.clone(),
         ..Observed::default()
     };
-    assert_eq!(plan(&desired, &unlooked).steps, []);
-    assert_eq!(drift(&desired, &unlooked), Vec::<String>::new());
-    // A node that is new was not looked at.
+    assert_eq!(plan(&desired, &unobserved).steps, []);
+    assert_eq!(drift(&desired, &unobserved), Vec::<String>::new());
+    // A new node has not been observed yet.
     let mut more = config();
     more.proxmox.push(proxmox("local", &["pve04"]));
     expect![[r#"
         upload local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04
         status: not done yet: upload local:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve04"#]]
-    .assert_eq(&told(&read(&installer(more)), &world.observe(&desired)));
+    .assert_eq(&describe(&read(&installer(more)), &world.observe(&desired)));
 }

@@ -1,4 +1,4 @@
-//! What does not answer, and what the cluster does not have.
+//! Unreachable services, missing storages and nodes, and missing privileges.
 
 use expect_test::expect;
 
@@ -6,14 +6,14 @@ use super::{applied, check};
 use crate::{
     facts::Fact,
     talos_artifact::{
-        Absent, Config, Step, StorageSeen,
+        Absent, Config, ObservedStorage, Step,
         fixture::{World, config, imager_config, proxmox, read},
         forget_unreachable, plan, status,
     },
 };
 
 #[test]
-fn what_does_not_answer_is_not_gone() {
+fn an_outage_is_not_drift() {
     let down = |world: &mut World| {
         world.down.insert("pve02".to_owned());
     };
@@ -22,17 +22,17 @@ fn what_does_not_answer_is_not_gone() {
         &[],
         down,
         &expect![[r#"
-            unseen: storage resources on pve02 does not answer: connection refused
-            status: storage resources on pve02 does not answer: connection refused"#]],
+            unreachable: storage resources on pve02 is unreachable: connection refused
+            status: storage resources on pve02 is unreachable: connection refused"#]],
     );
-    // Others see the same files.
+    // The other nodes see the same files.
     check(&config(), &["resources"], down, &expect!["status: ready"]);
     check(
         &config(),
         &[],
         |world| world.factory_is_down = true,
         &expect![[r#"
-            unseen: the factory https://factory.talos.dev does not answer: connection refused
+            unreachable: the Image Factory https://factory.talos.dev is unreachable: connection refused
             status: ready"#]],
     );
     let registry = |world: &mut World| world.registry_is_down = true;
@@ -41,36 +41,36 @@ fn what_does_not_answer_is_not_gone() {
         &[],
         registry,
         &expect![[r#"
-        unseen: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b does not answer: connection refused
-        unseen: the registry of ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5 does not answer: connection refused
-        status: ready"#]],
+            unreachable: the registry of ghcr.io/sulibot/talos-images:v1.11.5-nocloud-amd64-iso-4cd0adb524c9e64d5546c1b587e3714b is unreachable: connection refused
+            unreachable: the registry of ghcr.io/sulibot/talos-frr-installer:v1.11.5-4cd0adb5 is unreachable: connection refused
+            status: ready"#]],
     );
 }
 
 #[test]
-fn what_does_not_answer_and_is_needed_is_waited_for() {
+fn waits_for_an_unreachable_service_that_is_needed() {
     let desired = read(&config());
     let mut world = World::new(&[]);
     world.down.insert("pve02".to_owned());
     world.run(&desired);
     expect![[r#"
-        waits: storage resources on pve02 does not answer: connection refused
-        status: storage resources on pve02 does not answer: connection refused"#]]
-    .assert_eq(&world.told(&desired));
+        waits: storage resources on pve02 is unreachable: connection refused
+        status: storage resources on pve02 is unreachable: connection refused"#]]
+    .assert_eq(&world.describe(&desired));
     world.down.clear();
     expect![[r#"
         fetch the image from https://factory.talos.dev/image/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515/v1.11.5/nocloud-amd64.iso
         upload resources:iso/talos-v1.11.5-nocloud-amd64-ce4c9805.iso on pve02"#]].assert_eq(&world.run(&desired));
-    let mut dark = World::new(&[]);
-    dark.factory_is_down = true;
+    let mut offline = World::new(&[]);
+    offline.factory_is_down = true;
     expect![[r#"
-        waits: the factory https://factory.talos.dev does not answer: connection refused
-        status: the factory https://factory.talos.dev does not answer: connection refused"#]]
-    .assert_eq(&dark.told(&desired));
+        waits: the Image Factory https://factory.talos.dev is unreachable: connection refused
+        status: the Image Factory https://factory.talos.dev is unreachable: connection refused"#]]
+    .assert_eq(&offline.describe(&desired));
 }
 
 #[test]
-fn a_node_that_is_gone_for_good_can_be_taken_out() {
+fn forgets_files_on_a_lost_node_that_is_no_longer_configured() {
     let (_, mut world) = applied(&config(), &[]);
     world.down.insert("pve03".to_owned());
     let fewer = read(&Config {
@@ -82,7 +82,7 @@ fn a_node_that_is_gone_for_good_can_be_taken_out() {
     assert_eq!(
         forget_unreachable(&read(&config()), &mut observed),
         [] as [&str; 0],
-        "it is wanted"
+        "the node is still configured"
     );
     assert_eq!(
         forget_unreachable(&fewer, &mut observed),
@@ -92,36 +92,36 @@ fn a_node_that_is_gone_for_good_can_be_taken_out() {
 }
 
 #[test]
-fn what_the_cluster_does_not_have_is_refused_and_not_waited_for() {
+fn rejects_a_missing_storage_or_node() {
     let desired = read(&config());
     let mut world = World::new(&["resources"]);
     world.absent.insert("resources".to_owned());
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5
-        refused at proxmox.0.storage: There is no such storage
-        status: The cluster has no storage resources. See pvesm status for those that there are. If the same apply makes it, take its name from the resource that makes it: then it is looked for when it is there."#]].assert_eq(&world.told(&desired));
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5
+        refused at proxmox.0.storage: Storage not found
+        status: The Proxmox cluster has no storage resources. Run pvesm status to list its storages. If the same apply creates the storage, reference its name from that resource to defer this check until apply."#]].assert_eq(&world.describe(&desired));
     world.absent = ["pve03".to_owned()].into();
     expect![[r#"
-        give schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 to https://factory.talos.dev
-        ask for the digest of the installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5
-        refused at proxmox.0.nodes: There is no such node
-        status: The cluster has no node pve03. See pvecm nodes for those that there are."#]].assert_eq(&world.told(&desired));
+        register schematic ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515 with https://factory.talos.dev
+        resolve the digest of installer factory.talos.dev/nocloud-installer/ce4c980550dd2ab1b17bbf2b08801c7eb59418eafe8f279833297925d67c7515:v1.11.5
+        refused at proxmox.0.nodes: Node not found
+        status: The Proxmox cluster has no node pve03. Run pvecm nodes to list its nodes."#]].assert_eq(&world.describe(&desired));
 }
 
 #[test]
-fn what_the_login_may_not_do_is_refused_where_it_would_be_done() {
+fn rejects_a_write_without_the_privilege() {
     let desired = read(&config());
     let mut world = World::new(&["resources"]);
-    let lacking = |world: &World| {
+    let missing_privileges = |world: &World| {
         let mut observed = world.observe(&desired);
         let nodes = desired.targets[0].nodes.iter();
-        let lacking = "Datastore.AllocateTemplate on /storage/resources".to_owned();
-        let nodes = nodes.map(|node| (node.clone(), lacking.clone()));
-        observed.lacking = [("resources".to_owned(), nodes.collect())].into();
+        let missing_privileges = "Datastore.AllocateTemplate on /storage/resources".to_owned();
+        let nodes = nodes.map(|node| (node.clone(), missing_privileges.clone()));
+        observed.missing_privileges = [("resources".to_owned(), nodes.collect())].into();
         observed
     };
-    let found = plan(&desired, &lacking(&world));
+    let found = plan(&desired, &missing_privileges(&world));
     assert_eq!(found.refusals.len(), 1, "once for all nodes: {found:?}");
     assert_eq!(found.refusals[0].place, ["proxmox", "0", "storage"]);
     assert!(
@@ -130,11 +130,11 @@ fn what_the_login_may_not_do_is_refused_where_it_would_be_done() {
             .contains("Datastore.AllocateTemplate on")
     );
     assert_eq!(found.blocked_at(), Some(&found.refusals[0].place));
-    // Nothing is made for it.
-    let makes = |step: &Step| matches!(step, Step::FetchImage { .. } | Step::Upload { .. });
-    assert!(!found.steps.iter().any(makes), "{:?}", found.steps);
-    // A login that may not even look is not let wait.
-    let mut hidden = lacking(&world);
+    // The image is neither fetched nor uploaded.
+    let transfers = |step: &Step| matches!(step, Step::FetchImage { .. } | Step::Upload { .. });
+    assert!(!found.steps.iter().any(transfers), "{:?}", found.steps);
+    // A login without read access is an error, not an outage.
+    let mut hidden = missing_privileges(&world);
     for fact in hidden
         .storages
         .values_mut()
@@ -148,10 +148,10 @@ fn what_the_login_may_not_do_is_refused_where_it_would_be_done() {
         (1, 0),
         "{found:?}"
     );
-    // What is in its place needs no privilege, and a node that may no longer be observed keeps it.
+    // An existing file needs no write privilege, and stays recorded if read access is revoked.
     world.run(&desired);
-    assert_eq!(status(&desired, &lacking(&world)), "ready");
-    let mut hidden = lacking(&world);
+    assert_eq!(status(&desired, &missing_privileges(&world)), "ready");
+    let mut hidden = missing_privileges(&world);
     for fact in hidden
         .storages
         .values_mut()
@@ -163,7 +163,7 @@ fn what_the_login_may_not_do_is_refused_where_it_would_be_done() {
 }
 
 #[test]
-fn a_wait_names_the_attribute() {
+fn a_wait_points_to_its_attribute() {
     let desired = read(&config());
     let mut world = World::new(&[]);
     world.factory_is_down = true;
@@ -182,17 +182,17 @@ fn a_wait_names_the_attribute() {
 }
 
 #[test]
-fn a_node_that_does_not_have_a_shared_storage_is_named() {
+fn rejects_a_node_without_the_shared_storage() {
     let desired = read(&config());
     let mut world = World::new(&["resources"]);
     world.run(&desired);
     let mut observed = world.observe(&desired);
-    let nodes = observed.storages.get_mut("resources").expect("looked at");
-    let seen = StorageSeen {
-        absent: Some(Absent::Here),
-        ..StorageSeen::default()
+    let nodes = observed.storages.get_mut("resources").expect("observed");
+    let actual = ObservedStorage {
+        absent: Some(Absent::StorageOnNode),
+        ..ObservedStorage::default()
     };
-    nodes.insert("pve03".to_owned(), Fact::Known(seen));
+    nodes.insert("pve03".to_owned(), Fact::Known(actual));
     let refusals = plan(&desired, &observed).refusals;
     assert_eq!(refusals.len(), 1);
     assert_eq!(refusals[0].place, ["proxmox", "0", "nodes"]);
@@ -200,17 +200,17 @@ fn a_node_that_does_not_have_a_shared_storage_is_named() {
 }
 
 #[test]
-fn a_node_that_never_saw_a_shared_storage_is_not_served() {
+fn is_not_ready_until_every_node_has_seen_the_shared_file() {
     let desired = read(&config());
     let mut world = World::new(&["resources"]);
     world.down.insert("pve03".to_owned());
     world.run(&desired);
-    let told = world.told(&desired);
-    let silent = "status: storage resources on pve03 does not answer: connection refused";
-    assert!(told.contains(silent), "{told}");
-    // Once it has seen the file, it may be silent.
+    let description = world.describe(&desired);
+    let unreachable = "status: storage resources on pve03 is unreachable: connection refused";
+    assert!(description.contains(unreachable), "{description}");
+    // Once the node has seen the file, its outage does not affect the status.
     world.down.clear();
     world.run(&desired);
     world.down.insert("pve03".to_owned());
-    assert_eq!(world.told(&desired), "status: ready");
+    assert_eq!(world.describe(&desired), "status: ready");
 }
