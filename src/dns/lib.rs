@@ -33,7 +33,7 @@ fn resolver(system: Option<(ResolverConfig, ResolverOpts)>) -> Result<TokioResol
     builder.build()
 }
 
-/// The start of every HTTP client: one that resolves names with [`system_resolver`].
+/// The builder for every HTTP client. It resolves names with [`system_resolver`].
 pub fn client_builder() -> reqwest::ClientBuilder {
     reqwest::Client::builder().dns_resolver(LazyResolver::default())
 }

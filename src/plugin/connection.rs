@@ -1,4 +1,4 @@
-//! One accepted connection, plain or TLS, on a socket or TCP.
+//! An accepted connection: plain or TLS, on a Unix socket or TCP.
 
 use std::{
     io,
@@ -9,23 +9,22 @@ use std::{
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tonic::transport::server::Connected;
 
-use crate::listener::Caller;
+use crate::listener::ClientGuard;
 
-/// What bytes go through.
 pub(crate) trait Transport: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Transport for T {}
 
-/// A connection of a caller that may speak.
+/// An authenticated client connection, which is counted while it is open.
 pub(crate) struct Connection {
     stream: Box<dyn Transport>,
-    _caller: Caller,
+    _guard: ClientGuard,
 }
 
 impl Connection {
-    pub(crate) fn new(stream: Box<dyn Transport>, caller: Caller) -> Self {
+    pub(crate) fn new(stream: Box<dyn Transport>, guard: ClientGuard) -> Self {
         Self {
             stream,
-            _caller: caller,
+            _guard: guard,
         }
     }
 }

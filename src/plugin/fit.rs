@@ -1,63 +1,69 @@
-//! Whether a provider's value is of the type that its schema says.
+//! Makes the provider's values conform to its schema.
 
 use crate::{
     types::{Object, Type},
     value::Value,
 };
 
-/// Makes `value` one of type `ty`: what does not fit becomes null or falls away. Gives the places
-/// where that was, each a defect of the provider; Core would not read the value, or the configuration that
-/// stood there would be lost without a word.
+/// Makes `value` conform to `ty`: a value of the wrong type becomes null, and an unknown attribute
+/// is dropped. Returns the affected paths. Each is a bug in the provider, which would otherwise
+/// make Core reject the value or silently lose data.
 pub(crate) fn fit(value: &mut Value, ty: &Type) -> Vec<String> {
-    let mut places = Vec::new();
-    check(value, ty, "", &mut places);
-    places
+    let mut locations = Vec::new();
+    check(value, ty, "", &mut locations);
+    locations
 }
 
-fn check(value: &mut Value, ty: &Type, place: &str, places: &mut Vec<String>) {
+fn check(value: &mut Value, ty: &Type, location: &str, locations: &mut Vec<String>) {
     match (&mut *value, ty) {
         (Value::Dynamic(inner), Type::Dynamic) => {
             let (ty, value) = &mut **inner;
-            check(value, ty, place, places);
+            check(value, ty, location, locations);
         }
-        // What has no type of its own is written with the one that HCL gives to the same literal.
+        // An untyped value in a dynamic position is encoded with the type of the equivalent HCL
+        // literal.
         (Value::Null | Value::Unknown(_), _)
         | (Value::String(_), Type::String)
         | (Value::Number(_), Type::Number)
         | (Value::Bool(_), Type::Bool)
         | (_, Type::Dynamic) => {}
-        (Value::Dynamic(inner), ty) => check(&mut inner.1, ty, place, places),
+        (Value::Dynamic(inner), ty) => check(&mut inner.1, ty, location, locations),
         (Value::List(elements), Type::List(element) | Type::Set(element)) => {
             for (index, value) in elements.iter_mut().enumerate() {
-                check(value, element, &format!("{place}[{index}]"), places);
+                check(value, element, &format!("{location}[{index}]"), locations);
             }
         }
         (Value::List(elements), Type::Tuple(types)) if elements.len() == types.len() => {
             for (index, (value, ty)) in elements.iter_mut().zip(types).enumerate() {
-                check(value, ty, &format!("{place}[{index}]"), places);
+                check(value, ty, &format!("{location}[{index}]"), locations);
             }
         }
         (Value::Map(members), Type::Map(element)) => {
             for (name, value) in members {
-                check(value, element, &format!("{place}[\"{name}\"]"), places);
+                check(
+                    value,
+                    element,
+                    &format!("{location}[\"{name}\"]"),
+                    locations,
+                );
             }
         }
         (Value::Map(members), Type::Object(Object { members: types, .. })) => {
             members.retain(|name, value| {
-                let place = match place {
+                let location = match location {
                     "" => name.clone(),
-                    place => format!("{place}.{name}"),
+                    location => format!("{location}.{name}"),
                 };
                 match types.get(name) {
-                    Some(ty) => check(value, ty, &place, places),
-                    None => places.push(place),
+                    Some(ty) => check(value, ty, &location, locations),
+                    None => locations.push(location),
                 }
                 types.contains_key(name)
             });
         }
         (wrong, _) => {
             *wrong = Value::Null;
-            places.push(place.to_owned());
+            locations.push(location.to_owned());
         }
     }
 }
@@ -67,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_does_not_fit_falls_away_and_is_told() {
+    fn drops_and_reports_nonconforming_values() {
         let ty = Type::object([
             ("name", Type::String),
             ("ports", Type::list(Type::Number)),
@@ -93,9 +99,9 @@ mod tests {
                 Value::Dynamic(Box::new((Type::String, Value::Bool(true)))),
             ),
         ]);
-        let places = fit(&mut value, &ty);
+        let locations = fit(&mut value, &ty);
         assert_eq!(
-            places,
+            locations,
             ["any", "name", "nmae", "node.hots", "pair", "ports[1]"]
         );
         let rest = fit(&mut value, &ty);

@@ -1,4 +1,4 @@
-//! What Core and plugin tell each other before the first call: cookie, version, address.
+//! The go-plugin handshake: magic cookie, protocol version and address.
 
 use std::{
     io::{self, Write},
@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Core sets it so that a person who starts the plugin by hand gets an explanation.
+/// Core sets this variable. Without it, the plugin knows that a user started it directly.
 const COOKIE: (&str, &str) = (
     "TF_PLUGIN_MAGIC_COOKIE",
     "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
@@ -15,41 +15,39 @@ const COOKIE: (&str, &str) = (
 /// Version of `tfplugin5`.
 const PROTOCOL: u32 = 5;
 
-/// Longest path of a Unix socket that every system takes (`sun_path` has 104 to 108 bytes).
+/// The longest Unix socket path that all systems accept (`sun_path` has 104 to 108 bytes).
 pub(crate) const SOCKET_PATH_LIMIT: usize = 100;
 
-/// What Core said through the environment.
+/// The settings that Core passes in the environment.
 #[derive(Debug, Default)]
 pub(crate) struct Handshake {
-    /// Core's certificate in PEM; absent means no TLS.
+    /// Core's certificate in PEM. Without it, TLS is disabled.
     pub(crate) client_certificate: Option<String>,
-    /// The caller asks whether several servers can share one connection.
+    /// Whether the client requested gRPC multiplexing.
     pub(crate) multiplex: bool,
-    /// Directory for the socket, for hosts with a runner of their own.
+    /// The directory for the socket, which clients with a custom plugin runner set.
     pub(crate) socket_directory: Option<PathBuf>,
-    /// Ports to choose from where there can be no socket.
+    /// The port range for the TCP fallback.
     pub(crate) ports: Option<RangeInclusive<u16>>,
 }
 
-/// Why there is no Core to talk to.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
     #[error(
-        "This is a provider for Terraform and OpenTofu. It is started by them, not by hand: write \
-         it into `required_providers` and run `tofu init`"
+        "This binary is a provider plugin for Terraform and OpenTofu, and is not meant to be \
+         run directly. Add it to `required_providers`, and run `terraform init` or `tofu init`"
     )]
     NotStartedByCore,
-    #[error("the caller speaks plugin protocol {0}; this provider speaks 5")]
+    #[error("the client supports plugin protocol {0}, but this provider requires 5")]
     NoCommonVersion(String),
 }
 
-/// Whether Terraform or OpenTofu started this process, and not a person.
+/// Whether Terraform or OpenTofu started this process, as opposed to a user.
 pub fn is_started_by_core() -> bool {
     std::env::var(COOKIE.0).is_ok_and(|cookie| cookie == COOKIE.1)
 }
 
 impl Handshake {
-    /// Reads the environment.
     pub(crate) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, Error> {
         if variable(COOKIE.0).as_deref() != Some(COOKIE.1) {
             return Err(Error::NotStartedByCore);
@@ -75,11 +73,11 @@ impl Handshake {
         })
     }
 
-    /// Prints the one line that Core waits for.
+    /// Prints the handshake line that Core waits for.
     pub(crate) fn announce(&self, address: &Address, certificate: &str) -> io::Result<()> {
         let mut line = format!("1|{PROTOCOL}|{address}|grpc|{certificate}");
         if self.multiplex {
-            // Asked for or not, this is one connection for one server.
+            // Multiplexing is not supported.
             line.push_str("|false");
         }
         line.push('\n');
@@ -89,12 +87,10 @@ impl Handshake {
     }
 }
 
-/// Where the plugin listens.
 #[derive(Debug)]
 pub(crate) enum Address {
-    /// A Unix socket.
     Unix(PathBuf),
-    /// Loopback TCP, where the socket's path would be too long.
+    /// Loopback TCP, the fallback if no Unix socket can be created.
     Tcp(std::net::SocketAddr),
 }
 
@@ -127,13 +123,13 @@ mod tests {
     }
 
     #[test]
-    fn explains_itself_without_the_cookie() {
+    fn fails_without_the_magic_cookie() {
         let error = Handshake::read(environment(&[])).expect_err("no cookie");
         assert_eq!(error, Error::NotStartedByCore);
     }
 
     #[test]
-    fn takes_version_five_from_any_order() {
+    fn selects_protocol_five_in_any_order() {
         for versions in ["5,6", "6,5", "5"] {
             let pairs = [COOKIE, ("PLUGIN_PROTOCOL_VERSIONS", versions)];
             assert!(Handshake::read(environment(&pairs)).is_ok(), "{versions}");

@@ -1,4 +1,4 @@
-//! The JSON form of values: state files, and schemas' golden text.
+//! The JSON encoding of values, as used in state files.
 
 use std::collections::BTreeMap;
 
@@ -12,28 +12,26 @@ use crate::{
     value::Value,
 };
 
-/// Reads a value from a state file's JSON. Lenient as Core is: members that are missing are null,
-/// and members that the type does not have are dropped.
+/// Parses a value from state JSON. As in Core, missing attributes become null and unknown ones are
+/// dropped.
 ///
 /// # Errors
-/// A sentence with the place in the value where something else stands.
+///
+/// A message with the path of the value that has the wrong type.
 pub fn from_json(json: &Json, ty: &Type) -> Result<Value, String> {
     from_slice(json.to_string().as_bytes(), ty)
 }
 
-/// Like [`from_json`], from the text itself, so that numbers of any size are kept.
-///
-/// # Errors
-/// A sentence with the place in the value where something else stands.
+/// Like [`from_json`], but parses the raw text, which preserves numbers of any size.
 pub fn from_slice(json: &[u8], ty: &Type) -> Result<Value, String> {
     let json = serde_json::from_slice(json).map_err(|error| error.to_string())?;
     read(json, ty, "")
 }
 
-fn read(json: &RawValue, ty: &Type, place: &str) -> Result<Value, String> {
-    let wrong = || match place.strip_prefix('.').unwrap_or(place) {
-        "" => format!("it is not a {ty}"),
-        place => format!("{place} is not a {ty}"),
+fn read(json: &RawValue, ty: &Type, location: &str) -> Result<Value, String> {
+    let wrong = || match location.strip_prefix('.').unwrap_or(location) {
+        "" => format!("the value is not a {ty}"),
+        location => format!("{location} is not a {ty}"),
     };
     if json.get() == "null" {
         return Ok(Value::Null);
@@ -41,7 +39,7 @@ fn read(json: &RawValue, ty: &Type, place: &str) -> Result<Value, String> {
     match ty {
         Type::String => match parse(json).ok_or_else(wrong)? {
             Json::String(text) => Ok(Value::String(text.nfc().collect())),
-            // The schema had another type once; Core converts the same way.
+            // An earlier schema may have had another type. Core converts these too.
             Json::Number(_) | Json::Bool(_) => Ok(Value::string(json.get())),
             _ => Err(wrong()),
         },
@@ -65,7 +63,7 @@ fn read(json: &RawValue, ty: &Type, place: &str) -> Result<Value, String> {
             .ok_or_else(wrong)?
             .into_iter()
             .enumerate()
-            .map(|(index, json)| read(json, element, &format!("{place}[{index}]")))
+            .map(|(index, json)| read(json, element, &format!("{location}[{index}]")))
             .collect::<Result<_, _>>()
             .map(Value::List),
         Type::Tuple(types) => parse::<Vec<&RawValue>>(json)
@@ -74,14 +72,14 @@ fn read(json: &RawValue, ty: &Type, place: &str) -> Result<Value, String> {
             .into_iter()
             .zip(types)
             .enumerate()
-            .map(|(index, (json, ty))| read(json, ty, &format!("{place}[{index}]")))
+            .map(|(index, (json, ty))| read(json, ty, &format!("{location}[{index}]")))
             .collect::<Result<_, _>>()
             .map(Value::List),
         Type::Map(element) => parse::<BTreeMap<String, &RawValue>>(json)
             .ok_or_else(wrong)?
             .into_iter()
             .map(|(name, json)| {
-                let value = read(json, element, &format!("{place}.{name}"))?;
+                let value = read(json, element, &format!("{location}.{name}"))?;
                 Ok((name.nfc().collect(), value))
             })
             .collect::<Result<_, _>>()
@@ -90,7 +88,7 @@ fn read(json: &RawValue, ty: &Type, place: &str) -> Result<Value, String> {
             let found = parse::<BTreeMap<String, &RawValue>>(json).ok_or_else(wrong)?;
             let value = |(name, ty): (&String, &Type)| {
                 let value = found.get(name).map_or(Ok(Value::Null), |json| {
-                    read(json, ty, &format!("{place}.{name}"))
+                    read(json, ty, &format!("{location}.{name}"))
                 });
                 Ok((name.clone(), value?))
             };
@@ -101,11 +99,11 @@ fn read(json: &RawValue, ty: &Type, place: &str) -> Result<Value, String> {
                 .map(Value::Map)
         }
         Type::Dynamic => {
-            let told: Told<'_> = parse(json).ok_or_else(wrong)?;
-            let ty = Type::from_json(&told.ty).map_err(|_| wrong())?;
-            let value = told
+            let typed: Typed<'_> = parse(json).ok_or_else(wrong)?;
+            let ty = Type::from_json(&typed.ty).map_err(|_| wrong())?;
+            let value = typed
                 .value
-                .map_or(Ok(Value::Null), |value| read(value, &ty, place))?;
+                .map_or(Ok(Value::Null), |value| read(value, &ty, location))?;
             Ok(match ty {
                 Type::Dynamic => value,
                 ty => Value::Dynamic(Box::new((ty, value))),
@@ -114,9 +112,9 @@ fn read(json: &RawValue, ty: &Type, place: &str) -> Result<Value, String> {
     }
 }
 
-/// A value in a place of dynamic type.
+/// A dynamically typed value with its type.
 #[derive(Deserialize)]
-struct Told<'a> {
+struct Typed<'a> {
     #[serde(rename = "type")]
     ty: Json,
     #[serde(borrow)]
@@ -127,12 +125,13 @@ fn parse<'a, T: Deserialize<'a>>(json: &'a RawValue) -> Option<T> {
     serde_json::from_str(json.get()).ok()
 }
 
-/// The JSON form of a value, as state files have it. Unknown values become null: a state has none.
+/// Encodes a value as state JSON. Unknown values become null, because a state cannot hold them.
 pub fn to_json(value: &Value) -> Json {
     match value {
         Value::Null | Value::Unknown(_) => Json::Null,
         Value::Bool(value) => Json::Bool(*value),
-        // What a JSON number here would round is text, which is read as a number all the same.
+        // A number that `serde_json` would round is written as a string, which parses back to the
+        // same number.
         Value::Number(number) => serde_json::from_str(number.as_str())
             .ok()
             .filter(|json: &Json| Number::parse(&json.to_string()).as_ref() == Some(number))
@@ -154,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn values_round_trip() {
         let ty = Type::object([
             ("nodes", Type::Dynamic),
             ("port", Type::Number),
@@ -182,13 +181,13 @@ mod tests {
             "0.1",
             "7",
         ];
-        let wanted = numbers.map(|text| Value::Number(Number::parse(text).expect("a number")));
-        assert_eq!(value, Value::List(wanted.to_vec()));
+        let expected = numbers.map(|text| Value::Number(Number::parse(text).expect("a number")));
+        assert_eq!(value, Value::List(expected.to_vec()));
         assert_eq!(from_json(&to_json(&value), &ty), Ok(value));
     }
 
     #[test]
-    fn a_null_of_a_told_type_keeps_it() {
+    fn a_typed_null_keeps_its_type() {
         let json = serde_json::json!({ "value": null, "type": "string" });
         let value = Value::Dynamic(Box::new((Type::String, Value::Null)));
         assert_eq!(from_json(&json, &Type::Dynamic), Ok(value.clone()));
@@ -208,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_told_with_its_place() {
+    fn a_type_mismatch_names_its_path() {
         let ty = Type::object([("nodes", Type::list(Type::object([("port", Type::Number)])))]);
         let json = serde_json::json!({ "nodes": [{ "port": true }], "gone": 1 });
         assert_eq!(
@@ -217,7 +216,7 @@ mod tests {
         );
         assert_eq!(
             from_slice(b"[]", &Type::Bool),
-            Err("it is not a bool".to_owned())
+            Err("the value is not a bool".to_owned())
         );
         assert!(from_slice(b"{\"a\":", &Type::Dynamic).is_err());
     }

@@ -1,11 +1,13 @@
 //! Terraform plugin protocol 5 for providers written in Rust.
 //!
-//! Speaks the handshake, mutual TLS, all calls of `tfplugin5` 5.10 and go-plugin's own services,
-//! and translates between them and the traits in [`provider`]. It decides what is on the wire and
-//! nothing of what a resource means.
+//! This crate implements the handshake, mutual TLS, all RPCs of `tfplugin5` 5.10 and go-plugin's
+//! own services, and maps them to the traits in [`provider`]. It handles the wire format and knows
+//! nothing about specific resources.
 //!
-//! It must never know of etcd, SSH or Talos, open a network connection, or print anything to
-//! standard output but the handshake line.
+//! It must never depend on etcd, SSH or Talos, open a network connection, or print anything but the
+//! handshake line to standard output.
+
+#![allow(missing_docs, reason = "self-explanatory items need no doc comment")]
 
 mod cli;
 mod connection;

@@ -1,4 +1,4 @@
-//! Where the plugin listens, and its callers.
+//! Listens for clients and tracks their connections.
 
 use std::{
     io,
@@ -22,16 +22,14 @@ use crate::{
     handshake::Address,
 };
 
-/// A socket that only this user can reach, or loopback where there can be none.
+/// A Unix socket that only this user can access, or loopback TCP as a fallback.
 #[derive(Clone)]
 pub(crate) enum Listener {
-    /// A Unix socket and its path.
     Unix(Arc<UnixListener>, PathBuf),
-    /// Loopback.
     Tcp(Arc<TcpListener>, std::net::SocketAddr),
 }
 
-/// The socket's directory, which only this user can enter; removed when dropped.
+/// The socket's private directory, which is removed on drop.
 pub(crate) struct Directory(PathBuf);
 
 impl Directory {
@@ -44,12 +42,12 @@ impl Directory {
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        // A directory that is gone already is what is wanted.
+        // It does not matter if the directory was already removed.
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
-/// Tells directories of two processes with one recycled id apart.
+/// Distinguishes the directories of two processes that got the same process ID.
 fn stamp() -> u32 {
     std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
@@ -57,8 +55,8 @@ fn stamp() -> u32 {
 }
 
 impl Listener {
-    /// Listens in a new directory under `parent`; where that cannot be, as with a path that is too
-    /// long or a directory that is not writable, on loopback within `ports`.
+    /// Listens on a socket in a new directory under `parent`. If that fails, for example because
+    /// the path is too long or not writable, listens on loopback within `ports`.
     pub(crate) async fn open(
         parent: Option<&Path>,
         ports: Option<RangeInclusive<u16>>,
@@ -68,7 +66,7 @@ impl Listener {
             Ok((listener, directory)) => Ok((listener, Some(directory))),
             Err(error) => {
                 let error = error.to_string();
-                tracing::debug!(directory = %parent.display(), error, "no socket can be here");
+                tracing::debug!(directory = %parent.display(), error, "cannot create a Unix socket, falling back to TCP");
                 Ok((Self::tcp(ports).await?, None))
             }
         }
@@ -86,7 +84,7 @@ impl Listener {
     }
 
     async fn tcp(ports: Option<RangeInclusive<u16>>) -> io::Result<Self> {
-        // Without a range the system chooses.
+        // Without a range, the system chooses the port.
         let mut last = io::ErrorKind::AddrInUse.into();
         for port in ports.unwrap_or(0..=0) {
             match TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await {
@@ -100,7 +98,7 @@ impl Listener {
         Err(last)
     }
 
-    /// What the handshake line says of it.
+    /// The address for the handshake line.
     pub(crate) fn address(&self) -> Address {
         match self {
             Self::Unix(_, socket) => Address::Unix(socket.clone()),
@@ -119,31 +117,32 @@ impl Listener {
         }
     }
 
-    /// Accepts, with the TLS handshakes side by side. Accepted clients count in `callers`.
+    /// Accepts connections and runs their TLS handshakes concurrently. Accepted clients are counted
+    /// in `callers`.
     pub(crate) fn connections(
         self,
         tls: Option<TlsAcceptor>,
-        callers: watch::Sender<Callers>,
+        clients: watch::Sender<Clients>,
     ) -> impl Stream<Item = io::Result<Connection>> {
         let (sender, receiver) = mpsc::channel(16);
         tokio::spawn(async move {
             while !sender.is_closed() {
                 let stream = match self.accept().await {
                     Ok(stream) => stream,
-                    // One connection that fails, or no file handle to spare, must not end a process
-                    // that is about its work; the pause keeps it from spinning.
+                    // A failed connection or a lack of file descriptors must not end a process that
+                    // is in the middle of an apply. The sleep prevents a busy loop.
                     Err(error) => {
                         tracing::warn!(error = %error, "accepting a connection failed");
                         tokio::time::sleep(Duration::from_millis(100)).await;
                         continue;
                     }
                 };
-                let (tls, sender, callers) = (tls.clone(), sender.clone(), callers.clone());
+                let (tls, sender, clients) = (tls.clone(), sender.clone(), clients.clone());
                 tokio::spawn(async move {
                     let stream: Box<dyn Transport> = match tls {
                         Some(tls) => match tls.accept(stream).await {
                             Ok(stream) => Box::new(stream),
-                            // A stranger; Core's own connection is not touched by it.
+                            // An unauthenticated client does not affect Core's connection.
                             Err(error) => {
                                 tracing::warn!(error = %error, "refused a connection");
                                 return;
@@ -151,8 +150,8 @@ impl Listener {
                         },
                         None => stream,
                     };
-                    let connection = Connection::new(stream, Caller::enter(callers));
-                    // The server is gone, and nothing is left to serve.
+                    let connection = Connection::new(stream, ClientGuard::enter(clients));
+                    // Sending fails only if the server has already stopped.
                     let _ = sender.send(Ok(connection)).await;
                 });
             }
@@ -163,42 +162,42 @@ impl Listener {
 
 /// Open connections.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Callers {
-    has_come: bool,
+pub(crate) struct Clients {
+    has_connected: bool,
     connected: usize,
 }
 
-impl Callers {
-    /// Returns when Core is gone without a word: all connections are closed, or none has come until
-    /// `timeout` is over.
-    pub(crate) async fn gone(mut callers: watch::Receiver<Self>, timeout: impl Future) {
-        let came = tokio::select! {
-            came = callers.wait_for(|callers| callers.has_come) => came.is_ok(),
+impl Clients {
+    /// Returns when Core has exited without calling Shutdown: all connections are closed, or none
+    /// was made before `timeout`.
+    pub(crate) async fn disconnected(mut clients: watch::Receiver<Self>, timeout: impl Future) {
+        let connected = tokio::select! {
+            connected = clients.wait_for(|clients| clients.has_connected) => connected.is_ok(),
             _ = timeout => false,
         };
-        if came {
-            // The sender is gone only with the listener and all connections.
-            let _ = callers.wait_for(|callers| callers.connected == 0).await;
+        if connected {
+            // The sender is dropped only together with the listener and all connections.
+            let _ = clients.wait_for(|clients| clients.connected == 0).await;
         }
     }
 }
 
-/// Counts a connection for as long as it lives.
-pub(crate) struct Caller(watch::Sender<Callers>);
+/// Counts a connection until it is dropped.
+pub(crate) struct ClientGuard(watch::Sender<Clients>);
 
-impl Caller {
-    fn enter(callers: watch::Sender<Callers>) -> Self {
-        callers.send_modify(|callers| {
-            callers.has_come = true;
-            callers.connected += 1;
+impl ClientGuard {
+    fn enter(clients: watch::Sender<Clients>) -> Self {
+        clients.send_modify(|clients| {
+            clients.has_connected = true;
+            clients.connected += 1;
         });
-        Self(callers)
+        Self(clients)
     }
 }
 
-impl Drop for Caller {
+impl Drop for ClientGuard {
     fn drop(&mut self) {
-        self.0.send_modify(|callers| callers.connected -= 1);
+        self.0.send_modify(|clients| clients.connected -= 1);
     }
 }
 
@@ -211,27 +210,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn core_is_gone_when_the_last_connection_closes() {
-        let callers = watch::Sender::new(Callers::default());
-        let mut gone = Box::pin(Callers::gone(callers.subscribe(), pending::<()>()));
+    fn detects_that_the_last_connection_closed() {
+        let clients = watch::Sender::new(Clients::default());
+        let mut disconnected =
+            Box::pin(Clients::disconnected(clients.subscribe(), pending::<()>()));
         assert!(
-            gone.as_mut().now_or_never().is_none(),
-            "nobody has come yet"
+            disconnected.as_mut().now_or_never().is_none(),
+            "no client has connected yet"
         );
         let (first, second) = (
-            Caller::enter(callers.clone()),
-            Caller::enter(callers.clone()),
+            ClientGuard::enter(clients.clone()),
+            ClientGuard::enter(clients.clone()),
         );
         drop(first);
-        assert!(gone.as_mut().now_or_never().is_none(), "one is still there");
+        assert!(
+            disconnected.as_mut().now_or_never().is_none(),
+            "one connection is still open"
+        );
         drop(second);
-        assert!(gone.as_mut().now_or_never().is_some());
+        assert!(disconnected.as_mut().now_or_never().is_some());
     }
 
     #[test]
-    fn core_is_gone_when_nobody_comes() {
-        let callers = watch::Sender::new(Callers::default());
-        let gone = Callers::gone(callers.subscribe(), ready(()));
-        assert!(gone.now_or_never().is_some());
+    fn times_out_if_no_client_connects() {
+        let clients = watch::Sender::new(Clients::default());
+        let disconnected = Clients::disconnected(clients.subscribe(), ready(()));
+        assert!(disconnected.now_or_never().is_some());
     }
 }

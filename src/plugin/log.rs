@@ -1,4 +1,4 @@
-//! Log lines as go-plugin reads them: one JSON object a line on standard error.
+//! Logging in the format that go-plugin parses: one JSON object per line on standard error.
 
 use std::{
     collections::BTreeMap,
@@ -18,15 +18,16 @@ use tracing_subscriber::{Layer, layer::Context, layer::SubscriberExt, registry::
 
 use crate::printable::printable;
 
-/// hclog's form; with other than six digits Core shows the line as raw text.
+/// hclog's timestamp format. Unless the fraction has exactly six digits, Core shows the line as raw
+/// text.
 const TIMESTAMP: &[BorrowedFormatItem<'_>] =
     format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:6]Z");
 
 /// Core reads lines of at most 64 KiB.
-const LONGEST: usize = 60_000;
+const MAX_LINE_BYTES: usize = 60_000;
 
-/// Sends all tracing to standard error. `TF_LOG_PROVIDER_<NAME>` goes over `TF_LOG_PROVIDER`, that
-/// over `TF_LOG`; nothing is written without one of them.
+/// Sends `tracing` events to standard error. The level comes from `TF_LOG_PROVIDER_<NAME>`,
+/// `TF_LOG_PROVIDER` or `TF_LOG`, in that order. Without any of them, nothing is logged.
 pub(crate) fn install(name: &'static str, variable: impl Fn(&str) -> Option<String>) {
     let own = format!("TF_LOG_PROVIDER_{}", name.to_uppercase());
     let level = [own.as_str(), "TF_LOG_PROVIDER", "TF_LOG"]
@@ -36,7 +37,7 @@ pub(crate) fn install(name: &'static str, variable: impl Fn(&str) -> Option<Stri
     let layer = Lines { module: name }.with_filter(
         tracing_subscriber::filter::Targets::new()
             .with_default(level)
-            // Their trace lines are about bytes on the wire and hold what passes there.
+            // These crates log network payloads at verbose levels, which could expose secrets.
             .with_targets(
                 [
                     "h2",
@@ -77,7 +78,7 @@ pub(crate) fn chain(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// Core shows texts of a log raw.
+/// Sanitises a string, because Core prints log fields unescaped.
 fn text(value: &str) -> Json {
     Json::String(printable(value))
 }
@@ -144,14 +145,14 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Lines {
         }
         event.record(&mut line);
         let text = compose(*event.metadata().level(), self.module, line.0);
-        // Nowhere to report that standard error is gone.
+        // A failed write to standard error cannot be reported anywhere.
         let _ = io::stderr().lock().write_all(text.as_bytes());
     }
 }
 
-/// A whole line.
+/// Formats one log line.
 fn compose(level: Level, module: &str, mut fields: BTreeMap<String, Json>) -> String {
-    // Core takes it for text without looking, and dies of anything else.
+    // Core assumes that this is a string, and crashes on any other type.
     let message = match fields.remove("message") {
         None => String::new(),
         Some(Json::String(message)) => message,
@@ -166,7 +167,7 @@ fn compose(level: Level, module: &str, mut fields: BTreeMap<String, Json>) -> St
     };
     let now = OffsetDateTime::now_utc()
         .format(TIMESTAMP)
-        .expect("a date of our time fits the format");
+        .expect("the current time fits the format");
     let own = |message: String| {
         [
             ("@level", level.to_owned()),
@@ -179,14 +180,15 @@ fn compose(level: Level, module: &str, mut fields: BTreeMap<String, Json>) -> St
     fields.extend(own(message.clone()));
     let text = |fields| serde_json::to_string(fields).expect("a map of JSON is JSON") + "\n";
     let line = text(&fields);
-    if line.len() <= LONGEST {
+    if line.len() <= MAX_LINE_BYTES {
         return line;
     }
     let begin: String = message.chars().take(1000).collect();
-    text(&own(format!("{begin} (the rest of this line is too long)")).into())
+    text(&own(format!("{begin} (truncated)")).into())
 }
 
-/// Makes Core show a panic as one: it looks for this prefix, which Rust's own text does not have.
+/// Prefixes panic messages with "panic:", by which Core recognises a plugin crash. Rust's default
+/// message lacks that prefix.
 pub(crate) fn install_panic_hook() {
     std::panic::set_hook(Box::new(|info| {
         let backtrace = std::backtrace::Backtrace::force_capture();
@@ -209,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_core_takes_for_text_is_text() {
+    fn reserved_fields_are_always_strings() {
         let json = line([
             ("message", 5.into()),
             ("@level", 7.into()),
@@ -224,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_too_long_keeps_its_beginning() {
+    fn truncates_a_long_line() {
         let long = "x".repeat(100_000);
         let json = line([
             ("message", "read a file".into()),
@@ -236,20 +238,20 @@ mod tests {
     }
 
     #[test]
-    fn levels_are_those_of_core() {
-        for (text, wanted) in [
+    fn parses_log_levels_as_core_does() {
+        for (text, expected) in [
             ("off", LevelFilter::OFF),
             ("WARN", LevelFilter::WARN),
             ("debug", LevelFilter::DEBUG),
             ("JSON", LevelFilter::TRACE),
             ("anything", LevelFilter::TRACE),
         ] {
-            assert_eq!(level(text), wanted, "{text}");
+            assert_eq!(level(text), expected, "{text}");
         }
     }
 
     #[test]
-    fn an_error_is_told_with_its_causes() {
+    fn an_error_includes_its_causes() {
         let source = io::Error::other("cause");
         let error = crate::tls::Error::ClientCertificate(rustls::pki_types::pem::Error::Io(source));
         assert_eq!(

@@ -1,19 +1,19 @@
-//! Numbers as Terraform compares them: by their shortest decimal text.
+//! Arbitrary-precision numbers, compared by their shortest decimal form as in Terraform.
 
 use std::{cmp::Ordering, fmt};
 
-/// Longest text of a number. Terraform's own have 512 bits, about 155 digits; an exponent must not
-/// make this process write gigabytes of zeros.
+/// The length limit of a number. Terraform's have 512 bits, or about 155 digits. Without a limit, a
+/// large exponent would expand to gigabytes of zeros.
 const LENGTH_LIMIT: usize = 4096;
 
-/// A decimal number of any size as its shortest text without exponent, so that nothing is rounded
-/// on the way and equal numbers are equal texts.
+/// A decimal number of any size, stored as its shortest form without an exponent. It is never
+/// rounded, and equal numbers have equal strings.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Number(String);
 
 impl Number {
-    /// From text that is a decimal number, with or without exponent; `None` if it is not one or
-    /// has more than 4096 digits.
+    /// Parses a decimal number with an optional exponent. `None` if it is invalid or has more than
+    /// 4096 digits.
     pub fn parse(text: &str) -> Option<Self> {
         let (is_negative, digits) = match text.strip_prefix('-') {
             Some(digits) => (true, digits),
@@ -32,7 +32,7 @@ impl Number {
         if significant.is_empty() {
             return Some(Self("0".to_owned()));
         }
-        // Where the point stands, counted from the first significant digit.
+        // The position of the decimal point, relative to the first significant digit.
         let leading = i64::try_from(digits.len() - significant.len()).ok()?;
         let point = i64::try_from(whole.len())
             .ok()?
@@ -64,7 +64,8 @@ impl Number {
         Some(Self(number))
     }
 
-    /// As go-cty takes a float: integers by their exact value, all else by the shortest text.
+    /// Converts as go-cty does: integers by their exact value, and other floats by their shortest
+    /// form.
     pub(crate) fn from_f64(number: f64) -> Option<Self> {
         if number.is_finite() && number.fract() == 0.0 {
             Self::parse(&format!("{number:.0}"))
@@ -73,27 +74,27 @@ impl Number {
         }
     }
 
-    /// As a float, if it has a fraction and one float is exactly this number.
+    /// The number as a float, if it has a fraction and a float represents it exactly.
     pub(crate) fn as_exact_fraction(&self) -> Option<f64> {
         const PLACES: usize = LENGTH_LIMIT / 2;
         let (_, fraction) = self.0.split_once('.')?;
         let float: f64 = self.0.parse().ok()?;
-        // Formatting a float with a given number of places rounds only what is beyond them.
+        // With this many decimal places, formatting prints the float's exact value.
         let is_exact = Self::parse(&format!("{float:.PLACES$}")).as_ref() == Some(self);
         (fraction.len() <= PLACES && is_exact).then_some(float)
     }
 
-    /// As an integer; `None` if it is none or does not fit.
+    /// `None` if the number is not an integer or is out of range.
     pub fn as_i64(&self) -> Option<i64> {
         self.0.parse().ok()
     }
 
-    /// The decimal text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Sign, length of the whole part, and all digits: compared in this order, larger is larger.
+    /// The sort key: whether the number is non-negative, the length of its integer part, and its
+    /// digits.
     fn magnitude(&self) -> (bool, usize, &str) {
         let digits = self.0.strip_prefix('-').unwrap_or(&self.0);
         let whole = digits.split_once('.').map_or(digits, |(whole, _)| whole);
@@ -150,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_numbers_are_equal_however_they_are_written() {
+    fn equal_numbers_have_the_same_form() {
         for (written, shortest) in [
             ("1.0", "1"),
             ("1e2", "100"),
@@ -172,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_or_too_long_is_refused() {
+    fn rejects_invalid_and_overlong_numbers() {
         for text in [
             "",
             "-",
@@ -204,12 +205,12 @@ mod tests {
     }
 
     #[test]
-    fn floats_are_taken_as_go_cty_takes_them() {
+    fn converts_floats_as_go_cty_does() {
         let taken = |float| Number::from_f64(float).map(|number| number.0);
         assert_eq!(taken(0.1).as_deref(), Some("0.1"));
         assert_eq!(taken(-0.0).as_deref(), Some("0"));
         assert_eq!(taken(1e22).as_deref(), Some("10000000000000000000000"));
-        // The shortest text would be 9223372036854776000, another integer.
+        // The shortest form would be 9223372036854776000, which is a different integer.
         assert_eq!(
             taken(9_223_372_036_854_775_808.0).as_deref(),
             Some("9223372036854775808")

@@ -1,9 +1,9 @@
-//! Text that a terminal shows as it is written.
+//! Removes terminal control characters.
 //!
-//! Core prints diagnostics and log lines raw. Much of what they quote comes from other machines, and
-//! could colour, hide or overwrite what stands around it.
+//! Core prints diagnostics and log lines unescaped. Much of the text that they quote comes from
+//! other machines, and could otherwise colour, hide or overwrite the surrounding output.
 
-/// `text` with a blank for each character that does more than to be seen, but for the ends of lines.
+/// Replaces each control or invisible formatting character, except newlines, with a space.
 pub(crate) fn printable(text: &str) -> String {
     text.replace(
         |character| character != '\n' && acts_on_terminal(character),
@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_lines_and_letters_are_left() {
+    fn replaces_control_characters_except_newlines() {
         let evil = "Größe:\u{1b}]0;x\u{7}\n\u{202e}txt\r\u{9b}2J";
         assert_eq!(printable(evil), "Größe: ]0;x \n txt  2J");
     }

@@ -1,4 +1,4 @@
-//! What a provider, its resources, data sources and functions are to this layer.
+//! The traits that a provider and its resources, data sources and functions implement.
 
 use std::sync::Arc;
 
@@ -11,97 +11,91 @@ use crate::{
     value::Value,
 };
 
-/// A provider.
 #[async_trait]
 pub trait Provider: Send + Sync + 'static {
-    /// Its short name, for log filters: `etcd`.
+    /// The short name, such as `etcd`, which selects the log level variable.
     fn name(&self) -> &'static str;
-    /// Schema of its configuration block.
+    /// The schema of the provider block.
     fn schema(&self) -> Schema;
-    /// Its resources.
     fn resources(&self) -> Vec<Arc<dyn Resource>>;
-    /// Its data sources.
     fn data_sources(&self) -> Vec<Arc<dyn DataSource>> {
         Vec::new()
     }
-    /// Its ephemeral resources. They are read like data sources, but Core stores nothing of them. There is nothing to renew
-    /// or to close.
+    /// Ephemeral resources are read like data sources, but Core does not store them. Renew and
+    /// close do nothing.
     fn ephemeral_resources(&self) -> Vec<Arc<dyn DataSource>> {
         Vec::new()
     }
 
-    /// Its functions.
     fn functions(&self) -> Vec<Arc<dyn Function>> {
         Vec::new()
     }
-    /// Checks the configuration block; offline, with unknown values.
+    /// Validates the provider block offline. Values may be unknown.
     async fn validate(&self, _config: &Value) -> Diagnostics {
         Diagnostics::new()
     }
-    /// Takes the configuration, which may hold unknown values during a plan.
+    /// Configures the provider. During a plan, values may be unknown.
     async fn configure(&self, config: Value) -> Diagnostics;
-    /// The person asks to stop: reach the next safe point. Returns at once.
+    /// Asks running operations to stop at their next safe point. Returns immediately.
     fn stop(&self);
 }
 
-/// A resource type. State, plan and configuration are values of its schema's type.
+/// A resource type. Its state, plan and configuration are values of its schema's type.
 #[async_trait]
 pub trait Resource: Send + Sync + 'static {
-    /// Its full name: `etcd_cluster`.
+    /// The full type name, such as `etcd_cluster`.
     fn type_name(&self) -> &'static str;
-    /// Its schema.
     fn schema(&self) -> Schema;
-    /// What identifies it across states, if it has an identity. It is settled when the object is
-    /// made or imported, and kept from then on.
+    /// The identity schema, if the resource has one. An identity is set on create or import and
+    /// never changes.
     fn identity(&self) -> Option<Identity> {
         None
     }
-    /// Checks a configuration; offline, with unknown values.
+    /// Validates a configuration offline. Values may be unknown.
     async fn validate(&self, _config: &Value) -> Diagnostics {
         Diagnostics::new()
     }
-    /// Brings a state of an older schema version to the current one.
+    /// Upgrades a state from an older schema version.
     async fn upgrade(&self, version: i64, _raw: serde_json::Value) -> Result<Value, Diagnostics> {
         Err(Diagnostic::error(
-            format!("State of {} cannot be read", self.type_name()),
-            format!("The state has version {version}, which this provider does not know."),
+            format!("Cannot read the state of {}", self.type_name()),
+            format!(
+                "The state has schema version {version}, which this provider does not support."
+            ),
         )
         .into())
     }
-    /// Looks at the real thing.
+    /// Refreshes the state from the remote object.
     async fn read(&self, current: Current) -> Outcome;
-    /// Says what a change would give. Pure: Core asks again within apply and compares.
+    /// Plans a change. Must be deterministic, because Core plans again during apply and compares
+    /// the results.
     async fn plan(&self, change: Change) -> Plan;
-    /// Checks a deletion before it starts; gives what is handed to it.
+    /// Plans a destroy, and returns the private state that [`Self::delete`] receives.
     async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
         (current.private, Diagnostics::new())
     }
-    /// Makes the thing.
     async fn create(&self, change: Change) -> Outcome;
-    /// Changes the thing.
     async fn update(&self, change: Change) -> Outcome;
-    /// Removes the thing.
     async fn delete(&self, current: Current) -> Outcome;
-    /// Finds a thing that exists, by id or identity. Core reads it right after.
-    async fn import(&self, _wanted: Import) -> Outcome {
+    /// Imports an existing object by ID or identity. Core refreshes it immediately afterwards.
+    async fn import(&self, _target: Import) -> Outcome {
         Outcome::failed(Diagnostic::error(
             format!("{} cannot be imported", self.type_name()),
-            "This resource has no import.",
+            "This resource type does not support import.",
         ))
     }
 }
 
-/// Attributes that identify an object, all text.
+/// The schema of a resource identity. All attributes are strings.
 #[derive(Clone, Debug, Default)]
 pub struct Identity {
-    /// Version of the identity schema.
     pub version: i64,
-    /// Name and description of each attribute; all are required for import.
+    /// The name and description of each attribute. All are required for import.
     pub attributes: Vec<(&'static str, &'static str)>,
 }
 
 impl Identity {
-    /// The type of an identity's value.
+    /// The type of an identity value.
     pub fn ty(&self) -> Type {
         Type::Object(crate::types::Object {
             members: self
@@ -114,60 +108,58 @@ impl Identity {
     }
 }
 
-/// An object as the state has it.
+/// A resource instance as stored in the state.
 #[derive(Clone, Debug)]
 pub struct Current {
-    /// The state; all known.
+    /// Wholly known.
     pub state: Value,
-    /// What was kept beside it.
+    /// The private state.
     pub private: Vec<u8>,
-    /// Its identity, null if it has none.
+    /// Null if the resource has no identity.
     pub identity: Value,
 }
 
-/// A planned change.
+/// The input of a plan or an apply.
 #[derive(Clone, Debug)]
 pub struct Change {
-    /// The state before; null on create.
+    /// Null on create.
     pub prior: Value,
-    /// In a plan, what Core proposes; in an apply, what was planned.
+    /// Core's proposed state during a plan, and the planned state during an apply.
     pub planned: Value,
-    /// The configuration; write-only values stand only here.
+    /// The only value that includes write-only attributes.
     pub config: Value,
-    /// What was kept beside the prior state, or what the plan gave.
+    /// The prior private state during a plan, and the planned one during an apply.
     pub private: Vec<u8>,
-    /// Its identity, null if it has none yet.
+    /// Null if the resource has no identity yet.
     pub identity: Value,
 }
 
-/// What a change would give.
+/// The result of a plan.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The state after; unknown where only apply can tell.
+    /// The planned state. Values that only the apply can determine are unknown.
     pub planned: Value,
-    /// Handed to apply.
+    /// The private state that is passed to the apply.
     pub private: Vec<u8>,
-    /// Its identity after.
     pub identity: Value,
-    /// Errors stop the plan.
     pub diagnostics: Diagnostics,
 }
 
-/// What became of an object.
+/// The result of a read, an apply or an import.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// The state; null if there is no such object (any more).
+    /// Null if the object does not exist.
     pub state: Value,
-    /// Kept beside it.
+    /// The private state.
     pub private: Vec<u8>,
-    /// Its identity, null if it has none.
+    /// Null if the resource has no identity.
     pub identity: Value,
-    /// What is to be said. With an error, state and private are kept as they stand here.
+    /// Core stores `state` and `private` even if there is an error.
     pub diagnostics: Diagnostics,
 }
 
 impl Outcome {
-    /// No object, and an error.
+    /// An outcome without an object.
     pub fn failed(diagnostics: impl Into<Diagnostics>) -> Self {
         Self {
             state: Value::Null,
@@ -177,7 +169,7 @@ impl Outcome {
         }
     }
 
-    /// The object as it was, and what is to be said.
+    /// An outcome that keeps the current state.
     pub fn unchanged(current: Current, diagnostics: Diagnostics) -> Self {
         Self {
             state: current.state,
@@ -188,50 +180,45 @@ impl Outcome {
     }
 }
 
-/// How an object to import is named.
+/// The object to import.
 #[derive(Clone, Debug)]
 pub enum Import {
-    /// By text, as on the command line.
+    /// By import ID.
     Id(String),
-    /// By identity.
     Identity(Value),
 }
 
 /// A data source type.
 #[async_trait]
 pub trait DataSource: Send + Sync + 'static {
-    /// Its full name.
+    /// The full type name.
     fn type_name(&self) -> &'static str;
-    /// Its schema.
     fn schema(&self) -> Schema;
-    /// Checks a configuration; offline, with unknown values.
+    /// Validates a configuration offline. Values may be unknown.
     async fn validate(&self, _config: &Value) -> Diagnostics {
         Diagnostics::new()
     }
-    /// Reads it.
     async fn read(&self, config: Value) -> (Value, Diagnostics);
 }
 
-/// A function, called as `provider::NAME::FUNCTION(...)`.
+/// A provider function, called as `provider::NAME::FUNCTION(...)`.
 #[async_trait]
 pub trait Function: Send + Sync + 'static {
-    /// Name, parameters, result and docs.
     fn signature(&self) -> Signature;
-    /// Calls it with values of the parameters' types. An error names the argument by position.
+    /// Calls the function with arguments of the declared types. An error may carry the index of the
+    /// invalid argument.
     async fn call(&self, arguments: Vec<Value>) -> Result<Value, (String, Option<i64>)>;
 }
 
-/// What a function takes and gives.
+/// The declaration and documentation of a function.
 #[derive(Clone, Debug)]
 pub struct Signature {
-    /// Its name.
     pub name: &'static str,
-    /// Name, type and description of each parameter.
+    /// The name, type and description of each parameter.
     pub parameters: Vec<(&'static str, Type, &'static str)>,
-    /// Type of the result.
     pub result: Type,
-    /// One line.
+    /// One line of plain text.
     pub summary: &'static str,
-    /// Markdown.
+    /// In Markdown.
     pub description: &'static str,
 }

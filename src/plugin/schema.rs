@@ -1,4 +1,4 @@
-//! Schemas: what a block may hold. One definition serves the wire, the docs and the state.
+//! Schemas. One definition serves the protocol, the documentation and the state.
 
 use std::collections::BTreeMap;
 
@@ -12,72 +12,58 @@ use crate::{
 /// Schema of a provider, resource or data source.
 #[derive(Clone, Debug, Default)]
 pub struct Schema {
-    /// Version of the state; a newer one is reached through `Resource::upgrade`.
+    /// The state's schema version. Older states go through `Resource::upgrade`.
     pub version: i64,
-    /// The attributes and blocks.
     pub block: Block,
 }
 
-/// Attributes and nested blocks, in the order in which docs list them.
+/// Attributes and nested blocks, in documentation order.
 #[derive(Clone, Debug, Default)]
 pub struct Block {
-    /// What the block is for, in markdown.
+    /// In Markdown.
     pub description: String,
-    /// Its attributes.
     pub attributes: Vec<Attribute>,
-    /// Its nested blocks.
     pub blocks: Vec<NestedBlock>,
 }
 
-/// One attribute.
 #[derive(Clone, Debug)]
 pub struct Attribute {
-    /// Its name.
     pub name: &'static str,
-    /// Its type.
     pub ty: Type,
-    /// What it means, in markdown.
+    /// In Markdown.
     pub description: String,
-    /// Source of its value.
     pub mode: Mode,
-    /// Shown as `(sensitive value)`; lies in the state all the same.
+    /// Shown as `(sensitive value)`, but still stored in the state.
     pub sensitive: bool,
-    /// Handed in by the user, never kept in plan or state.
+    /// Set by the user, and never stored in a plan or state.
     pub write_only: bool,
 }
 
-/// Source of the value of an attribute.
+/// Whether the user or the provider sets an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// The user must.
     Required,
-    /// The user may.
     Optional,
-    /// The provider does.
     Computed,
-    /// The user may, else the provider does.
+    /// Computed unless the user sets it.
     OptionalComputed,
 }
 
-/// A block within a block.
 #[derive(Clone, Debug)]
 pub struct NestedBlock {
-    /// Its name.
     pub name: &'static str,
-    /// How often it may stand.
     pub nesting: Nesting,
-    /// What it holds.
     pub block: Block,
 }
 
-/// How often a nested block may stand.
+/// How often a nested block may appear.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Nesting {
     /// At most once.
     Single,
     /// Any number of times, in order.
     List,
-    /// Any number of times, each with a label of its own.
+    /// Any number of times, each with a unique label.
     Map,
 }
 
@@ -93,41 +79,37 @@ impl Attribute {
         }
     }
 
-    /// An attribute that the user must give.
     pub fn required(name: &'static str, ty: Type, description: &str) -> Self {
         Self::new(name, ty, Mode::Required, description)
     }
 
-    /// An attribute that the user may give.
     pub fn optional(name: &'static str, ty: Type, description: &str) -> Self {
         Self::new(name, ty, Mode::Optional, description)
     }
 
-    /// An attribute that the provider gives.
     pub fn computed(name: &'static str, ty: Type, description: &str) -> Self {
         Self::new(name, ty, Mode::Computed, description)
     }
 
-    /// An attribute that the provider gives if the user does not.
+    /// An attribute that is computed unless the user sets it.
     pub fn optional_computed(name: &'static str, ty: Type, description: &str) -> Self {
         Self::new(name, ty, Mode::OptionalComputed, description)
     }
 
-    /// The same, hidden in what the CLI prints.
+    /// Hides the value in the CLI's output.
     #[must_use]
     pub fn sensitive(mut self) -> Self {
         self.sensitive = true;
         self
     }
 
-    /// The same, never kept.
+    /// Keeps the value out of plans and states.
     #[must_use]
     pub fn write_only(mut self) -> Self {
         self.write_only = true;
         self
     }
 
-    /// Whether the provider may give its value.
     pub fn is_computed(&self) -> bool {
         matches!(self.mode, Mode::Computed | Mode::OptionalComputed)
     }
@@ -171,41 +153,40 @@ impl Block {
         })
     }
 
-    /// The attribute of that name.
     pub fn attribute(&self, name: &str) -> Option<&Attribute> {
         self.attributes
             .iter()
             .find(|attribute| attribute.name == name)
     }
 
-    /// Write-only attributes that have a value.
+    /// The paths of the write-only attributes that are set.
     pub(crate) fn write_only_values(&self, value: &Value) -> Vec<Path> {
         let mut found = Vec::new();
         self.find_write_only(value, &Path::default(), &mut found);
         found
     }
 
-    fn find_write_only(&self, value: &Value, place: &Path, found: &mut Vec<Path>) {
+    fn find_write_only(&self, value: &Value, location: &Path, found: &mut Vec<Path>) {
         for attribute in &self.attributes {
             if attribute.write_only && !value.get(attribute.name).is_null() {
-                found.push(place.clone().member(attribute.name));
+                found.push(location.clone().member(attribute.name));
             }
         }
         for nested in &self.blocks {
-            let place = place.clone().member(nested.name);
-            let find = |value: &Value, place: Path, found: &mut Vec<Path>| {
-                nested.block.find_write_only(value, &place, found);
+            let location = location.clone().member(nested.name);
+            let find = |value: &Value, location: Path, found: &mut Vec<Path>| {
+                nested.block.find_write_only(value, &location, found);
             };
             match (value.get(nested.name), nested.nesting) {
-                (inner, Nesting::Single) => find(inner, place, found),
+                (inner, Nesting::Single) => find(inner, location, found),
                 (Value::List(inner), Nesting::List) => {
                     for (index, inner) in (0..).zip(inner) {
-                        find(inner, place.clone().index(index), found);
+                        find(inner, location.clone().index(index), found);
                     }
                 }
                 (Value::Map(inner), Nesting::Map) => {
                     for (label, inner) in inner {
-                        find(inner, place.clone().key(label), found);
+                        find(inner, location.clone().key(label), found);
                     }
                 }
                 _ => {}
@@ -213,7 +194,7 @@ impl Block {
         }
     }
 
-    /// Makes write-only attributes null, as plans and states must have them.
+    /// Sets write-only attributes to null, as plans and states require.
     pub fn forget_write_only(&self, value: &mut Value) {
         for attribute in &self.attributes {
             if attribute.write_only {
@@ -265,8 +246,8 @@ impl NestedBlock {
             type_name: self.name.to_owned(),
             block: Some(self.block.to_wire()),
             nesting: nesting.into(),
-            // A single block that may be absent has equal limits; counting others is the
-            // provider's part.
+            // An optional single block needs equal limits. The provider validates the count of
+            // other blocks itself.
             min_items: 0,
             max_items: 0,
         }
@@ -281,7 +262,8 @@ impl Schema {
         }
     }
 
-    /// What Core would refuse, which breaks every command of a user (`internal_validate.go`).
+    /// Lists the errors for which Core would reject the schema and fail every command
+    /// (`internal_validate.go`).
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         check(&self.block, "", &mut problems);
@@ -289,7 +271,7 @@ impl Schema {
     }
 }
 
-fn check(block: &Block, place: &str, problems: &mut Vec<String>) {
+fn check(block: &Block, location: &str, problems: &mut Vec<String>) {
     const RESERVED: [&str; 9] = [
         "count",
         "for_each",
@@ -309,30 +291,34 @@ fn check(block: &Block, place: &str, problems: &mut Vec<String>) {
         .chain(block.blocks.iter().map(|b| b.name));
     for name in all {
         if !names.insert(name) {
-            problems.push(format!("{place}{name} is defined twice"));
+            problems.push(format!("{location}{name} is defined twice"));
         }
-        if place.is_empty() && RESERVED.contains(&name) {
+        if location.is_empty() && RESERVED.contains(&name) {
             problems.push(format!("{name} is reserved"));
         }
         let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
         if name.is_empty() || !name.bytes().all(fits) {
-            problems.push(format!("{place}{name} is not a name"));
+            problems.push(format!("{location}{name} is not a valid name"));
         }
     }
     for attribute in &block.attributes {
         if attribute.write_only && attribute.is_computed() {
             problems.push(format!(
-                "{place}{} is write-only and computed",
+                "{location}{} is write-only and computed",
                 attribute.name
             ));
         }
     }
     for nested in &block.blocks {
-        check(&nested.block, &format!("{place}{}.", nested.name), problems);
+        check(
+            &nested.block,
+            &format!("{location}{}.", nested.name),
+            problems,
+        );
     }
 }
 
-/// Schemas mark members as optional; values never do (`configschema/implied_type.go`).
+/// Only schemas mark attributes as optional. Value types never do (`configschema/implied_type.go`).
 fn without_optional(ty: &Type) -> Type {
     match ty {
         Type::List(element) => Type::list(without_optional(element)),

@@ -1,4 +1,4 @@
-//! The life of the process: handshake, serving, ending.
+//! The process lifecycle: handshake, serving and shutdown.
 
 use std::{
     io::{self, Write},
@@ -23,7 +23,7 @@ use crate::{
     },
     handshake::{self, Address, Handshake},
     health::health_server::HealthServer,
-    listener::{Callers, Listener},
+    listener::{Clients, Listener},
     log,
     provider::Provider,
     rpc::{Rpc, Work},
@@ -32,16 +32,15 @@ use crate::{
     tls,
 };
 
-/// Go providers take and give as much (`tf5server/server.go`).
+/// The same limit as in Go providers (`tf5server/server.go`).
 const MESSAGE_LIMIT: usize = 256 << 20;
 
-/// Core waits two seconds after Shutdown and then kills.
+/// Core kills the plugin two seconds after Shutdown.
 const GRACE: Duration = Duration::from_millis(1500);
 
-/// Core connects as soon as it has read the line, for which it waits a minute.
+/// Core waits up to a minute for the handshake line, and connects as soon as it has read it.
 const CONNECT_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Why serving ended early.
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error(transparent)]
@@ -52,16 +51,16 @@ enum Error {
     Signals(#[source] io::Error),
     #[error("listening failed")]
     Listen(#[source] io::Error),
-    #[error("announcing the address failed")]
+    #[error("writing the handshake line failed")]
     Announce(#[source] io::Error),
     #[error("serving failed")]
     Serve(#[source] tonic::transport::Error),
 }
 
-/// The whole `main` of a provider.
+/// The `main` function of a provider.
 ///
-/// With the argument `-debug` it prints what to put into `TF_REATTACH_PROVIDERS` for `address` (such
-/// as `registry.example/namespace/name`) and serves until interrupted.
+/// With the argument `-debug`, it prints the `TF_REATTACH_PROVIDERS` value for `address` (such as
+/// `registry.example/namespace/name`) and serves until interrupted.
 pub fn serve(provider: impl Provider, address: &str) -> ExitCode {
     log::install(provider.name(), |name| std::env::var(name).ok());
     log::install_panic_hook();
@@ -75,7 +74,7 @@ pub fn serve(provider: impl Provider, address: &str) -> ExitCode {
         Err(error) => return fail(&error),
     };
     let result = runtime.block_on(run(Arc::new(provider), debug.then_some(address)));
-    // A helper thread that waits for something must not keep the process alive.
+    // A blocked background thread must not keep the process alive.
     runtime.shutdown_background();
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -84,13 +83,14 @@ pub fn serve(provider: impl Provider, address: &str) -> ExitCode {
 }
 
 fn fail(error: &dyn std::error::Error) -> ExitCode {
-    // Nowhere to report that standard error is gone.
+    // A failed write to standard error cannot be reported anywhere.
     let _ = writeln!(io::stderr(), "{}", log::chain(error));
     ExitCode::FAILURE
 }
 
 async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Error> {
-    // Before Core can know of this process: no signal may end it half-way.
+    // Install the handlers before the handshake, so that no signal can kill the process during an
+    // RPC.
     let mut signals = Signals::listen().map_err(Error::Signals)?;
     let handshake = match debug {
         Some(_) => Handshake::default(),
@@ -108,8 +108,8 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
         .await
         .map_err(Error::Listen)?;
     let address = listener.address();
-    let callers = watch::Sender::new(Callers::default());
-    let (shutdown, mut told) = watch::channel(false);
+    let clients = watch::Sender::new(Clients::default());
+    let (shutdown, mut shutdown_requested) = watch::channel(false);
     let rpc = Rpc::new(provider);
     let work = rpc.work();
     let service = ProviderServer::new(rpc)
@@ -125,8 +125,8 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
         }))
         .add_service(GrpcBrokerServer::new(Broker { closed }))
         .add_service(HealthServer::new(Healthy))
-        .serve_with_incoming_shutdown(listener.connections(tls, callers.clone()), async {
-            // The sender lives to the end of this function.
+        .serve_with_incoming_shutdown(listener.connections(tls, clients.clone()), async {
+            // The sender lives until this function returns.
             let _ = closing.wait_for(|closing| *closing).await;
         });
     match debug {
@@ -134,26 +134,26 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
         None => handshake.announce(&address, &certificate),
     }
     .map_err(Error::Announce)?;
-    let alone = async {
+    let core_exited = async {
         match debug {
-            // One run of a CLI after another comes and goes.
+            // In debug mode, successive CLI runs connect and disconnect.
             Some(_) => std::future::pending().await,
-            None => Callers::gone(callers.subscribe(), sleep(CONNECT_TIMEOUT)).await,
+            None => Clients::disconnected(clients.subscribe(), sleep(CONNECT_TIMEOUT)).await,
         }
     };
     let mut server = pin!(server);
     tokio::select! {
         result = &mut server => return result.map_err(Error::Serve),
-        _ = told.wait_for(|told| *told) => {
-            // What runs may reach a safe point and answer, as far as Core waits for it.
+        _ = shutdown_requested.wait_for(|shutdown_requested| *shutdown_requested) => {
+            // Let running handlers reach a safe point and respond, for as long as Core waits.
             work.stop_if_busy();
             close.send_replace(true);
             let end = async { tokio::join!(server, work.idle()) };
             if timeout(GRACE, end).await.is_err() {
-                tracing::warn!("ended with a call unfinished");
+                tracing::warn!("exiting with an unfinished RPC");
             }
         }
-        () = alone => {
+        () = core_exited => {
             work.stop_if_busy();
             work.idle().await;
         }
@@ -168,7 +168,7 @@ async fn run(provider: Arc<dyn Provider>, debug: Option<&str>) -> Result<(), Err
     Ok(())
 }
 
-/// Signals that would end a process which does not listen.
+/// The signals that would terminate the process without a handler.
 struct Signals {
     interrupt: Signal,
     terminate: Signal,
@@ -184,19 +184,20 @@ impl Signals {
         })
     }
 
-    /// Returns when one of them ends this process: any, if a person started it.
+    /// Returns when a signal should end the process, which is any signal if `exit_on_signal` is
+    /// set.
     ///
-    /// With Core as the parent none does. Ctrl-C reaches the whole group, and what to do about it
-    /// comes as a Stop call. The others ask to stop: Core is likely to have got them too, and its
-    /// end is the end of this process.
-    async fn ended(&mut self, by_person: bool, work: &Work) {
+    /// Otherwise it never returns. Ctrl-C reaches the whole process group, and Core follows it with
+    /// a Stop RPC. SIGTERM and SIGHUP ask the provider to stop: Core has probably received them
+    /// too, and this process exits when Core does.
+    async fn ended(&mut self, exit_on_signal: bool, work: &Work) {
         loop {
             let asks_to_stop = tokio::select! {
                 _ = self.interrupt.recv() => false,
                 _ = self.terminate.recv() => true,
                 _ = self.hangup.recv() => true,
             };
-            if by_person {
+            if exit_on_signal {
                 return;
             }
             if asks_to_stop {

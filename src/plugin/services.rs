@@ -1,4 +1,4 @@
-//! go-plugin's own services beside the provider: end of life, output streams, health.
+//! go-plugin's own gRPC services: shutdown, stdio, broker and health.
 
 use std::pin::Pin;
 
@@ -19,14 +19,14 @@ use crate::{
 
 type Endless<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-/// A stream without a message that ends with `other` or when the server closes.
-fn silence<T: Send + 'static>(
+/// An empty stream that ends when `other` completes or the server closes.
+fn empty_stream<T: Send + 'static>(
     mut closed: watch::Receiver<bool>,
     other: impl Future<Output = ()> + Send + 'static,
 ) -> Endless<T> {
     let end = async move {
         tokio::select! {
-            // The sender is gone: so is the server.
+            // A dropped sender also means that the server has closed.
             _ = closed.wait_for(|closed| *closed) => {}
             () = other => {}
         }
@@ -34,7 +34,7 @@ fn silence<T: Send + 'static>(
     Box::pin(end.into_stream().filter_map(|()| std::future::ready(None)))
 }
 
-/// Ends the process when Core says so.
+/// Ends the process when Core calls Shutdown.
 #[derive(Debug)]
 pub(crate) struct Controller {
     pub(crate) shutdown: watch::Sender<bool>,
@@ -48,7 +48,7 @@ impl GrpcController for Controller {
     }
 }
 
-/// Core opens it once and expects silence. Ends when the server closes.
+/// Core opens this stream once and expects no messages. It ends when the server closes.
 #[derive(Debug)]
 pub(crate) struct Stdio {
     pub(crate) closed: watch::Receiver<bool>,
@@ -62,14 +62,15 @@ impl GrpcStdio for Stdio {
         &self,
         _request: Request<()>,
     ) -> Result<Response<Self::StreamStdioStream>, Status> {
-        Ok(Response::new(silence(
+        Ok(Response::new(empty_stream(
             self.closed.clone(),
             std::future::pending(),
         )))
     }
 }
 
-/// Opened by Core and never used for providers. Ends with Core's half, or when the server closes.
+/// Core opens this stream, but providers never use it. It ends when Core's side or the server
+/// closes.
 #[derive(Debug)]
 pub(crate) struct Broker {
     pub(crate) closed: watch::Receiver<bool>,
@@ -85,11 +86,11 @@ impl GrpcBroker for Broker {
     ) -> Result<Response<Self::StartStreamStream>, Status> {
         let mut offers = request.into_inner();
         let offered = async move { while let Ok(Some(_)) = offers.message().await {} };
-        Ok(Response::new(silence(self.closed.clone(), offered)))
+        Ok(Response::new(empty_stream(self.closed.clone(), offered)))
     }
 }
 
-/// Serving for as long as it answers at all.
+/// Always reports `SERVING`.
 #[derive(Debug)]
 pub(crate) struct Healthy;
 
@@ -113,6 +114,6 @@ impl Health for Healthy {
         &self,
         _request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        Err(Status::unimplemented("watching health"))
+        Err(Status::unimplemented("watching health is not supported"))
     }
 }

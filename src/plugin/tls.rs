@@ -1,8 +1,8 @@
-//! Mutual TLS: a certificate for this process, and a verifier that takes exactly Core's.
+//! Mutual TLS: a certificate for this process, and a verifier that accepts only Core's.
 //!
-//! Core's certificate is self-signed with CA:true and a P-521 key, which a stock verifier refuses
-//! as an end entity; so the presented bytes are compared with those from the environment, and the
-//! handshake's signature is still checked.
+//! Core's certificate is self-signed with CA:true and a P-521 key, which a standard verifier
+//! rejects as an end entity. The presented certificate is therefore compared with the one in the
+//! environment. The handshake signature is still verified.
 
 use std::sync::Arc;
 
@@ -17,18 +17,17 @@ use rustls::{
 };
 use time::{Duration, OffsetDateTime};
 
-/// Why TLS cannot be set up.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("PLUGIN_CLIENT_CERT is not a certificate")]
     ClientCertificate(#[source] rustls::pki_types::pem::Error),
-    #[error("making the server's certificate failed")]
+    #[error("generating the server certificate failed")]
     ServerCertificate(#[source] rcgen::Error),
     #[error("setting up TLS failed")]
     Configuration(#[source] rustls::Error),
 }
 
-/// The server's side of TLS, and its certificate as the handshake line carries it.
+/// Returns the server's TLS configuration, and its certificate encoded for the handshake line.
 pub(crate) fn configure(client_pem: &str) -> Result<(ServerConfig, String), Error> {
     let pinned =
         CertificateDer::from_pem_slice(client_pem.as_bytes()).map_err(Error::ClientCertificate)?;
@@ -48,19 +47,19 @@ pub(crate) fn configure(client_pem: &str) -> Result<(ServerConfig, String), Erro
             PrivateKeyDer::Pkcs8(key.serialize_der().into()),
         )
         .map_err(Error::Configuration)?;
-    // grpc-go 1.67 and later refuses a peer that does not choose a protocol.
+    // grpc-go 1.67 and later reject a peer that does not negotiate ALPN.
     config.alpn_protocols = vec![b"h2".to_vec()];
     Ok((config, line))
 }
 
-/// A certificate that Go's verifier takes: for a server, by the name that Core dials, of today.
+/// A certificate that Go's verifier accepts: currently valid, for server authentication, with the
+/// name that Core dials.
 fn self_signed() -> Result<(CertificateDer<'static>, KeyPair), rcgen::Error> {
     let key = KeyPair::generate()?;
     let mut params = CertificateParams::new(["localhost".to_owned()])?;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    // It is trusted by one process and dies with this one; the margins are for a clock that is set
-    // meanwhile.
+    // Only one process trusts it, and its key is never stored. The margins allow for clock changes.
     let now = OffsetDateTime::now_utc();
     params.not_before = now - Duration::days(1);
     params.not_after = now + Duration::days(365);

@@ -1,56 +1,47 @@
-//! Terraform's types and their JSON form on the wire.
+//! Terraform's types and their JSON encoding.
 
 use std::{collections::BTreeMap, fmt};
 
-/// The type of an attribute or value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Type {
-    /// Text, in NFC.
+    /// Normalised to NFC.
     String,
-    /// A decimal number of any size.
     Number,
-    /// True or false.
     Bool,
-    /// Whatever the user wrote, told with the value.
+    /// Any type. Each value carries its own.
     Dynamic,
-    /// Ordered elements of one type.
     List(Box<Self>),
-    /// Elements of one type without order or repetition.
     Set(Box<Self>),
-    /// Elements of one type by name.
     Map(Box<Self>),
-    /// Elements of own types by position.
+    /// A fixed sequence of element types.
     Tuple(Vec<Self>),
-    /// Elements of own types by name.
+    /// Named attributes, each with its own type.
     Object(Object),
 }
 
-/// Members of an object type.
+/// The attributes of an object type.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Object {
-    /// Type of each member.
     pub members: BTreeMap<String, Type>,
-    /// Members that HCL may leave out; only schemas say so, never values.
+    /// The attributes that a configuration may omit. Used only in schemas, never in value types.
     pub optional: Vec<String>,
 }
 
-/// Why a type's JSON cannot be read.
+/// The JSON is not a valid type.
 #[derive(Debug, thiserror::Error)]
-#[error("{0} is not a type")]
+#[error("{0} is not a valid type")]
 pub struct InvalidType(String);
 
 impl Type {
-    /// A list of `element`.
     pub fn list(element: Self) -> Self {
         Self::List(Box::new(element))
     }
 
-    /// A map of `element`.
     pub fn map(element: Self) -> Self {
         Self::Map(Box::new(element))
     }
 
-    /// An object whose members are all required.
+    /// An object type whose attributes are all required.
     pub fn object<const N: usize>(members: [(&str, Self); N]) -> Self {
         Self::Object(Object {
             members: members
@@ -61,7 +52,7 @@ impl Type {
         })
     }
 
-    /// The type's JSON, as schemas and dynamic values carry it.
+    /// The JSON encoding that schemas and dynamic values use.
     pub fn to_json(&self) -> serde_json::Value {
         use serde_json::json;
         match self {
@@ -92,10 +83,7 @@ impl Type {
         }
     }
 
-    /// Reads a type's JSON.
-    ///
-    /// # Errors
-    /// [`InvalidType`] with the text that is none.
+    /// Parses a type's JSON encoding.
     pub fn from_json(json: &serde_json::Value) -> Result<Self, InvalidType> {
         let invalid = || InvalidType(json.to_string());
         if let Some(name) = json.as_str() {

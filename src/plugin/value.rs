@@ -1,69 +1,61 @@
-//! Values as Terraform has them: known, null, or not known yet.
+//! Terraform values: known, null or unknown.
 
 use std::collections::BTreeMap;
 
 use crate::{number::Number, types::Type};
 
-/// A value of some [`Type`], which the schema or the dynamic value itself tells.
+/// A value whose [`Type`] comes from the schema or, for a dynamic value, from the value itself.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// No value.
     Null,
     /// A value that is known only after apply.
     Unknown(Box<Refinement>),
-    /// True or false.
     Bool(bool),
-    /// A number.
     Number(Number),
-    /// Text in NFC.
+    /// Normalised to NFC.
     String(String),
-    /// Elements of a list, set or tuple.
+    /// A list, set or tuple.
     List(Vec<Self>),
-    /// Elements of a map, object or block.
+    /// A map, object or block.
     Map(BTreeMap<String, Self>),
-    /// A known value in a place of dynamic type, with the type that came with it.
+    /// A value in a dynamically typed position, with its actual type.
     Dynamic(Box<(Type, Self)>),
 }
 
-/// What is promised about an unknown value. Sending one binds the sender.
+/// Constraints on an unknown value. The final value must satisfy them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Refinement {
-    /// `Some(false)`: it will not be null.
+    /// `Some(false)` if the value will not be null.
     pub null: Option<bool>,
-    /// What the text will begin with.
+    /// A prefix of the final string.
     pub prefix: Option<String>,
-    /// Smallest number, and whether it counts itself.
+    /// The lower bound, and whether it is inclusive.
     pub number_min: Option<(Number, bool)>,
-    /// Largest number, and whether it counts itself.
+    /// The upper bound, and whether it is inclusive.
     pub number_max: Option<(Number, bool)>,
-    /// Fewest elements.
     pub length_min: Option<i64>,
-    /// Most elements.
     pub length_max: Option<i64>,
 }
 
 impl Value {
-    /// Unknown, with nothing promised.
+    /// An unknown value without refinements.
     pub fn unknown() -> Self {
         Self::Unknown(Box::default())
     }
 
-    /// Text.
     pub fn string(text: impl Into<String>) -> Self {
         Self::String(text.into())
     }
 
-    /// Text, or null.
+    /// A string, or null for `None`.
     pub fn optional_string(text: Option<impl Into<String>>) -> Self {
         text.map_or(Self::Null, Self::string)
     }
 
-    /// An integer.
     pub fn integer(number: impl Into<i64>) -> Self {
         Self::Number(Number::from(number.into()))
     }
 
-    /// A list of texts.
     pub fn strings<T: Into<String>>(texts: impl IntoIterator<Item = T>) -> Self {
         Self::List(texts.into_iter().map(Self::string).collect())
     }
@@ -78,7 +70,7 @@ impl Value {
         )
     }
 
-    /// The value itself, without the type that a dynamic one carries.
+    /// The value without any dynamic type wrapper.
     pub fn plain(&self) -> &Self {
         match self {
             Self::Dynamic(inner) => inner.1.plain(),
@@ -86,17 +78,16 @@ impl Value {
         }
     }
 
-    /// Whether it is null.
     pub fn is_null(&self) -> bool {
         matches!(self.plain(), Self::Null)
     }
 
-    /// Whether it is unknown as a whole.
+    /// Whether the value itself is unknown, as opposed to one of its elements.
     pub fn is_unknown(&self) -> bool {
         matches!(self.plain(), Self::Unknown(_))
     }
 
-    /// Whether it and everything in it is known.
+    /// Whether the value and all its elements are known.
     pub fn is_wholly_known(&self) -> bool {
         match self {
             Self::Unknown(_) => false,
@@ -107,7 +98,7 @@ impl Value {
         }
     }
 
-    /// A member of an object, map or block; null if there is none.
+    /// An attribute or element of an object, map or block. Null if it does not exist.
     pub fn get(&self, name: &str) -> &Self {
         const NULL: Value = Value::Null;
         match self.plain() {
@@ -116,14 +107,14 @@ impl Value {
         }
     }
 
-    /// Sets a member of an object, map or block; does nothing to other values.
+    /// Sets an attribute or element of an object, map or block. Does nothing for other values.
     pub fn set(&mut self, name: &str, value: Self) {
         if let Self::Map(members) = self {
             members.insert(name.to_owned(), value);
         }
     }
 
-    /// Text, if it is known text.
+    /// `None` unless the value is a known string.
     pub fn as_str(&self) -> Option<&str> {
         match self.plain() {
             Self::String(text) => Some(text),
@@ -131,7 +122,6 @@ impl Value {
         }
     }
 
-    /// True or false, if it is known.
     pub fn as_bool(&self) -> Option<bool> {
         match self.plain() {
             Self::Bool(value) => Some(*value),
@@ -139,7 +129,6 @@ impl Value {
         }
     }
 
-    /// An integer, if it is a known one.
     pub fn as_i64(&self) -> Option<i64> {
         match self.plain() {
             Self::Number(number) => number.as_i64(),
@@ -147,7 +136,7 @@ impl Value {
         }
     }
 
-    /// Elements, if it is a known list, set or tuple.
+    /// `None` unless the value is a known list, set or tuple.
     pub fn as_list(&self) -> Option<&[Self]> {
         match self.plain() {
             Self::List(elements) => Some(elements),
@@ -155,7 +144,7 @@ impl Value {
         }
     }
 
-    /// Members, if it is a known map, object or block.
+    /// `None` unless the value is a known map, object or block.
     pub fn as_map(&self) -> Option<&BTreeMap<String, Self>> {
         match self.plain() {
             Self::Map(members) => Some(members),

@@ -1,7 +1,7 @@
-//! A text that must not be seen: passwords, passphrases, tokens, private keys by value.
+//! A string type for passwords, passphrases, tokens and inline private keys.
 //!
-//! It can be compared and hashed in memory, because connections are shared by login details; it
-//! is wiped when dropped and has no `Display`.
+//! It has no `Display` and is zeroed on drop. It can be compared and hashed, because connections
+//! are shared by their credentials.
 
 use std::{
     fmt,
@@ -11,17 +11,17 @@ use std::{
 use serde::{Deserialize, Deserializer};
 use zeroize::Zeroizing;
 
-/// A secret text. `Debug` does not show it.
+/// A secret string. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(Zeroizing<String>);
 
 impl Secret {
-    /// Takes the text over; the copy here is wiped when dropped.
+    /// Takes ownership of the string, which is zeroed on drop.
     pub fn new(text: impl Into<String>) -> Self {
         Self(Zeroizing::new(text.into()))
     }
 
-    /// The text, for the one place that needs it.
+    /// The plain text. Call this only where the secret is used.
     pub fn expose(&self) -> &str {
         &self.0
     }

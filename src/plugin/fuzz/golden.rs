@@ -1,4 +1,4 @@
-//! The types of the golden table, by which the fuzzer's bytes are read.
+//! The types from the golden table, with which the fuzzer's input is decoded.
 
 use std::sync::LazyLock;
 
@@ -20,7 +20,7 @@ static TYPES: LazyLock<Vec<Type>> = LazyLock::new(|| {
     texts.into_iter().map(parse).collect()
 });
 
-/// The first byte chooses the type, the others are the value.
+/// The first byte selects the type, and the rest is the encoded value.
 pub fn split(data: &[u8]) -> Option<(&'static Type, &[u8])> {
     let (&first, rest) = data.split_first()?;
     Some((&TYPES[usize::from(first) % TYPES.len()], rest))

@@ -1,4 +1,4 @@
-//! Any text of a state file is a value of the type or an error, and what is written of it is read as the same value.
+//! Parsing arbitrary state JSON never panics, and every parsed value round-trips.
 
 #![no_main]
 

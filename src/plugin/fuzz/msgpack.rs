@@ -1,4 +1,4 @@
-//! Any bytes are a value of the type or an error, and what is written of a value is read as the same value.
+//! Decoding arbitrary bytes never panics, and every decoded value round-trips.
 
 #![no_main]
 

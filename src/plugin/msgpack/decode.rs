@@ -1,4 +1,4 @@
-//! Bytes to values.
+//! Decodes values from msgpack.
 
 use std::collections::BTreeMap;
 
@@ -121,16 +121,17 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Any extension of at most one byte is a plain unknown, whatever its type.
+    /// Any extension of at most one byte is an unrefined unknown value, regardless of its type
+    /// code.
     fn unknown(&mut self, ty: &Type) -> Result<Value> {
         let meta = rd::read_ext_meta(&mut self.bytes).map_err(|_| DecodeError::Malformed)?;
         let length = usize::try_from(meta.size).map_err(|_| DecodeError::Malformed)?;
         let payload = self.take(length)?;
-        // go-cty takes nothing else for an unknown value, and promises nothing of a dynamic one.
+        // go-cty accepts no other extension as an unknown value, and never refines a dynamic one.
         if length > 1 && (meta.typeid != REFINED || length > REFINEMENT_LIMIT) {
             return Err(DecodeError::Mismatch {
                 found: format!("extension {} of {length} bytes", meta.typeid),
-                wanted: ty.to_string(),
+                expected: ty.to_string(),
             });
         }
         if length <= 1 || *ty == Type::Dynamic {
@@ -163,7 +164,7 @@ impl<'a> Reader<'a> {
                 }
                 5 => refinement.length_min = reader.number()?.as_i64(),
                 6 => refinement.length_max = reader.number()?.as_i64(),
-                // A newer Core may promise more; what is not understood promises nothing.
+                // A newer Core may add refinements. Ignoring them is always safe.
                 _ => break,
             }
         }
@@ -233,6 +234,6 @@ impl<'a> Reader<'a> {
 fn mismatch(found: Marker, ty: &Type) -> DecodeError {
     DecodeError::Mismatch {
         found: format!("{found:?}"),
-        wanted: ty.to_string(),
+        expected: ty.to_string(),
     }
 }

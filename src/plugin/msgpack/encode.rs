@@ -1,4 +1,4 @@
-//! Values to bytes, the same ones that go-cty writes.
+//! Encodes values as msgpack, byte for byte as go-cty does.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +14,12 @@ use crate::{
 
 const INFALLIBLE: &str = "writing to a vector does not fail";
 
-/// Form of numbers.
+/// How numbers are encoded.
 #[derive(Clone, Copy)]
 pub(super) enum Numbers {
-    /// The shortest, as go-cty writes them.
+    /// In the shortest form, as go-cty does.
     Shortest,
-    /// All as decimal text.
+    /// As decimal strings.
     Text,
 }
 
@@ -27,7 +27,8 @@ pub(super) fn write(out: &mut Vec<u8>, value: &Value, ty: &Type, numbers: Number
     match (value, ty) {
         (Value::Null, _) => wr::write_nil(out).expect(INFALLIBLE),
         (Value::Unknown(refinement), _) => write_unknown(out, refinement),
-        // Null and unknown too: to Core a null text is another value than a null of no type.
+        // Null and unknown values keep their type too, because Core distinguishes a null string
+        // from an untyped null.
         (Value::Dynamic(inner), Type::Dynamic) if inner.0 != Type::Dynamic => {
             wr::write_array_len(out, 2).expect(INFALLIBLE);
             wr::write_bin(out, inner.0.to_json().to_string().as_bytes()).expect(INFALLIBLE);
@@ -60,7 +61,8 @@ pub(super) fn write(out: &mut Vec<u8>, value: &Value, ty: &Type, numbers: Number
             }
         }
         (Value::Map(members), ty) => {
-            // Sorted by what is written, or the bytes would depend on how a name was composed.
+            // Sort by the normalised key, so that the output does not depend on Unicode
+            // composition.
             let members: BTreeMap<String, &Value> = members
                 .iter()
                 .map(|(name, member)| (name.nfc().collect(), member))
@@ -90,7 +92,7 @@ fn element_type(ty: &Type, index: usize) -> &Type {
     }
 }
 
-/// The type that a value without a told one has: what HCL gives to the same literal.
+/// The type of an untyped value: that of the equivalent HCL literal.
 fn natural_type(value: &Value) -> Type {
     match value {
         Value::Bool(_) => Type::Bool,
@@ -151,7 +153,7 @@ fn write_unknown(out: &mut Vec<u8>, refinement: &Refinement) {
     let mut map = Vec::new();
     wr::write_map_len(&mut map, count).expect(INFALLIBLE);
     map.extend_from_slice(&payload);
-    // To promise nothing is always right, and Core refuses what is longer.
+    // Omitting refinements is always valid, and Core rejects oversized ones.
     if count == 0 || map.len() > REFINEMENT_LIMIT {
         // fixext1, type 0: what go-cty itself writes.
         out.extend_from_slice(&[0xd4, 0x00, 0x00]);

@@ -1,4 +1,4 @@
-//! The msgpack form of values (go-cty `cty/msgpack`), driven by their type.
+//! The type-directed msgpack encoding of values (go-cty `cty/msgpack`).
 
 mod decode;
 mod encode;
@@ -7,43 +7,31 @@ mod tests;
 
 use crate::{types::Type, value::Value};
 
-/// Extension of a refined unknown value (go-cty `cty/msgpack/unknown.go`).
+/// The extension type of a refined unknown value (go-cty `cty/msgpack/unknown.go`).
 const REFINED: i8 = 0x0c;
-/// Longest refinement that go-cty reads.
+/// The longest refinement that go-cty accepts.
 const REFINEMENT_LIMIT: usize = 1024;
-/// Deepest nesting that is read; HCL cannot write anything near it.
+/// The nesting limit, far above that of any real configuration.
 const DEPTH_LIMIT: usize = 100;
 
-/// Why bytes are not a value of the wanted type.
+/// The bytes are not a value of the expected type.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum DecodeError {
-    /// The bytes end too early or are no msgpack.
-    #[error("the bytes are not msgpack")]
+    /// The input is truncated or is not msgpack.
+    #[error("the input is not valid msgpack")]
     Malformed,
-    /// Something else stands where a value of this type should.
-    #[error("found {found} where {wanted} is wanted")]
-    Mismatch {
-        /// What stands there.
-        found: String,
-        /// What the type wants.
-        wanted: String,
-    },
-    /// The object lacks a member or has one too many.
-    #[error("the object's member {0} is missing or not in the schema")]
+    #[error("expected {expected}, found {found}")]
+    Mismatch { found: String, expected: String },
+    #[error("the object attribute {0} is missing or not in the schema")]
     Member(String),
-    /// Nested too deep.
-    #[error("the value is nested deeper than {DEPTH_LIMIT}")]
+    #[error("the value is nested more than {DEPTH_LIMIT} levels deep")]
     TooDeep,
-    /// The type that a dynamic value carries cannot be read.
-    #[error("the type of a dynamic value cannot be read")]
+    #[error("the type of a dynamic value is invalid")]
     Type,
 }
 
-/// Reads a value; empty bytes are null.
-///
-/// # Errors
-/// [`DecodeError`]; never panics, whatever the bytes.
+/// Decodes a value. Empty input is null. Never panics, whatever the input.
 pub fn decode(bytes: &[u8], ty: &Type) -> Result<Value, DecodeError> {
     if bytes.is_empty() {
         return Ok(Value::Null);
@@ -51,18 +39,18 @@ pub fn decode(bytes: &[u8], ty: &Type) -> Result<Value, DecodeError> {
     decode::Reader { bytes }.value(ty, 0)
 }
 
-/// Writes a value of type `ty`; members that a map lacks are null.
+/// Encodes a value of type `ty`. Missing object attributes become null.
 pub fn encode(value: &Value, ty: &Type) -> Vec<u8> {
     let mut out = Vec::new();
     encode::write(&mut out, value, ty, encode::Numbers::Shortest);
     out
 }
 
-/// Writes a state: the same value with all numbers as text.
+/// Encodes a state, with all numbers as strings.
 ///
-/// After a refresh Terraform compares two states by what they are in its memory
-/// (`states/state_equal.go`). There a number out of a state file has 512 bits, as one out of text
-/// has, but one out of a msgpack integer has 64: `-refresh-only` would always find a change.
+/// After a refresh, Terraform compares the in-memory representations of two states
+/// (`states/state_equal.go`). A number from a state file or a string has 512 bits of precision, but
+/// one from a msgpack integer has 64, so `-refresh-only` would always report a change.
 pub(crate) fn encode_state(value: &Value, ty: &Type) -> Vec<u8> {
     let mut out = Vec::new();
     encode::write(&mut out, value, ty, encode::Numbers::Text);

@@ -1,4 +1,4 @@
-//! Bytes against what go-cty writes, and against chance.
+//! Tests against go-cty's output, and with random input.
 
 use super::*;
 use crate::{json, number::Number, types::Object, value::Refinement};
@@ -7,11 +7,11 @@ use crate::{json, number::Number, types::Object, value::Refinement};
 struct Golden {
     line: usize,
     ty: Type,
-    /// As a state file has it; absent if not wholly known.
+    /// The state JSON. `None` if the value is not wholly known.
     json: Option<&'static str>,
     bytes: Vec<u8>,
-    /// What is written for the value once it is read: floats that are no exact fraction, which
-    /// only arithmetic gives, come back as decimal text.
+    /// The bytes after decoding and re-encoding. Inexact floats, which only arithmetic produces,
+    /// become decimal strings.
     again: Vec<u8>,
 }
 
@@ -63,8 +63,8 @@ fn reads_and_writes_the_bytes_of_go_cty() {
             "line {line}: {value:?}"
         );
         if let Some(json) = json {
-            let told = json::from_slice(json.as_bytes(), &ty);
-            assert_eq!(told.as_ref(), Ok(&value), "line {line}: {json}");
+            let parsed = json::from_slice(json.as_bytes(), &ty);
+            assert_eq!(parsed.as_ref(), Ok(&value), "line {line}: {json}");
             assert_eq!(
                 json::from_json(&json::to_json(&value), &ty),
                 Ok(value),
@@ -75,7 +75,7 @@ fn reads_and_writes_the_bytes_of_go_cty() {
 }
 
 #[test]
-fn reads_what_go_cty_reads_and_never_writes() {
+fn decodes_forms_that_go_cty_accepts_but_never_writes() {
     let read = |hex: &str, ty: &Type| decode(&hex::decode(hex).expect("hexadecimal"), ty).ok();
     let number = |text: &str| Some(Value::Number(Number::parse(text).expect("a number")));
     assert_eq!(
@@ -134,7 +134,7 @@ fn an_extension_is_an_unknown_value_or_an_error() {
     assert_eq!(
         read("c7030c8101c2", &Type::Dynamic),
         unknown,
-        "no promise of a dynamic value"
+        "a dynamic value has no refinements"
     );
     assert_eq!(
         read("d5010000", &Type::String),
@@ -143,16 +143,16 @@ fn an_extension_is_an_unknown_value_or_an_error() {
     );
     let long = format!("c805000c8101c2{}", "00".repeat(1280 - 3));
     assert_eq!(read(&long, &Type::String), None, "longer than go-cty reads");
-    // Key 9 is none that is known here; what stands before it holds.
-    let promised = Value::Unknown(Box::new(Refinement {
+    // Key 9 is an unsupported refinement. The ones before it still apply.
+    let refined = Value::Unknown(Box::new(Refinement {
         null: Some(false),
         ..Refinement::default()
     }));
-    assert_eq!(read("c7050c8201c209c0", &Type::String), Some(promised));
+    assert_eq!(read("c7050c8201c209c0", &Type::String), Some(refined));
 }
 
 #[test]
-fn a_promise_that_core_would_refuse_is_not_made() {
+fn omits_a_refinement_that_core_would_reject() {
     let long = Value::Unknown(Box::new(Refinement {
         prefix: Some("p".repeat(2000)),
         ..Refinement::default()
@@ -161,7 +161,7 @@ fn a_promise_that_core_would_refuse_is_not_made() {
 }
 
 #[test]
-fn refuses_what_does_not_fit_the_type() {
+fn rejects_values_of_the_wrong_type() {
     let object = Type::object([("a", Type::String)]);
     for (bytes, ty) in [
         (&[0x80][..], &object),
@@ -179,14 +179,14 @@ fn refuses_what_does_not_fit_the_type() {
 }
 
 #[test]
-fn nesting_without_end_is_an_error() {
+fn rejects_excessive_nesting() {
     let mut ty = Type::String;
     for _ in 0..=DEPTH_LIMIT {
         ty = Type::list(ty);
     }
     let bytes = vec![0x91; DEPTH_LIMIT + 2];
     assert!(matches!(decode(&bytes, &ty), Err(DecodeError::TooDeep)));
-    // A dynamic value whose type is dynamic again and again.
+    // A dynamic value whose type is recursively dynamic.
     let mut bytes = Vec::new();
     for _ in 0..100_000 {
         bytes.extend_from_slice(b"\x92\xc4\x09\"dynamic\"");
@@ -198,14 +198,14 @@ fn nesting_without_end_is_an_error() {
 }
 
 #[test]
-fn a_member_that_is_not_given_is_null() {
+fn a_missing_attribute_is_null() {
     let ty = Type::object([("a", Type::String), ("b", Type::Number)]);
     let bytes = encode(&Value::object([("a", Value::string("x"))]), &ty);
     assert_eq!(hex::encode(bytes), "82a161a178a162c0");
 }
 
 #[test]
-fn numbers_of_a_state_are_text() {
+fn a_state_encodes_numbers_as_strings() {
     let ty = Type::object([("any", Type::Dynamic), ("count", Type::list(Type::Number))]);
     let five = Value::integer(5);
     let value = Value::object([
@@ -223,10 +223,10 @@ fn numbers_of_a_state_are_text() {
     assert_eq!(decode(&bytes, &ty).ok(), Some(value));
 }
 
-/// A sequence that looks random and is the same in every run (xorshift).
-struct Chance(u64);
+/// A deterministic random number generator (xorshift).
+struct Rng(u64);
 
-impl Chance {
+impl Rng {
     fn next(&mut self) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -248,7 +248,7 @@ impl Chance {
         (0..self.below(64)).map(|_| self.byte()).collect()
     }
 
-    /// The same bytes with a few of them changed, removed, repeated or put in.
+    /// Changes, removes or inserts a few bytes, or truncates the input.
     fn mutate(&mut self, bytes: &[u8]) -> Vec<u8> {
         let mut bytes = bytes.to_vec();
         for _ in 0..=self.below(4) {
@@ -344,7 +344,8 @@ impl Chance {
     }
 }
 
-/// Whatever the bytes: no panic, and what is read once is read the same again.
+/// Asserts that decoding does not panic and that a decoded value round-trips. Returns whether
+/// decoding succeeded.
 fn check(bytes: &[u8], ty: &Type) -> bool {
     let Ok(value) = decode(bytes, ty) else {
         return false;
@@ -359,35 +360,35 @@ fn check(bytes: &[u8], ty: &Type) -> bool {
 }
 
 #[test]
-fn survives_any_bytes() {
-    let mut chance = Chance(0x9e37_79b9_7f4a_7c15);
+fn decoding_random_bytes_never_panics() {
+    let mut rng = Rng(0x9e37_79b9_7f4a_7c15);
     let goldens: Vec<_> = goldens().collect();
     let mut read = 0;
     for _ in 0..500 {
         for golden in &goldens {
-            read += usize::from(check(&chance.mutate(&golden.bytes), &golden.ty));
-            // Bytes of one type where another is wanted.
-            let other = chance.below(goldens.len());
-            check(&chance.mutate(&golden.bytes), &goldens[other].ty);
+            read += usize::from(check(&rng.mutate(&golden.bytes), &golden.ty));
+            // Decode the bytes with a different type.
+            let other = rng.below(goldens.len());
+            check(&rng.mutate(&golden.bytes), &goldens[other].ty);
         }
     }
     assert!(read > 1000, "mutations leave something to read: {read}");
     for _ in 0..50_000 {
-        let ty = chance.ty(3);
-        check(&chance.bytes(), &ty);
+        let ty = rng.ty(3);
+        check(&rng.bytes(), &ty);
     }
 }
 
 #[test]
-fn survives_any_text_of_a_state_file() {
-    let mut chance = Chance(0x6a09_e667_f3bc_c909);
+fn parsing_mutated_state_json_never_panics() {
+    let mut rng = Rng(0x6a09_e667_f3bc_c909);
     let texts: Vec<_> = goldens()
         .filter_map(|golden| Some((golden.json?, golden.ty)))
         .collect();
     let mut read = 0;
     for _ in 0..200 {
         for (text, ty) in &texts {
-            let Ok(value) = json::from_slice(&chance.mutate(text.as_bytes()), ty) else {
+            let Ok(value) = json::from_slice(&rng.mutate(text.as_bytes()), ty) else {
                 continue;
             };
             assert_eq!(
@@ -402,12 +403,12 @@ fn survives_any_text_of_a_state_file() {
 }
 
 #[test]
-fn what_is_written_is_read_again() {
-    let mut chance = Chance(0x2545_f491_4f6c_dd1d);
+fn random_values_round_trip() {
+    let mut rng = Rng(0x2545_f491_4f6c_dd1d);
     for _ in 0..50_000 {
-        let ty = chance.ty(3);
-        let value = chance.value(&ty);
-        // Text is in NFC once it has been read.
+        let ty = rng.ty(3);
+        let value = rng.value(&ty);
+        // Decoding normalises strings to NFC.
         let read = decode(&encode(&value, &ty), &ty).expect("what was written can be read");
         assert!(check(&encode(&value, &ty), &ty), "{value:?}");
         assert_eq!(

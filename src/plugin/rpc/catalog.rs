@@ -1,4 +1,4 @@
-//! What the provider has, by name, with the types of its schemas worked out once.
+//! The provider's resources, data sources and functions by name, with their types precomputed.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -12,16 +12,15 @@ use crate::{
     types::Type,
 };
 
-/// An object of the provider with its schema and the type of its values.
+/// An implementation with its schema and value type.
 pub(super) struct Entry<T: ?Sized> {
     pub(super) object: Arc<T>,
     pub(super) schema: Schema,
     pub(super) ty: Type,
-    /// The identity's schema and the type of its values, for a resource that has one.
+    /// The identity schema and its value type, if the resource has one.
     pub(super) identity: Option<(Identity, Type)>,
 }
 
-/// A function with its signature.
 pub(super) struct Callable {
     pub(super) function: Arc<dyn Function>,
     pub(super) signature: Signature,
@@ -30,7 +29,6 @@ pub(super) struct Callable {
 /// Data sources or ephemeral resources by name.
 pub(super) type Sources = BTreeMap<String, Arc<Entry<dyn DataSource>>>;
 
-/// All objects of the provider by name.
 pub(super) struct Catalog {
     pub(super) provider: Entry<dyn Provider>,
     pub(super) resources: BTreeMap<String, Arc<Entry<dyn Resource>>>,
@@ -54,7 +52,7 @@ impl<T: ?Sized> Entry<T> {
 }
 
 impl Catalog {
-    /// Asks for everything once: it is constant, and no later call needs to ask again.
+    /// Queries the provider once, because its schemas never change.
     pub(super) fn new(provider: &Arc<dyn Provider>) -> Self {
         let resources = provider.resources().into_iter().map(|object| {
             let name = object.type_name().to_owned();

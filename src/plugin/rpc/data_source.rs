@@ -1,4 +1,4 @@
-//! The calls that are about one data source or ephemeral resource.
+//! The RPCs of data sources and ephemeral resources.
 
 use std::sync::Arc;
 
@@ -14,9 +14,8 @@ use crate::{
     value::Value,
 };
 
-/// One such call.
 pub(super) struct Call<'a> {
-    /// Its name in the protocol.
+    /// The RPC's name, for logs.
     pub(super) rpc: &'static str,
     pub(super) sources: &'a Sources,
     pub(super) type_name: String,

@@ -1,11 +1,11 @@
-//! Calling a function.
+//! The `CallFunction` RPC.
 
 use std::sync::Arc;
 
 use super::{Rpc, decode, encode};
 use crate::tfplugin5::{self as wire, DynamicValue, FunctionError};
 
-/// What is wrong, and the position of the argument at fault if one is.
+/// An error message, and the index of the invalid argument if there is one.
 type Failure = (String, Option<i64>);
 
 pub(super) async fn call(
@@ -30,12 +30,12 @@ pub(super) async fn call(
 async fn called(rpc: &Rpc, request: wire::call_function::Request) -> Result<DynamicValue, Failure> {
     let name = request.name.as_str();
     let callable = rpc.catalog.functions.get(name).cloned();
-    let callable = callable.ok_or_else(|| (format!("there is no function {name}"), None))?;
+    let callable = callable.ok_or_else(|| (format!("function {name} does not exist"), None))?;
     let parameters = &callable.signature.parameters;
-    let (given, wanted) = (request.arguments.len(), parameters.len());
-    if given != wanted {
+    let (given, expected) = (request.arguments.len(), parameters.len());
+    if given != expected {
         return Err((
-            format!("{name} takes {wanted} argument(s), not {given}"),
+            format!("{name} takes {expected} argument(s), not {given}"),
             None,
         ));
     }
@@ -48,14 +48,14 @@ async fn called(rpc: &Rpc, request: wire::call_function::Request) -> Result<Dyna
     let work = async move { function.call(arguments).await };
     let failed = |_| {
         Err((
-            "the provider has a defect: the function panicked".to_owned(),
+            "bug in the provider: the function panicked".to_owned(),
             None,
         ))
     };
     let result = rpc.work.run("CallFunction", name, work, failed).await?;
     let (result, defect) = encode(result, &callable.signature.result);
     if defect.has_errors() {
-        let text = "the provider has a defect: the result is not of the type that it should be";
+        let text = "bug in the provider: the result does not have the declared type";
         return Err((text.to_owned(), None));
     }
     Ok(result)

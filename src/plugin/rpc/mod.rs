@@ -1,8 +1,8 @@
-//! The provider's calls: decode, call the trait, encode.
+//! The provider's RPCs. Each decodes the request, calls a trait method and encodes the result.
 //!
-//! No call answers with a gRPC error: Core would then store an empty private state on update and
-//! nothing on create. Whatever goes wrong, panics included, becomes a diagnostic beside the state
-//! as it was.
+//! No RPC returns a gRPC error, because Core would then store an empty private state on update and
+//! nothing on create. Every failure, including a panic, becomes a diagnostic that is returned with
+//! the previous state.
 
 mod catalog;
 mod data_source;
@@ -45,7 +45,7 @@ impl Rpc {
         }
     }
 
-    /// Refuses a name that no ephemeral resource has.
+    /// Reports an error if no ephemeral resource has this name.
     fn check_ephemeral(&self, name: &str) -> Vec<wire::Diagnostic> {
         if self.catalog.ephemeral_resources.contains_key(name) {
             return Vec::new();
@@ -53,13 +53,12 @@ impl Rpc {
         unknown_type(name).into_wire()
     }
 
-    /// What runs.
     pub(crate) fn work(&self) -> Work {
         self.work.clone()
     }
 }
 
-/// Reads a value off the wire; what Core sends always fits unless one of us has a defect.
+/// Decodes a value from Core. This fails only if the two sides disagree about the schema.
 fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics> {
     let Some(value) = value else {
         return Ok(Value::Null);
@@ -71,21 +70,27 @@ fn decode(value: Option<&DynamicValue>, ty: &Type) -> Result<Value, Diagnostics>
     };
     decoded.map_err(|error| {
         Diagnostic::error(
-            "A value from Terraform does not fit the schema",
-            format!("{error}. The provider's schema and the caller's differ; run init again."),
+            "A value does not match the provider's schema",
+            format!(
+                "{error}. The CLI is using a different schema than this provider. Run init again."
+            ),
         )
         .into()
     })
 }
 
-/// Writes a value, and says where the provider gave something that its schema does not.
+/// Encodes a value, and reports any part of it that does not conform to the schema.
 fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Diagnostics) {
-    let misfits = fit(&mut value, ty);
+    let invalid_paths = fit(&mut value, ty);
     let mut diagnostics = Diagnostics::new();
-    if !misfits.is_empty() {
+    if !invalid_paths.is_empty() {
         diagnostics.error(
-            "The provider has a defect: a value does not fit its own schema",
-            format!("What it gives for {} is left out.", misfits.join(", ")),
+            "Bug in the provider: a value does not match its schema",
+            format!(
+                "The provider returned an invalid value for {}, which was omitted. Please report \
+             this.",
+                invalid_paths.join(", ")
+            ),
         );
     }
     let value = DynamicValue {
@@ -96,7 +101,11 @@ fn encode(mut value: Value, ty: &Type) -> (DynamicValue, Diagnostics) {
 }
 
 fn unknown_type(name: &str) -> Diagnostics {
-    Diagnostic::error("Unknown type", format!("This provider has no {name}.")).into()
+    Diagnostic::error(
+        "Unknown type",
+        format!("This provider does not support {name}."),
+    )
+    .into()
 }
 
 #[tonic::async_trait]
@@ -227,9 +236,9 @@ impl Service for Rpc {
     ) -> Answer<wire::move_resource_state::Response> {
         let request = request.into_inner();
         let diagnostics: Diagnostics = Diagnostic::error(
-            "The state cannot be moved",
+            "Cannot move the resource state",
             format!(
-                "{} takes no state from {}.",
+                "{} does not support moving state from {}.",
                 request.target_type_name, request.source_type_name
             ),
         )
@@ -428,8 +437,8 @@ impl Service for Rpc {
 
 fn unsupported(name: &str) -> Diagnostics {
     Diagnostic::error(
-        "Configuration cannot be generated",
-        format!("{name} leaves that to the caller."),
+        "Cannot generate the configuration",
+        format!("{name} does not support configuration generation by the provider."),
     )
     .into()
 }

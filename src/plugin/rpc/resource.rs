@@ -1,4 +1,4 @@
-//! The calls that are about one resource.
+//! The RPCs of managed resources.
 
 use std::sync::Arc;
 
@@ -31,7 +31,8 @@ impl Entry<dyn Resource> {
         }
     }
 
-    /// An identity is for life: the one that is known stands, whatever the provider gives later.
+    /// Encodes the identity. An identity never changes, so a known one overrides whatever the
+    /// provider returns.
     fn write_identity(
         &self,
         before: &Value,
@@ -42,14 +43,11 @@ impl Entry<dyn Resource> {
         let is_settled = !before.is_null() && before.is_wholly_known();
         if is_settled && !after.is_null() && after != *before {
             let type_name = self.object.type_name();
-            tracing::warn!(
-                tf_resource_type = type_name,
-                "an identity that differs is ignored"
-            );
+            tracing::warn!(tf_resource_type = type_name, "ignoring a changed identity");
         }
         let after = if is_settled { before.clone() } else { after };
-        // OpenTofu writes a planned identity as JSON, which has no unknown values; none at all is
-        // fine until the object is there.
+        // OpenTofu stores a planned identity as JSON, which cannot hold unknown values. It may be
+        // omitted until the object exists.
         if after.is_null() || !after.is_wholly_known() {
             return None;
         }
@@ -60,7 +58,7 @@ impl Entry<dyn Resource> {
         })
     }
 
-    /// As plans and states have it, that is without write-only values.
+    /// Encodes a plan or state, with its write-only values set to null.
     fn write_state(&self, mut state: Value) -> (DynamicValue, Diagnostics) {
         self.schema.block.forget_write_only(&mut state);
         encode(state, &self.ty)
@@ -84,8 +82,8 @@ pub(super) async fn validate(
                 for path in entry.schema.block.write_only_values(&config) {
                     all.push(
                         Diagnostic::error(
-                            format!("{path} needs a newer CLI"),
-                            "Write-only attributes need Terraform 1.11 or OpenTofu 1.11.",
+                            format!("{path} requires a newer CLI"),
+                            "Write-only attributes require Terraform 1.11 or OpenTofu 1.11, or later.",
                         )
                         .at(path),
                     );
@@ -131,10 +129,10 @@ async fn upgraded(
     request: &wire::upgrade_resource_state::Request,
 ) -> Result<(Value, ResourceEntry), Diagnostics> {
     let entry = find(rpc, &request.type_name)?;
-    let unreadable = |why: String| -> Diagnostics {
+    let unreadable = |reason: String| -> Diagnostics {
         Diagnostic::error(
-            format!("State of {} cannot be read", request.type_name),
-            why,
+            format!("Cannot read the state of {}", request.type_name),
+            reason,
         )
         .into()
     };
@@ -145,7 +143,7 @@ async fn upgraded(
         .unwrap_or_default();
     if raw.is_empty() {
         return Err(unreadable(
-            "It has a form from before Terraform 0.12.".to_owned(),
+            "The state is in a format from before Terraform 0.12.".to_owned(),
         ));
     }
     let state = if request.version == entry.schema.version {
@@ -171,12 +169,12 @@ pub(super) fn upgrade_identity(
             .as_ref()
             .map(|raw| raw.json.as_slice())
             .unwrap_or_default();
-        let unreadable = |why: String| -> Diagnostics {
-            Diagnostic::error("The identity cannot be read", why).into()
+        let unreadable = |reason: String| -> Diagnostics {
+            Diagnostic::error("Cannot read the resource identity", reason).into()
         };
         let ty = entry
             .identity_type()
-            .ok_or_else(|| unreadable("There is none.".to_owned()))?;
+            .ok_or_else(|| unreadable("This resource type has no identity.".to_owned()))?;
         let value = json::from_slice(raw, ty).map_err(unreadable)?;
         let mut diagnostics = Diagnostics::new();
         Ok((
@@ -302,7 +300,7 @@ pub(super) async fn plan(
         .run("PlanResourceChange", &request.type_name, work, failed)
         .await;
     let mut diagnostics = plan.diagnostics;
-    // A replacement is planned as a creation, and may have another identity.
+    // A replacement is planned as a create, and may get a different identity.
     let known = if before.prior.is_null() {
         Value::Null
     } else {
@@ -373,10 +371,10 @@ pub(super) async fn apply(
     } else {
         entry.write_identity(&before.identity, outcome.identity, &mut defects)
     };
-    let (new_state, misfits) = entry.write_state(outcome.state);
-    defects.extend(misfits);
+    let (new_state, invalid_paths) = entry.write_state(outcome.state);
+    defects.extend(invalid_paths);
     if before.state.is_null() {
-        // An error would taint what has just been made, and the next apply would destroy it.
+        // An error would taint the new resource, and the next apply would destroy it.
         defects.soften(Severity::Warning);
     }
     let mut diagnostics = outcome.diagnostics;
@@ -407,13 +405,13 @@ pub(super) async fn import(
             };
         }
     };
-    let wanted = if identity.is_null() {
+    let target = if identity.is_null() {
         Import::Id(request.id.clone())
     } else {
         Import::Identity(identity.clone())
     };
     let object = Arc::clone(&entry.object);
-    let work = async move { object.import(wanted).await };
+    let work = async move { object.import(target).await };
     let run = rpc.work.run(
         "ImportResourceState",
         &request.type_name,

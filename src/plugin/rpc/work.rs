@@ -1,4 +1,4 @@
-//! Calls that run: each in a task of its own, with panics caught and all of them counted.
+//! Runs each RPC handler in its own task, catches panics, and counts the running handlers.
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -18,14 +18,14 @@ use crate::{
     provider::Provider,
 };
 
-/// What runs, and how to ask it to stop.
+/// Tracks the running handlers and can ask them to stop.
 #[derive(Clone)]
 pub(crate) struct Work {
     provider: Arc<dyn Provider>,
     running: watch::Sender<usize>,
 }
 
-/// Counts a call for as long as its work lives.
+/// Counts a handler until it is dropped.
 struct Running(watch::Sender<usize>);
 
 impl Drop for Running {
@@ -42,25 +42,26 @@ impl Work {
         }
     }
 
-    /// Asks the provider to reach its next safe point. An error is the text of its panic.
+    /// Asks the provider to stop at its next safe point. Returns the message if that panics.
     pub(crate) fn stop(&self) -> Result<(), String> {
         catch_unwind(AssertUnwindSafe(|| self.provider.stop())).map_err(|panic| text(&*panic))
     }
 
-    /// The same if a call runs. That the provider has a defect in it is logged by then.
+    /// Like [`Self::stop`], but only if a handler is running. The panic hook has already logged any
+    /// panic.
     pub(crate) fn stop_if_busy(&self) {
         if *self.running.borrow() > 0 {
             let _ = self.stop();
         }
     }
 
-    /// Returns when no call runs.
+    /// Returns when no handler is running.
     pub(crate) async fn idle(&self) {
-        // This is a sender, so there is one.
+        // This cannot fail, because `self` holds a sender.
         let _ = self.running.subscribe().wait_for(|count| *count == 0).await;
     }
 
-    /// Runs a handler in a task of its own, which a cancelled call does not drop half-way.
+    /// Runs a handler in its own task, so that a cancelled RPC does not abort it midway.
     pub(super) async fn run<T: Send + 'static>(
         &self,
         rpc: &'static str,
@@ -85,17 +86,18 @@ impl Work {
         };
         let result = tokio::spawn(work.instrument(span.clone())).await;
         let elapsed = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
-        span.in_scope(|| tracing::debug!(tf_req_duration_ms = elapsed, "call answered"));
+        span.in_scope(|| tracing::debug!(tf_req_duration_ms = elapsed, "RPC finished"));
         let panic = match result {
             Ok(Ok(answer)) => return answer,
             Ok(Err(panic)) => text(&*panic),
-            // Only the end of the runtime cancels a task.
+            // A task is cancelled only when the runtime shuts down.
             Err(error) => error.to_string(),
         };
-        let summary = format!("The provider has a defect: {rpc} of {type_name} panicked");
+        let summary = format!("Bug in the provider: {rpc} of {type_name} panicked");
         let detail = format!(
-            "{panic}\n\nThe state is kept as it was. What was done until then stays; the next apply \
-             looks at it and goes on.\nHint: run again with TF_LOG=debug and report what it prints."
+            "{panic}\n\nThe state is unchanged. Any changes that were already made remain, and \
+             the next apply detects them and continues.\nHint: Run again with TF_LOG=debug and \
+             report the output."
         );
         failed(Diagnostic::error(summary, detail).into())
     }

@@ -202,7 +202,7 @@ async fn a_function_answers_or_names_the_argument_at_fault() -> Outcome {
     assert!(
         panicked
             .error
-            .is_some_and(|error| error.text.contains("defect"))
+            .is_some_and(|error| error.text.contains("bug in the provider"))
     );
     assert!(call("thrice", Value::integer(1_i64)).await?.error.is_some());
     let request = wire::call_function::Request {

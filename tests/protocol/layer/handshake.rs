@@ -34,7 +34,7 @@ async fn without_the_cookie_it_explains_itself_on_standard_error() -> Outcome {
 #[tokio::test]
 async fn a_caller_without_protocol_five_is_refused() -> Outcome {
     let start = start()?.env("PLUGIN_PROTOCOL_VERSIONS", "4,6");
-    refuses(start, "this provider speaks 5").await
+    refuses(start, "this provider requires 5").await
 }
 
 #[tokio::test]

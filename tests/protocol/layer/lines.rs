@@ -55,7 +55,7 @@ async fn every_line_is_one_that_core_reads() -> Outcome {
 #[tokio::test]
 async fn a_call_is_told_with_its_name_its_type_its_number_and_its_time() -> Outcome {
     let lines = lines(&[("TF_LOG_PROVIDER", "debug")]).await?;
-    let answered = lines.iter().find(|line| line.contains("call answered"));
+    let answered = lines.iter().find(|line| line.contains("RPC finished"));
     let line: Json = serde_json::from_str(answered.ok_or("a line for each call")?)?;
     for name in ["tf_rpc", "tf_resource_type", "tf_req_id"] {
         assert!(line[name].is_string(), "{name} in {line}");
