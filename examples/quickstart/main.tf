@@ -1,4 +1,4 @@
-# A CA and a cluster of three members with TLS, on three hosts that you reach by SSH.
+# A CA and a three-member cluster with mutual TLS, on three hosts that are reachable over SSH.
 #
 #   tofu init
 #   tofu apply -var 'hosts=["10.0.1.10","10.0.1.11","10.0.1.12"]'
@@ -18,37 +18,37 @@ variable "hosts" {
 }
 
 variable "ssh_user" {
-  description = "User to log in as: root, or one that may use sudo."
+  description = "SSH user: root, or a user with sudo rights."
   type        = string
   default     = "root"
 }
 
 variable "private_key_file" {
-  description = "SSH key of that user; null takes the keys of the agent, then those in ~/.ssh."
+  description = "Path of the SSH private key. If null, the SSH agent is tried first, then the keys in ~/.ssh."
   type        = string
   default     = null
 }
 
 variable "known_hosts_file" {
-  description = "Where the keys of the hosts are written down."
+  description = "Path of the known_hosts file that lists the hosts' keys."
   type        = string
   default     = "~/.ssh/known_hosts"
 }
 
 variable "download_mirror" {
-  description = "Directory or URL that holds the release archives; null takes them from upstream."
+  description = "Directory or URL that holds the release archives. If null, they are downloaded from upstream."
   type        = string
   default     = null
 }
 
 variable "protected" {
-  description = "Set to false, apply, and only then destroy."
+  description = "Deletion protection. Set it to false and apply before you destroy."
   type        = bool
   default     = true
 }
 
 variable "delete_data" {
-  description = "Delete data and keys when destroying, instead of moving them aside."
+  description = "Whether a destroy deletes data and keys instead of moving them aside."
   type        = bool
   default     = false
 }

@@ -1,5 +1,5 @@
-# Three clusters of different versions, ports and tuning on the same three hosts, one CA for all.
-# Adding a cluster is adding one entry to `clusters`.
+# Three clusters with different versions, ports and tuning that share three hosts and one CA.
+# To add a cluster, add an entry to `clusters`.
 
 terraform {
   required_version = ">= 1.11"
@@ -16,7 +16,7 @@ variable "hosts" {
 }
 
 variable "ssh" {
-  description = "How to log in to the hosts."
+  description = "SSH settings for the hosts."
   type = object({
     user             = optional(string, "root")
     private_key_file = optional(string)
@@ -26,13 +26,13 @@ variable "ssh" {
 }
 
 variable "download_mirror" {
-  description = "Directory or URL that holds the release archives; null takes them from upstream."
+  description = "Directory or URL that holds the release archives. If null, they are downloaded from upstream."
   type        = string
   default     = null
 }
 
 variable "protected" {
-  description = "Set to false, apply, and only then destroy."
+  description = "Deletion protection. Set it to false and apply before you destroy."
   type        = bool
   default     = true
 }

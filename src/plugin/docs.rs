@@ -1,5 +1,4 @@
-//! Pages of the registry's documentation, rendered from schemas: what is documented is what is
-//! served.
+//! Renders registry pages from schemas, so that the documentation matches what the provider serves.
 
 use std::fmt::Write;
 
@@ -9,16 +8,18 @@ use crate::{
     types::{Object, Type},
 };
 
-/// A page and what stands in it beside the schema.
+/// The parts of a page that do not come from the schema.
 #[derive(Clone, Debug)]
 pub struct Page<'a> {
     /// Full name of the resource, or of the provider.
     pub name: &'a str,
-    /// `Resource`, `Provider`.
+    /// `Provider`, `Resource`, `Data Source` or `Ephemeral Resource`.
     pub kind: &'a str,
-    /// Examples in HCL; each after the first begins with a comment that becomes its heading.
+    /// The page's group in the registry's navigation; empty for none.
+    pub subcategory: &'a str,
+    /// Examples in HCL. Each one after the first starts with a comment that becomes its heading.
     pub examples: &'a [String],
-    /// A shell command that imports one; empty if there is none.
+    /// The shell command that imports the resource; empty if it cannot be imported.
     pub import: &'a str,
 }
 
@@ -27,6 +28,7 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
     let Page {
         name,
         kind,
+        subcategory,
         examples,
         import,
     } = page;
@@ -34,12 +36,12 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
     let title = if *kind == "Provider" {
         format!("{name} Provider")
     } else {
-        format!("{name} {kind}")
+        format!("{name} ({kind})")
     };
     let mut text = format!(
-        "---\npage_title: \"{title}\"\nsubcategory: \"\"\ndescription: |-\n  {summary}\n---\n\n\
+        "---\npage_title: \"{title}\"\nsubcategory: \"{subcategory}\"\ndescription: |-\n  {summary}\n---\n\n\
          <!-- Generated from the schema: change the schema, not this page. -->\n\n\
-         # {title}\n\n{}\n\n## Example\n\n",
+         # {title}\n\n{}\n\n## Example Usage\n\n",
         schema.block.description,
     );
     for (index, example) in examples.iter().enumerate() {
@@ -56,7 +58,12 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
     text.push_str("## Schema\n\n");
     block(&mut text, &schema.block, "");
     if !import.is_empty() {
-        let _ = write!(text, "## Import\n\n```shell\n{}\n```\n", import.trim_end());
+        let _ = write!(
+            text,
+            "## Import\n\nUse this ID in an `import` block, or with `tofu import` or `terraform import`:\n\n\
+             ```shell\n{}\n```\n",
+            import.trim_end()
+        );
     }
     let trimmed = text.trim_end().len();
     text.truncate(trimmed);
@@ -65,7 +72,12 @@ pub fn page(page: &Page<'_>, schema: &Schema) -> String {
 }
 
 /// Renders the page of a function of the provider `provider`.
-pub fn function_page(provider: &str, signature: &Signature, example: &str) -> String {
+pub fn function_page(
+    provider: &str,
+    subcategory: &str,
+    signature: &Signature,
+    example: &str,
+) -> String {
     let Signature {
         name,
         parameters,
@@ -78,9 +90,9 @@ pub fn function_page(provider: &str, signature: &Signature, example: &str) -> St
         .map(|(name, ty, _)| format!("{name} {ty}"))
         .collect();
     let mut text = format!(
-        "---\npage_title: \"{name} function - {provider}\"\nsubcategory: \"\"\ndescription: |-\n  \
+        "---\npage_title: \"{name} function - {provider}\"\nsubcategory: \"{subcategory}\"\ndescription: |-\n  \
          {summary}\n---\n\n<!-- Generated from the schema: change the schema, not this page. -->\n\n\
-         # function: {name}\n\n{description}\n\n## Example\n\n```terraform\n{}\n```\n\n## Signature\n\n\
+         # function: {name}\n\n{description}\n\n## Example Usage\n\n```terraform\n{}\n```\n\n## Signature\n\n\
          ```text\n{name}({}) {result}\n```\n\n## Arguments\n\n",
         example.trim_end(),
         taken.join(", ")
@@ -91,17 +103,17 @@ pub fn function_page(provider: &str, signature: &Signature, example: &str) -> St
     text
 }
 
-fn first_sentence(text: &str) -> String {
-    let end = text.find(". ").map_or(text.len(), |end| end + 1);
-    text[..end].replace('\n', " ")
+fn first_sentence(text: &str) -> &str {
+    let line = text.lines().next().unwrap_or_default();
+    line.find(". ").map_or(line, |end| &line[..=end])
 }
 
-/// Attributes of a block by their mode, then its nested blocks, each with a heading of its own.
+/// Renders the attributes of a block, grouped by mode, and then a section for each nested block.
 fn block(text: &mut String, block: &Block, parent: &str) {
     let groups = [
         ("Required", vec![Mode::Required]),
         ("Optional", vec![Mode::Optional, Mode::OptionalComputed]),
-        ("Read-only", vec![Mode::Computed]),
+        ("Read-Only", vec![Mode::Computed]),
     ];
     for (heading, modes) in groups {
         let mut found: Vec<&Attribute> = block
@@ -127,13 +139,13 @@ fn block(text: &mut String, block: &Block, parent: &str) {
             let often = match nested.nesting {
                 Nesting::Single => "block, at most one",
                 Nesting::List => "block, any number",
-                Nesting::Map => "labelled block, any number",
+                Nesting::Map => "labeled block, any number",
             };
             let _ = writeln!(
                 text,
                 "- `{}` ({often}): {} See [below](#{}).",
                 nested.name,
-                nested.block.description,
+                first_sentence(&nested.block.description),
                 anchor(&path)
             );
         }
@@ -142,45 +154,121 @@ fn block(text: &mut String, block: &Block, parent: &str) {
     for nested in &block.blocks {
         let path = join(parent, nested.name);
         let _ = write!(text, "<a id=\"{}\"></a>\n## `{path}`\n\n", anchor(&path));
+        let description = &nested.block.description;
+        if first_sentence(description) != description {
+            let _ = write!(text, "{description}\n\n");
+        }
         self::block(text, &nested.block, &path);
     }
 }
 
 fn line(text: &mut String, attribute: &Attribute) {
-    let mut notes = vec![words(&attribute.ty)];
+    let mut notes = vec![type_name(&attribute.ty)];
     if attribute.sensitive {
         notes.push("sensitive".to_owned());
     }
     if attribute.write_only {
         notes.push("write-only".to_owned());
     }
-    // A list within a description belongs under its item.
-    let description = attribute.description.replace("\n- ", "\n  - ");
+    // Indent the list of nested attributes under its item.
+    let description = attribute.description.replace('\n', "\n  ");
     let _ = writeln!(
         text,
         "- `{}` ({}): {description}",
         attribute.name,
         notes.join(", ")
     );
-    if let Some(members) = members(&attribute.ty) {
-        for (name, ty) in &members.members {
-            let _ = writeln!(text, "  - `{name}` ({})", words(ty));
+}
+
+impl Attribute {
+    /// Appends a list of the nested attributes to the description, because protocol 5 has no
+    /// descriptions inside a type. A name is a path such as `nodes.host`, and follows its parent.
+    #[must_use]
+    pub fn with_nested(mut self, descriptions: &[(&str, &str)]) -> Self {
+        for (path, description) in descriptions {
+            let ty = path
+                .split('.')
+                .try_fold(&self.ty, |ty, name| object(ty)?.members.get(name))
+                .expect("the type has every described attribute");
+            let indent = "  ".repeat(path.matches('.').count());
+            let name = path.rsplit('.').next().unwrap_or(path);
+            let _ = write!(
+                self.description,
+                "\n{indent}- `{name}` ({}): {description}",
+                type_name(ty)
+            );
         }
+        self
     }
 }
 
-/// Members that a reader wants to know of.
-fn members(ty: &Type) -> Option<&Object> {
+/// A description with these words refers to another list of nested attributes instead of repeating it.
+const REFERENCE: &str = "same attributes as";
+
+/// The paths of all blocks and attributes, at any depth, that are not described by a sentence.
+pub fn undescribed(block: &Block, parent: &str) -> Vec<String> {
+    let mut missing = Vec::new();
+    if !is_sentence(&block.description) {
+        missing.push(parent.to_owned());
+    }
+    for attribute in &block.attributes {
+        let path = join(parent, attribute.name);
+        let lines: Vec<&str> = attribute.description.lines().collect();
+        let summary = lines.first().copied().unwrap_or_default();
+        find_undescribed(&attribute.ty, &path, summary, &lines, "", &mut missing);
+    }
+    for nested in &block.blocks {
+        missing.extend(undescribed(&nested.block, &join(parent, nested.name)));
+    }
+    missing
+}
+
+/// Checks one attribute. `list` has the lines in which its nested attributes are items at `indent`.
+fn find_undescribed(
+    ty: &Type,
+    path: &str,
+    description: &str,
+    list: &[&str],
+    indent: &str,
+    missing: &mut Vec<String>,
+) {
+    if !is_sentence(description) {
+        missing.push(path.to_owned());
+    }
+    let Some(object) = object(ty).filter(|_| !description.contains(REFERENCE)) else {
+        return;
+    };
+    let deeper = format!("{indent}  ");
+    for (name, ty) in &object.members {
+        let item = format!("{indent}- `{name}` (");
+        let mut rest = list
+            .iter()
+            .copied()
+            .skip_while(|line| !line.starts_with(&item));
+        let line = rest.next().unwrap_or_default();
+        let description = line.split_once("): ").map_or("", |(_, text)| text);
+        let list: Vec<&str> = rest.take_while(|line| line.starts_with(&deeper)).collect();
+        find_undescribed(ty, &join(path, name), description, &list, &deeper, missing);
+    }
+}
+
+fn is_sentence(text: &str) -> bool {
+    let line = text.lines().next().unwrap_or_default();
+    line.contains(' ') && line.ends_with(['.', ':']) && !line.starts_with(char::is_lowercase)
+}
+
+/// The object type of a value, or of its elements.
+fn object(ty: &Type) -> Option<&Object> {
     match ty {
         Type::Object(object) => Some(object),
-        Type::List(inner) | Type::Map(inner) | Type::Set(inner) => members(inner),
+        Type::List(inner) | Type::Map(inner) | Type::Set(inner) => object(inner),
         _ => None,
     }
 }
 
-fn words(ty: &Type) -> String {
+fn type_name(ty: &Type) -> String {
     match ty {
-        Type::Dynamic => "map of objects, checked by the provider".to_owned(),
+        Type::Dynamic => "map of object".to_owned(),
         other => other.to_string(),
     }
 }
@@ -213,7 +301,8 @@ mod tests {
                         "place",
                         Type::object([("host", Type::String)]),
                         "Where it is.",
-                    ),
+                    )
+                    .with_nested(&[("host", "Its host.")]),
                     Attribute::optional("word", Type::String, "A word.").sensitive(),
                 ],
                 blocks: vec![NestedBlock {
@@ -231,6 +320,7 @@ mod tests {
             &Page {
                 name: "x_thing",
                 kind: "Resource",
+                subcategory: "Things",
                 examples: &[
                     "# One.\nresource {}\n".to_owned(),
                     "# Another use\n\nresource { a = 1 }\n".to_owned(),
@@ -240,15 +330,41 @@ mod tests {
             &schema,
         );
         for part in [
-            "description: |-\n  A thing.\n",
+            "subcategory: \"Things\"\ndescription: |-\n  A thing.\n",
             "# One.\nresource {}\n```\n\n### Another use\n\n```terraform\nresource { a = 1 }\n```\n",
             "- `name` (string): Its name.",
-            "- `place` (object): Where it is.\n  - `host` (string)",
+            "- `place` (object): Where it is.\n  - `host` (string): Its host.",
             "- `word` (string, sensitive): A word.",
             "- `timeouts` (block, at most one): Limits. See [below](#block-timeouts).",
             "## `timeouts`\n\n### Optional\n\n- `read` (string): One.\n",
         ] {
             assert!(page.contains(part), "{part:?} is not in:\n{page}");
         }
+    }
+
+    #[test]
+    fn finds_missing_descriptions_at_any_depth() {
+        let node = Type::object([("name", Type::String), ("port", Type::Number)]);
+        let ty = Type::object([("name", Type::String), ("nodes", Type::list(node))]);
+        let missing = |description, nested: &[(&str, &str)]| {
+            let block = Block {
+                description: "A thing.".to_owned(),
+                attributes: vec![
+                    Attribute::computed("ca", ty.clone(), description).with_nested(nested),
+                ],
+                blocks: Vec::new(),
+            };
+            undescribed(&block, "x")
+        };
+        let nested = [
+            ("name", "Its name."),
+            ("nodes", "Its nodes."),
+            ("nodes.port", "The port."),
+            ("nodes.name", "The name."),
+        ];
+        assert_eq!(missing("The CA.", &nested), [""; 0]);
+        assert_eq!(missing("The CA.", &nested[..3]), ["x.ca.nodes.name"]);
+        assert_eq!(missing("", &nested[1..]), ["x.ca", "x.ca.name"]);
+        assert_eq!(missing("It has the same attributes as `y`.", &[]), [""; 0]);
     }
 }

@@ -1,4 +1,4 @@
-//! Where backups go and their encryption: the block `s3`, and the attributes about keys beside it.
+//! Backup storage and encryption settings: the `s3` block and the key attributes beside it.
 
 use planner::{
     backup::{Keys, S3, S3Config},
@@ -12,29 +12,32 @@ use crate::{
     report,
 };
 
-/// Attributes for the encryption keys. `needs` begins a sentence about the right to encrypt.
+/// The encryption attributes. `needs` starts the sentence that says who needs `kms:Encrypt`.
 pub(crate) fn key_attributes(needs: &str) -> Vec<Attribute> {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     vec![
         Attribute::optional(
             "recipients",
             Type::list(Type::String),
-            "Public keys that the backups are encrypted for: recipients of [age](https://age-encryption.org), which `age-keygen` prints. \
-             Keep the identities off the hosts: then a host can write backups and not read them. Either this or \
-             `kms_key_id`.",
+            "The [age](https://age-encryption.org) public keys to encrypt backups to, as printed \
+             by `age-keygen`. Keep the private keys off the hosts, so that a host can write \
+             backups but cannot read them. Exactly one of `recipients` and `kms_key_id` is \
+             required.",
         ),
         text(
             "kms_key_id",
             &format!(
-                "Id, ARN or alias of an AWS KMS key that guards the key of each backup. {needs} `kms:Encrypt`, and a \
-                 restore needs `kms:Decrypt`."
+                "ID, ARN or alias of the AWS KMS key that encrypts each backup's data key. \
+                 {needs} `kms:Encrypt`, and a restore needs `kms:Decrypt`."
             ),
         ),
-        text("kms_endpoint", "URL of a KMS that is not AWS' own."),
+        text(
+            "kms_endpoint",
+            "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.",
+        ),
     ]
 }
 
-/// What these attributes say.
 pub(crate) fn keys(values: &Value) -> Keys {
     Keys {
         recipients: texts(values, "recipients"),
@@ -43,7 +46,7 @@ pub(crate) fn keys(values: &Value) -> Keys {
     }
 }
 
-/// What is wrong with keys and bucket that their reading does not find.
+/// Validates the recipients and the CA certificate, which the planner cannot parse.
 pub(crate) fn check(values: &Value) -> Problems {
     let (mut problems, s3) = (Problems::default(), values.get("s3"));
     let recipients = texts(values, "recipients");
@@ -51,22 +54,23 @@ pub(crate) fn check(values: &Value) -> Problems {
         && let Err(error) = store::check_recipients(&recipients)
     {
         let why = report::sentence(&error.to_string());
-        problems.error(&["recipients"], "Not a recipient", why);
+        problems.error(&["recipients"], "Invalid age recipient", why);
     }
     if let Some(pem) = text(s3, "ca_certificate")
         && store::web::check_certificates(&pem).is_err()
     {
         problems.error(
             &["s3", "ca_certificate"],
-            "Not a certificate",
-            "It holds no certificate in PEM. Give the content of the file, by file(\"ca.pem\").",
+            "Invalid CA certificate",
+            "ca_certificate contains no PEM-encoded certificate. Pass the content of the file, as \
+             in file(\"ca.pem\").",
         );
     }
     problems
 }
 
-/// Refuses half an access key in any block of a configuration: other credentials would be used in silence. Plans and
-/// states have no secrets, so this is for configurations alone.
+/// Rejects an incomplete access key in any block, because the SDK would silently fall back to other
+/// credentials. Call it only on configurations: plans and states contain no secrets.
 pub(crate) fn check_access_keys(config: &Value) -> Problems {
     const HALVES: [&str; 2] = ["access_key_id", "secret_access_key"];
     let mut problems = Problems::default();
@@ -77,8 +81,8 @@ pub(crate) fn check_access_keys(config: &Value) -> Problems {
         if config.get(given).as_str().is_some() && config.get(other).is_null() {
             problems.error(
                 &[given],
-                "Half an access key",
-                format!("Give {other} too, or neither."),
+                "Incomplete access key",
+                format!("{given} is set, but {other} is not. Set both or neither."),
             );
         }
     }
@@ -88,56 +92,63 @@ pub(crate) fn check_access_keys(config: &Value) -> Problems {
     problems
 }
 
-/// The block with an access key; `rights` says what that is for.
+/// The `s3` block with an access key. `rights` is the description of `access_key_id`.
 pub(crate) fn block(rights: &str) -> NestedBlock {
     let mut block = place();
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     block.block.attributes.extend([
         text("access_key_id", rights),
-        text("secret_access_key", "Its secret part.").write_only(),
+        text(
+            "secret_access_key",
+            "Secret access key for `access_key_id`.",
+        )
+        .write_only(),
     ]);
     block
 }
 
-/// The block without one: what a data source is given stands in the state.
+/// The `s3` block without an access key, for uses in which the key would be stored in the state.
 pub(crate) fn place() -> NestedBlock {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     let attributes = vec![
         Attribute::required("bucket", Type::String, "Name of the bucket."),
         text(
             "prefix",
-            "What all paths in the bucket begin with. Default: nothing.",
+            "Prefix for all object keys in the bucket. Default: none.",
         ),
         text(
             "region",
-            "Region of the bucket. Default, with `endpoint`: `us-east-1`.",
+            "Region of the bucket. Required unless `endpoint` is set, in which case the default \
+             is `us-east-1`.",
         ),
         text(
             "endpoint",
-            "URL of a service that is not AWS' own, such as `https://minio.example:9000`.",
+            "URL of an S3-compatible service, such as `https://minio.example:9000`. Default: \
+             Amazon S3.",
         ),
         Attribute::optional(
             "path_style",
             Type::Bool,
-            "Name the bucket in the path of URLs and not in the host. Default: `true` with `endpoint`.",
+            "Whether to use path-style URLs instead of virtual-hosted-style URLs. Default: `true` \
+             if `endpoint` is set.",
         ),
         text(
             "ca_certificate",
-            "Certificates to trust beside those of the system, in PEM: `file(\"ca.pem\")`.",
+            "PEM-encoded CA certificates to trust in addition to the system's, such as \
+             `file(\"ca.pem\")`.",
         ),
     ];
     NestedBlock {
         name: "s3",
         nesting: Nesting::Single,
         block: Block {
-            description: "A bucket of S3, or of a service that speaks like it.".to_owned(),
+            description: "The Amazon S3 or S3-compatible bucket that holds the backups.".to_owned(),
             attributes,
             blocks: Vec::new(),
         },
     }
 }
 
-/// What a block says.
 pub(crate) fn read(s3: &Value) -> S3Config {
     let text = |name| text(s3, name);
     S3Config {
@@ -150,7 +161,7 @@ pub(crate) fn read(s3: &Value) -> S3Config {
     }
 }
 
-/// The access key of a block, if it has one.
+/// The access key of a block, if it is set.
 pub(crate) fn credentials(s3: &Value) -> Option<Credentials> {
     let key = text(s3, "access_key_id").zip(text(s3, "secret_access_key"));
     key.map(|(access_key_id, secret_access_key)| Credentials {
@@ -159,7 +170,7 @@ pub(crate) fn credentials(s3: &Value) -> Option<Credentials> {
     })
 }
 
-/// The bucket of a block, if it can be one.
+/// The bucket settings of a block, if the block is present and valid.
 pub(crate) fn known(s3: &Value) -> Option<S3> {
     let mut problems = Problems::default();
     let bucket = read(s3).checked(&mut problems);
@@ -171,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn half_an_access_key_is_refused_in_any_block() {
+    fn rejects_an_incomplete_access_key_in_any_block() {
         let refused = |id: Value, secret: Value| {
             let s3 = Value::object([("access_key_id", id), ("secret_access_key", secret)]);
             check_access_keys(&Value::object([("restore", Value::object([("s3", s3)]))]))

@@ -1,4 +1,4 @@
-//! The attribute `cluster` of resources that belong to a cluster.
+//! The `cluster` argument of resources that belong to a cluster.
 
 use std::collections::BTreeMap;
 
@@ -14,26 +14,26 @@ use crate::{
     issuer::{self, Handle},
 };
 
-/// Reads the CA of the cluster that a resource was given; `None` if it is unknown or wrong.
+/// Parses the cluster's CA. Returns `None` if it is unknown or invalid.
 pub(crate) fn read_issuer(cluster: &Value, diagnostics: &mut Diagnostics) -> Option<Handle> {
-    let mut of_issuer = Diagnostics::new();
+    let mut issuer_diagnostics = Diagnostics::new();
     let issuer = match cluster.get("issuer") {
         _ if cluster.is_unknown() => None,
-        issuer => issuer::read(issuer, &mut of_issuer),
+        issuer => issuer::read(issuer, &mut issuer_diagnostics),
     };
-    if of_issuer.has_errors() {
-        diagnostics.push(not_a_cluster());
+    if issuer_diagnostics.has_errors() {
+        diagnostics.push(invalid_cluster());
     }
     issuer
 }
 
-/// Reads a cluster that is wholly known.
+/// Parses a `cluster` value, which must be wholly known.
 pub(crate) fn identify(cluster: &Value, diagnostics: &mut Diagnostics) -> Option<Cluster> {
     let text = |name| text(cluster, name).filter(|text| !text.is_empty());
     let name = text("name").and_then(|name| Name::parse(&name).ok());
     let known = name.zip(text("id")).zip(text("client_name"));
     let Some(((name, id), client_name)) = known else {
-        diagnostics.push(not_a_cluster());
+        diagnostics.push(invalid_cluster());
         return None;
     };
     Some(Cluster {
@@ -45,7 +45,7 @@ pub(crate) fn identify(cluster: &Value, diagnostics: &mut Diagnostics) -> Option
     })
 }
 
-/// The hosts of its members as `nodes` has them; unknown until all of them are known.
+/// The members' hosts in the form of a `nodes` attribute. Unknown until all of them are known.
 pub(crate) fn nodes(cluster: &Value) -> Value {
     let members = cluster.get("members").as_map();
     let host = |member: &Value| member.get("host").clone();
@@ -64,7 +64,7 @@ pub(crate) fn nodes(cluster: &Value) -> Value {
     }
 }
 
-/// Its members, as clients on their hosts need them.
+/// The members, with what a client on each member's host needs to connect.
 fn members(cluster: &Value) -> BTreeMap<NodeKey, Member> {
     let members = cluster.get("members").as_map().into_iter().flatten();
     let member = |(key, member): (&String, &Value)| {
@@ -84,8 +84,9 @@ fn members(cluster: &Value) -> BTreeMap<NodeKey, Member> {
     members.filter_map(member).collect()
 }
 
-fn not_a_cluster() -> Diagnostic {
-    let detail = "cluster is the attribute cluster of an etcd_cluster, such as etcd_cluster.k8s.cluster. If it is, run \
-                  `tofu apply -refresh-only` first: an older provider wrote it.";
-    Diagnostic::error("Not a cluster", detail).at(Path::attribute("cluster"))
+fn invalid_cluster() -> Diagnostic {
+    let detail = "Set cluster to the cluster attribute of an etcd_cluster, such as \
+         etcd_cluster.k8s.cluster. If it already is, an older provider version wrote the value: \
+         run an apply with -refresh-only first.";
+    Diagnostic::error("Invalid cluster reference", detail).at(Path::attribute("cluster"))
 }

@@ -1,4 +1,4 @@
-//! Small pieces that resources share: items for hosts, outcomes, deletion.
+//! Code that the resources share: helper requests, deletion, and access to attribute values.
 
 use std::{
     collections::BTreeMap,
@@ -12,23 +12,23 @@ use host::proto::{
     RemoveRequest, TimerHelper, User, control_unit_request::Verb, item,
 };
 use planner::{etcd_cluster::names, name::NodeKey};
-use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
+use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Value};
 
 use crate::{
-    change_plan::CHANGE_PLAN,
     executor::Ensure,
     hosts::Hosts,
     report::{HostError, ToDiagnostic},
 };
 
-/// Sets what was seen, in words. They may quote files and answers of others.
+pub(crate) use crate::attributes::reports as account_attributes;
+
+/// Sets `drift` and `status`, sanitized because they may quote files and output from the hosts.
 pub(crate) fn set_sentences(state: &mut Value, drift: &[String], status: &str) {
     let drift = drift.iter().map(|sentence| host::shown(sentence));
     state.set("drift", Value::strings(drift));
     state.set("status", Value::string(host::shown(status)));
 }
 
-/// The helper's word for what was done.
 pub(crate) fn ensured(outcome: Outcome) -> Ensure {
     match outcome {
         Outcome::NotNeeded => Ensure::NotNeeded,
@@ -37,9 +37,9 @@ pub(crate) fn ensured(outcome: Outcome) -> Ensure {
     }
 }
 
-/// What several outcomes are together.
-fn together(outcomes: &[i32]) -> Ensure {
-    let done = |wanted: Outcome| outcomes.contains(&i32::from(wanted));
+/// The combined outcome of several items.
+fn combine(outcomes: &[i32]) -> Ensure {
+    let done = |outcome: Outcome| outcomes.contains(&i32::from(outcome));
     if done(Outcome::Updated) {
         Ensure::Updated
     } else if done(Outcome::Added) {
@@ -49,21 +49,21 @@ fn together(outcomes: &[i32]) -> Ensure {
     }
 }
 
-/// Things that a host should have, as the helper takes them.
+/// Converts the planner's items to the helper's messages.
 pub(crate) fn items(items: Vec<planner::item::Item>) -> Vec<Item> {
     items.into_iter().map(item).collect()
 }
 
 fn item(item: planner::item::Item) -> Item {
-    use planner::item::Item as Wanted;
+    use planner::item::Item as Planned;
     let root = || "root".to_owned();
     let item = match item {
-        Wanted::User { name, home, group } => item::Item::User(User {
+        Planned::User { name, home, group } => item::Item::User(User {
             name,
             home: home.to_owned(),
             group: group.to_owned(),
         }),
-        Wanted::SharedDirectory { path, mode } => item::Item::Directory(Directory {
+        Planned::SharedDirectory { path, mode } => item::Item::Directory(Directory {
             path,
             user: root(),
             group: root(),
@@ -71,7 +71,7 @@ fn item(item: planner::item::Item) -> Item {
             shared: true,
             data: false,
         }),
-        Wanted::Data { path, user, group } => item::Item::Directory(Directory {
+        Planned::Data { path, user, group } => item::Item::Directory(Directory {
             path,
             user,
             group: group.to_owned(),
@@ -79,7 +79,7 @@ fn item(item: planner::item::Item) -> Item {
             shared: false,
             data: true,
         }),
-        Wanted::File(file) => item::Item::File(File {
+        Planned::File(file) => item::Item::File(File {
             path: file.path,
             user: file.user.to_owned(),
             group: file.group.to_owned(),
@@ -89,7 +89,7 @@ fn item(item: planner::item::Item) -> Item {
             follows: file.follows,
             unit: file.unit,
         }),
-        Wanted::Link {
+        Planned::Link {
             path,
             target,
             is_courtesy,
@@ -99,7 +99,7 @@ fn item(item: planner::item::Item) -> Item {
             unless_foreign: is_courtesy,
             shared: is_courtesy,
         }),
-        Wanted::Owned {
+        Planned::Owned {
             path,
             user,
             group,
@@ -110,16 +110,16 @@ fn item(item: planner::item::Item) -> Item {
             group: group.to_owned(),
             mode,
         }),
-        Wanted::Absent(path) => item::Item::Absent(Absent { path }),
-        Wanted::TimerHelper => item::Item::TimerHelper(TimerHelper {}),
-        Wanted::Reload => item::Item::Reload(Reload {}),
+        Planned::Absent(path) => item::Item::Absent(Absent { path }),
+        Planned::TimerHelper => item::Item::TimerHelper(TimerHelper {}),
+        Planned::Reload => item::Item::Reload(Reload {}),
     };
     Item { item: Some(item) }
 }
 
-/// Where a person sees why a unit does not come up.
+/// A hint that points to a unit's journal.
 pub(crate) fn journal(unit: &str, host: &str) -> String {
-    format!("look with `journalctl -u {unit}` on {host}.")
+    format!("run `journalctl -u {unit}` on {host} to see why.")
 }
 
 /// Brings items on a host to the configured state.
@@ -133,13 +133,14 @@ pub(crate) async fn ensure(
             client.ensure(request).await
         })
         .await?;
-    Ok(together(&response.outcomes))
+    Ok(combine(&response.outcomes))
 }
 
-/// How long systemd may take for a unit. Members have 90 s to stop.
-const USUAL: Duration = Duration::from_mins(2);
+/// Default timeout of a systemd job. A member has 90 s to stop.
+const JOB_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Has systemd do something with a unit. `wait` is for the job to be done, not just queued.
+/// Runs a systemd job for a unit. With `wait`, it returns when the job has finished rather than
+/// when it is queued.
 pub(crate) async fn control(
     hosts: &Hosts,
     key: &NodeKey,
@@ -148,10 +149,10 @@ pub(crate) async fn control(
     verb: Verb,
     wait: bool,
 ) -> Result<Ensure, HostError> {
-    control_within(hosts, key, owner, unit, verb, wait.then_some(USUAL)).await
+    control_within(hosts, key, owner, unit, verb, wait.then_some(JOB_TIMEOUT)).await
 }
 
-/// The same with a limit for the job; without one it is only queued.
+/// Like [`control`], with an explicit timeout. Without a timeout, the job is only queued.
 pub(crate) async fn control_within(
     hosts: &Hosts,
     key: &NodeKey,
@@ -177,57 +178,7 @@ pub(crate) async fn control_within(
     Ok(ensured(response.outcome()))
 }
 
-/// Attributes about deletion that several resources have.
-pub(crate) fn deletion_attributes(what: &str) -> Vec<Attribute> {
-    let flag = |name, description: String| Attribute::optional(name, Type::Bool, &description);
-    vec![
-        flag(
-            "deletion_protection",
-            format!(
-                "Refuse to delete the {what}, also when it would be replaced. Set it to `false`, \
-                 apply, and only then destroy. Default: `true`."
-            ),
-        ),
-        flag(
-            "delete_data",
-            "Delete the data together with everything else, instead of moving it aside. Default: \
-             `false`."
-                .to_owned(),
-        ),
-        flag(
-            "forget_unreachable",
-            "Let a deletion succeed although hosts cannot be reached; what is on them stays. \
-             Default: `false`."
-                .to_owned(),
-        ),
-    ]
-}
-
-/// Computed attributes that several resources have.
-pub(crate) fn account_attributes() -> Vec<Attribute> {
-    let texts = || Type::list(Type::String);
-    vec![
-        Attribute::computed(
-            "drift",
-            texts(),
-            "What differs on the hosts, in sentences; planned as empty, so a plan shows any drift and \
-             an apply repairs it.",
-        ),
-        Attribute::computed(
-            CHANGE_PLAN,
-            texts(),
-            "The steps that an apply will take, in order, each with the number of the change; afterwards the \
-             record of the last change.",
-        ),
-        Attribute::computed(
-            "status",
-            Type::String,
-            "`ready`, or what is missing. Use it in a postcondition.",
-        ),
-    ]
-}
-
-/// Why an object must not be deleted now.
+/// Returns an error if `deletion_protection` is enabled.
 pub(crate) fn protected(state: &Value, what: &str) -> Diagnostics {
     if state.get("deletion_protection").as_bool() == Some(false) {
         return Diagnostics::new();
@@ -235,16 +186,17 @@ pub(crate) fn protected(state: &Value, what: &str) -> Diagnostics {
     let name = state.get("name").as_str().unwrap_or_default();
     Diagnostic::error(
         format!("The {what} {name} is protected from deletion"),
-        "Nothing was changed.\nHint: To delete it for good, set deletion_protection = false, run \
-             apply, and then destroy. If a replacement was planned, something asked for it (-replace, \
-             or a tainted state): run `tofu untaint` on the resource.".to_string(),
+        "Nothing was changed.\nHint: To destroy it, set deletion_protection = false, apply, and \
+         then destroy. If the plan replaces it unexpectedly, remove the -replace option, or run \
+         the `untaint` command on the resource."
+            .to_string(),
     )
     .at(Path::attribute("deletion_protection"))
     .into()
 }
 
-/// Removes an owner from all its hosts. Answers with warnings and errors; with an error something
-/// is left, and doing it again goes on from there. `holds` says what is special about data that is kept.
+/// Removes a resource from all of its hosts. After an error, calling it again resumes the removal.
+/// `holds` is added to the warning about retained data.
 pub(crate) async fn remove(
     hosts: &Hosts,
     state: &Value,
@@ -268,7 +220,7 @@ pub(crate) async fn remove(
         async move { (key, tokio::time::timeout(limit, removal).await) }
     });
     let mut diagnostics = Diagnostics::new();
-    // Core shows only the first of all warnings with the same summary, so these name the owner.
+    // Core shows only the first of several warnings with the same summary, so these name the owner.
     for (key, removal) in join_all(removals).await {
         let host = &hosts.target(key).host;
         match removal {
@@ -277,15 +229,18 @@ pub(crate) async fn remove(
                     tracing::info!(host, path = kept, "data was moved aside");
                     diagnostics.warning(
                         format!("Data of {owner} is kept on {host}"),
-                        format!("It was moved to {kept}.{holds} Delete it when you no longer need it."),
+                        format!(
+                            "It was moved to {kept}.{holds} Delete it when you no longer need it."
+                        ),
                     );
                 }
             }
             Ok(Err(error)) if forget && error.is_unreachable() => diagnostics.warning(
                 format!("Host {host} of {owner} was forgotten"),
                 format!(
-                    "It could not be reached ({}), so everything on it stays, and runs when it comes \
-                     back.\nHint: If it comes back, take it off there:\n  {}",
+                    "The host is unreachable ({}). Its files and units were not removed, and the \
+                     units will start if it comes back.\nHint: If the host comes back, run this \
+                     command on it:\n  {}",
                     error.line(),
                     names::leave_command(owner, id)
                 ),
@@ -294,22 +249,25 @@ pub(crate) async fn remove(
                 let mut diagnostic = error.diagnostic(format!("Deleting from {host} failed"));
                 if error.is_unreachable() {
                     diagnostic.detail.push_str(
-                        "\nIf the host is gone for good, set forget_unreachable = true and apply. If this was a \
-                         destroy, repeat it then.",
+                        "\nIf the host is permanently lost, set forget_unreachable = true and \
+                         apply. If you were destroying the resource, then run the destroy again.",
                     );
                 }
                 diagnostics.push(diagnostic);
             }
             Err(_) => diagnostics.error(
-                format!("Deleting from {host} took too long"),
-                format!("It was not done within {} s. Run destroy again: it goes on.", limit.as_secs()),
+                format!("Deleting from {host} timed out"),
+                format!(
+                    "The deletion did not finish within {} s. Run the destroy again to resume it.",
+                    limit.as_secs()
+                ),
             ),
         }
     }
     diagnostics
 }
 
-/// Milliseconds since 1970, for names of what is moved aside.
+/// The current Unix time in milliseconds.
 pub(crate) fn now_ms() -> i64 {
     let now = SystemTime::now()
         .duration_since(UNIX_EPOCH)
@@ -324,8 +282,8 @@ pub(crate) fn unknown(planned: &mut Value, names: &[&str]) {
     }
 }
 
-/// Says that nothing can be announced, because something is known only after apply. Steps that disrupt
-/// would come without a word.
+/// Warns that unknown values keep the plan from listing its steps, so disruptive steps may run
+/// unannounced.
 pub(crate) fn warn_unannounced(
     what: &str,
     may: &str,
@@ -337,23 +295,22 @@ pub(crate) fn warn_unannounced(
     }
     let verb = if unknown.len() == 1 { "is" } else { "are" };
     diagnostics.warning(
-        format!("{what}: what the apply will do is not known yet"),
+        format!("{what}: the steps of this change are not known yet"),
         format!(
-            "{} {verb} known only after apply. The steps are worked out then and taken at once, and may \
-             {may}.\nHint: To read them before, apply what this depends on first (-target), then plan \
-             again.",
+            "{} {verb} known only after apply. The provider will plan the steps during the apply \
+             and run them immediately. They may {may}.\nHint: To review the steps first, apply \
+             the dependencies with -target, and then plan again.",
             unknown.join(", ")
         ),
     );
 }
 
-/// A text of a configuration.
 pub(crate) fn text(values: &Value, name: &str) -> Option<String> {
     values.get(name).as_str().map(str::to_owned)
 }
 
-/// An integer; `None` if it is unset or unknown. One with a fraction, or too large for anything that is
-/// counted here, is told at its place: taken for unset, it would silently become the default.
+/// Reads an integer, or `None` if the value is unset or unknown. A fractional or out-of-range
+/// number is an error, because treating it as unset would silently select the default.
 pub(crate) fn integer(value: &Value, place: Path, diagnostics: &mut Diagnostics) -> Option<i64> {
     let Value::Number(number) = value.plain() else {
         return None;
@@ -361,17 +318,17 @@ pub(crate) fn integer(value: &Value, place: Path, diagnostics: &mut Diagnostics)
     let whole = number.as_i64();
     if whole.is_none() {
         let why = if number.as_str().contains('.') {
-            "has a fraction"
+            "has a fractional part"
         } else {
-            "is out of any range"
+            "is out of range"
         };
-        let detail = format!("A whole number is needed, and {number} {why}.");
+        let detail = format!("The value must be a whole number, but {number} {why}.");
         diagnostics.push(Diagnostic::error("Not a whole number", detail).at(place));
     }
     whole
 }
 
-/// A list of texts of a state.
+/// Reads a list of strings.
 pub(crate) fn texts(values: &Value, name: &str) -> Vec<String> {
     let elements = values.get(name).as_list().unwrap_or_default();
     elements
@@ -380,7 +337,7 @@ pub(crate) fn texts(values: &Value, name: &str) -> Vec<String> {
         .collect()
 }
 
-/// A map of texts.
+/// Reads a map of strings.
 pub(crate) fn text_map(values: &Value, name: &str) -> BTreeMap<String, String> {
     let entries = values.get(name).as_map();
     entries
@@ -390,7 +347,8 @@ pub(crate) fn text_map(values: &Value, name: &str) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The attributes that a user gave, as JSON: what an import finds again on a host.
+/// The non-secret arguments as JSON. They are stored on the hosts so that an import can recover
+/// them.
 pub(crate) fn record(values: &Value, attributes: &[Attribute]) -> String {
     let given = attributes
         .iter()
@@ -405,7 +363,7 @@ pub(crate) fn record(values: &Value, attributes: &[Attribute]) -> String {
     serde_json::Value::Object(given.collect()).to_string()
 }
 
-/// Locks a mutex, also after a panic of its last holder: Core hears of that panic, and other calls continue.
+/// Locks a mutex even if it is poisoned. The panic is reported to Core, and other calls continue.
 pub(crate) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! `etcd_backup_key`: a KMS key with which hosts write backups that they cannot read.
+//! The `etcd_backup_key` resource: a KMS key that lets hosts write backups but not read them.
 
 use async_trait::async_trait;
 use planner::{
@@ -12,16 +12,15 @@ use tf_plugin::{
 };
 
 use crate::{
+    attributes::AWS_CREDENTIALS,
     common::{protected, text, texts, unknown},
     outcome::{created, gone, made},
     report::{self, sentence},
 };
 
-/// What an import cannot find out.
 const DEFAULT_DELETION: i64 = 30;
 const DEFAULT_ROTATION: i64 = 365;
 
-/// The resource.
 pub(crate) struct EtcdBackupKey;
 
 fn read(values: &Value) -> BackupKey {
@@ -40,7 +39,7 @@ fn failed(summary: &str, error: &store::Error) -> Diagnostics {
     Diagnostic::error(summary, detail.trim()).into()
 }
 
-/// The service in the region of a key.
+/// A KMS client for the key's region.
 async fn service(values: &Value, arn: &str) -> Result<Kms, Diagnostics> {
     let mut settings = Settings::of(arn, text(values, "endpoint"), None);
     if arn.is_empty() {
@@ -49,26 +48,28 @@ async fn service(values: &Value, arn: &str) -> Result<Kms, Diagnostics> {
             given => given,
         };
         settings.region = region.ok_or_else(|| {
-            let detail = "A key stays in its region for life. Set region, or AWS_REGION.";
-            Diagnostic::error("The backup key has no region", detail).at(Path::attribute("region"))
+            let detail = "Set region, or the AWS_REGION environment variable. The region of a key cannot \
+                 be changed later.";
+            Diagnostic::error("Missing region for the backup key", detail)
+                .at(Path::attribute("region"))
         })?;
     }
     let service = Kms::open(&settings, None).await;
-    service.map_err(|error| failed("KMS cannot be used", &error))
+    service.map_err(|error| failed("Cannot create the KMS client", &error))
 }
 
-/// What differs of the key with this ARN, in sentences; `None` if there is no such key.
+/// The drift of the key with this ARN, or `None` if the key does not exist.
 async fn drift(
     service: &Kms,
     key: &BackupKey,
     arn: &str,
 ) -> Result<Option<Vec<String>>, store::Error> {
-    let Some(seen) = service.see_key(arn).await? else {
+    let Some(observed) = service.see_key(arn).await? else {
         return Ok(None);
     };
-    let mut drift = key.drift(&seen);
-    if service.aliased(key).await? != Some(seen.arn) {
-        drift.push(format!("alias/{} does not name this key", key.alias));
+    let mut drift = key.drift(&observed);
+    if service.aliased(key).await? != Some(observed.arn) {
+        drift.push(format!("alias/{} does not point to this key", key.alias));
     }
     Ok(Some(drift))
 }
@@ -76,16 +77,17 @@ async fn drift(
 async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
     let (key, service) = (read(&change.planned), service(&change.planned, "").await?);
     let arn = service.make_key(&key).await.map_err(|error| {
-        let mut told = failed("No key was made", &error);
+        let mut diagnostics = failed("Cannot create the backup key", &error);
         if error.kind == store::Kind::Exists {
-            told = Diagnostic::error(
-                format!("There is a key alias/{} already", key.alias),
-                "Nothing was changed.\nHint: Import it by its alias, or choose another one.",
+            diagnostics = Diagnostic::error(
+                format!("KMS key alias/{} already exists", key.alias),
+                "Nothing was changed.\nHint: Import the key by its alias, or choose a different \
+                 alias.",
             )
             .at(Path::attribute("alias"))
             .into();
         }
-        told
+        diagnostics
     })?;
     let mut state = change.planned.clone();
     state.set("arn", Value::string(arn));
@@ -95,8 +97,8 @@ async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
 async fn update(change: &Change) -> Result<Outcome, Diagnostics> {
     let arn = text(&change.prior, "arn").unwrap_or_default();
     let service = service(&change.prior, &arn).await?;
-    let mended = service.mend_key(&read(&change.planned), &arn).await;
-    mended.map_err(|error| failed("The key was not changed", &error))?;
+    let updated = service.mend_key(&read(&change.planned), &arn).await;
+    updated.map_err(|error| failed("Cannot update the backup key", &error))?;
     Ok(made(change.planned.clone(), Vec::new(), Diagnostics::new()))
 }
 
@@ -108,16 +110,19 @@ async fn delete(current: &Current) -> Result<Diagnostics, Diagnostics> {
     }
     let (key, arn) = (read(state), text(state, "arn").unwrap_or_default());
     let dropped = service(state, &arn).await?.drop_key(&key, &arn).await;
-    dropped.map_err(|error| failed("The key was not deleted", &error))?;
-    let mut told = Diagnostics::new();
-    told.warning(
-        format!("The key {} ends in {} days", key.alias, key.deletion_days),
+    dropped.map_err(|error| failed("Cannot delete the backup key", &error))?;
+    let mut diagnostics = Diagnostics::new();
+    diagnostics.warning(
         format!(
-            "From then on no backup that it guards can be read. Until then `aws kms cancel-key-deletion --key-id {arn}` brings \
-             it back."
+            "Backup key {} will be deleted in {} days",
+            key.alias, key.deletion_days
+        ),
+        format!(
+            "After that, backups that were encrypted with it can never be decrypted. To cancel \
+             the deletion before then, run `aws kms cancel-key-deletion --key-id {arn}`."
         ),
     );
-    Ok(told)
+    Ok(diagnostics)
 }
 
 #[async_trait]
@@ -135,36 +140,67 @@ impl Resource for EtcdBackupKey {
         Schema {
             version: 0,
             block: Block {
-                description: "A key of AWS KMS for backups: hosts can write with it and not read. Credentials come from where \
-                              AWS' own tools look."
-                    .to_owned(),
+                description: format!(
+                    "Manages an AWS KMS key for encrypting backups. Its key policy lets the hosts \
+                     encrypt backups without being able to decrypt them.\n\nCredentials come from \
+                     {AWS_CREDENTIALS}.\n\n!> **Warning:** Once the key is deleted, no backup \
+                     that was encrypted with it can be restored."
+                ),
                 attributes: vec![
                     Attribute::required(
                         "alias",
                         Type::String,
-                        "Its name in KMS, without `alias/`. Cannot change.",
+                        "Alias of the key, without the `alias/` prefix. Cannot be changed.",
                     ),
-                    arns("encrypters", "ARNs of the principals that take backups, such as the role of the hosts."),
+                    arns(
+                        "encrypters",
+                        "ARNs of the IAM principals that may encrypt backups, such as the hosts' \
+                         instance role.",
+                    ),
                     Attribute::required(
                         "decrypters",
                         Type::list(Type::String),
-                        "ARNs of the principals that restore. No other principal can read a backup, not even an administrator of the account.",
+                        "ARNs of the IAM principals that may decrypt backups to restore them. The \
+                         key policy grants decryption to no other principal, including account \
+                         administrators.",
                     ),
-                    days("rotation_days", "Days between two rotations, 90 to 2560. Earlier backups stay readable. Default: `365`."),
-                    days("deletion_days", "Days within which a deletion can be taken back, 7 to 30. Default: `30`."),
+                    days(
+                        "rotation_days",
+                        "Period of automatic key rotation in days, from 90 to 2560. Existing \
+                         backups remain readable after a rotation. Default: `365`.",
+                    ),
+                    days(
+                        "deletion_days",
+                        "Waiting period in days, from 7 to 30, during which the deletion of a \
+                         destroyed key can be canceled. Default: `30`.",
+                    ),
                     Attribute::optional(
                         "deletion_protection",
                         Type::Bool,
-                        "Refuse to delete the key: with it go all backups that it guards. Set it to `false`, apply, and only then \
-                         destroy. Default: `true`.",
+                        "Whether to refuse to destroy the key. To destroy it, set this to `false` \
+                         and apply first. Default: `true`.",
                     ),
-                    text("region", "Region of the key. Default: that of AWS' own tools. Cannot change."),
-                    text("endpoint", "URL of a KMS that is not AWS' own."),
-                    Attribute::computed("arn", Type::String, "Its ARN: what `kms_key_id` of backups takes."),
+                    text(
+                        "region",
+                        "AWS region of the key. Cannot be changed. Default: `AWS_REGION`, or the \
+                         region of the AWS profile.",
+                    ),
+                    text(
+                        "endpoint",
+                        "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the \
+                         region.",
+                    ),
+                    Attribute::computed(
+                        "arn",
+                        Type::String,
+                        "ARN of the key, for the `kms_key_id` argument of backups and snapshots.",
+                    ),
                     Attribute::computed(
                         "drift",
                         Type::list(Type::String),
-                        "Changes made outside the provider, in sentences; planned as empty, so a plan shows any drift and an apply repairs it.",
+                        "Changes made to the key outside the provider, one sentence each. It is \
+                         always planned as empty, so any drift appears in the plan and the apply \
+                         repairs it.",
                     ),
                 ],
                 blocks: Vec::new(),
@@ -203,7 +239,7 @@ impl Resource for EtcdBackupKey {
             }
             Ok(None) => gone(Diagnostics::new()),
             Err(error) => {
-                let diagnostics = failed("The backup key cannot be read", &error);
+                let diagnostics = failed("Cannot read the backup key", &error);
                 Outcome::unchanged(current, diagnostics)
             }
         }
@@ -219,11 +255,12 @@ impl Resource for EtcdBackupKey {
         let region = text(&planned, "region");
         let is_moved = region.is_some_and(|region| arn.split(':').nth(3) != Some(region.as_str()));
         let is_renamed = planned.get("alias") != change.prior.get("alias");
-        for (name, is_other) in [("alias", is_renamed), ("region", is_moved)] {
-            if !change.prior.is_null() && is_other {
-                let detail = "Backups name the key that guards them. Make another key beside it, and keep this one as long as \
-                              its backups. Nothing was changed.";
-                let error = Diagnostic::error(format!("{name} cannot change"), detail);
+        for (name, is_changed) in [("alias", is_renamed), ("region", is_moved)] {
+            if !change.prior.is_null() && is_changed {
+                let detail = "Existing backups refer to this key. Nothing was changed.\nHint: Create a \
+                     second etcd_backup_key, and keep this one for as long as you keep its \
+                     backups.";
+                let error = Diagnostic::error(format!("{name} cannot be changed"), detail);
                 diagnostics.push(error.at(Path::attribute(name)));
             }
         }
@@ -246,13 +283,13 @@ impl Resource for EtcdBackupKey {
 
     async fn delete(&self, current: Current) -> Outcome {
         match delete(&current).await {
-            Ok(told) => gone(told),
+            Ok(diagnostics) => gone(diagnostics),
             Err(diagnostics) => Outcome::unchanged(current, diagnostics),
         }
     }
 
-    async fn import(&self, wanted: Import) -> Outcome {
-        let id = match &wanted {
+    async fn import(&self, import: Import) -> Outcome {
+        let id = match &import {
             Import::Id(id) => id.clone(),
             Import::Identity(_) => String::new(),
         };
@@ -275,10 +312,10 @@ impl Resource for EtcdBackupKey {
                 made(state, Vec::new(), Diagnostics::new())
             }
             Ok(None) => Outcome::failed(Diagnostic::error(
-                format!("There is no key alias/{alias}"),
-                "Say its alias, in the region of AWS_REGION.",
+                format!("KMS key alias/{alias} not found"),
+                "The import ID is the key's alias. Set AWS_REGION to the key's region.",
             )),
-            Err(error) => Outcome::failed(failed("The backup key cannot be read", &error)),
+            Err(error) => Outcome::failed(failed("Cannot read the backup key", &error)),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `etcd_backups`: the backups of a cluster in a bucket.
+//! The `etcd_backups` data source, which lists a cluster's backups in a bucket.
 
 use async_trait::async_trait;
 use futures::future::join_all;
@@ -12,14 +12,14 @@ use tf_plugin::{
 };
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
-use crate::{bucket, common::text, report::sentence};
+use crate::{attributes::AWS_CREDENTIALS, bucket, common::text, report::sentence};
 
-/// Largest manifest, in bytes.
-const MANIFEST: u64 = 1 << 20;
-/// Manifests that are read, a request each: three months of backups are thousands.
-const DESCRIBED: usize = 100;
+/// Maximum size of a manifest, in bytes.
+const MAX_MANIFEST_BYTES: u64 = 1 << 20;
+/// Maximum number of manifests to read. Each takes a request, and three months of backups number in
+/// the thousands.
+const MAX_MANIFESTS: usize = 100;
 
-/// The data source.
 pub(crate) struct EtcdBackups;
 
 fn backup() -> Type {
@@ -45,7 +45,7 @@ fn newest() -> Type {
     ])
 }
 
-/// In RFC 3339, from seconds since 1970.
+/// Formats a Unix timestamp in RFC 3339.
 pub(crate) fn instant(seconds: i64) -> String {
     let at = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
     at.format(&Rfc3339).unwrap_or_default()
@@ -61,25 +61,21 @@ impl DataSource for EtcdBackups {
         Schema {
             version: 0,
             block: Block {
-                description: "The backups of a cluster in a bucket. Each was confirmed by the store when it was written. \
-                              Credentials come from where AWS' own tools look: `AWS_ACCESS_KEY_ID` and \
-                              `AWS_SECRET_ACCESS_KEY`, a profile, or the role of the machine."
-                    .to_owned(),
+                description: format!("Lists the complete backups of a cluster in an S3 bucket. Use it to choose a \
+                     backup to restore, or to check that the latest backup is \
+                     recent.\n\nCredentials come from {AWS_CREDENTIALS}.\n\n~> **Note:** The \
+                     result changes with every new backup. Using it in a resource argument causes \
+                     a diff after each one."),
                 attributes: vec![
-                    Attribute::required("cluster", Type::String, "Name of the cluster."),
+                    Attribute::required("cluster", Type::String, "Name of the cluster whose backups to list."),
                     Attribute::computed(
                         "backups",
                         Type::list(backup()),
-                        "All of them, the newest first. `path` is what `restore.from` of a cluster takes, `taken_at` is in \
-                         RFC 3339, and `size` is that of the encrypted file in bytes. `rehearsed_at` is when it was restored to see that \
-                         it can be, or `null`. With `rehearsal_failed`, the file `.unrestored` beside it says why. \
-                         `revision_at_least` is reported for the newest 100 whose manifests can be read.",
-                    ),
+                        "All complete backups, newest first.").with_nested(&[("path", "Path of the backup below the cluster's folder, for `restore.from` of `etcd_cluster`."), ("cluster_id", "The `id` of the cluster that was backed up."), ("taken_at", "When the backup was taken, in RFC 3339 format."), ("size", "Size of the encrypted file in bytes."), ("rehearsed_at", "When the backup passed a restore test, in RFC 3339 format, or `null`."), ("rehearsal_failed", "Whether the backup failed a restore test. The `.unrestored` file beside it has the reason."), ("revision_at_least", "An etcd revision that the backup is known to contain. It is set only for the latest 100 backups, and only if their manifests can be read.")]),
                     Attribute::computed(
                         "newest",
                         newest(),
-                        "What is known of the newest one; `null` if there is none.",
-                    ),
+                        "Details of the latest backup, or `null` if there are no backups.").with_nested(&[("path", "Path of the backup below the cluster's folder, for `restore.from` of `etcd_cluster`."), ("taken_at", "When the backup was taken, in RFC 3339 format."), ("database_size", "Size of the database in bytes."), ("revision_at_least", "An etcd revision that the backup is known to contain. It may also contain later ones."), ("etcd_version", "The etcd version of the member that provided the snapshot."), ("sha256", "SHA-256 checksum of the database, excluding the snapshot's 32-byte trailer.")]),
                 ],
                 blocks: vec![bucket::place()],
             },
@@ -102,7 +98,7 @@ impl DataSource for EtcdBackups {
 async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
     let failed = |error: store::Error| {
         let detail = format!("{} {}", sentence(&error.to_string()), error.hint());
-        Diagnostic::error("The backups cannot be listed", detail.trim())
+        Diagnostic::error("Cannot list the backups", detail.trim())
     };
     let name = Name::parse(&text(config, "cluster").unwrap_or_default());
     let name = name.map_err(|error| {
@@ -111,21 +107,22 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
     })?;
     let s3 = config.get("s3");
     let settings = bucket::known(s3).ok_or_else(|| {
-        let detail = "Add a block s3 with the bucket, and its region or endpoint, as the backup schedule has it.";
-        Diagnostic::error("Which bucket?", detail)
+        let detail = "Add an s3 block with the same bucket and the same region or endpoint as the backup \
+             schedule.";
+        Diagnostic::error("Missing or invalid s3 block", detail)
     })?;
     let bucket = Bucket::open(&settings, None).await.map_err(failed)?;
     let folder = folder(&settings.prefix, &name);
     let files = bucket.list(&folder).await.map_err(failed)?;
-    let whole = complete(&files);
+    let completed = complete(&files);
     let rehearsed = rehearsed(&files);
-    let described = whole
+    let described = completed
         .iter()
-        .take(DESCRIBED)
+        .take(MAX_MANIFESTS)
         .map(|(name, _)| describe(&bucket, &folder, name));
     let described = join_all(described).await;
     let newest = described.first().cloned().transpose().map_err(failed)?;
-    let backups = whole.iter().enumerate().map(|(index, (name, size))| {
+    let backups = completed.iter().enumerate().map(|(index, (name, size))| {
         let described = described
             .get(index)
             .and_then(|described| described.as_ref().ok());
@@ -158,7 +155,7 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
 
 async fn describe(bucket: &Bucket, folder: &str, name: &BackupName) -> Result<Value, store::Error> {
     let path = format!("{folder}{}", name.manifest());
-    let text = bucket.read(&path, MANIFEST).await?;
+    let text = bucket.read(&path, MAX_MANIFEST_BYTES).await?;
     let manifest: Manifest = serde_json::from_slice(&text).map_err(|error| {
         store::Error::new(
             store::Kind::Damaged,

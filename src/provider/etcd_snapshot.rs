@@ -1,4 +1,4 @@
-//! `etcd_snapshot`: one backup of a cluster, taken by the apply that makes it.
+//! The `etcd_snapshot` resource: a single backup that is taken during an apply.
 
 use std::sync::Arc;
 
@@ -14,6 +14,7 @@ use tf_plugin::{
 };
 
 use crate::{
+    attributes::{self, AWS_CREDENTIALS, CLUSTER_REFERENCE},
     bucket, cluster,
     common::{self, text},
     context::ready,
@@ -27,8 +28,8 @@ use crate::{
     snapshot::{self, Taken},
 };
 
-/// Another snapshot is taken when one of these changes.
-const CAUSES: [&str; 8] = [
+/// A change to any of these attributes takes a new snapshot.
+const TRIGGERING: [&str; 8] = [
     "triggers",
     "node",
     "directory",
@@ -39,7 +40,6 @@ const CAUSES: [&str; 8] = [
     "cluster",
 ];
 
-/// The resource.
 pub(crate) struct EtcdSnapshot(Arc<Shared>);
 
 impl EtcdSnapshot {
@@ -71,24 +71,24 @@ impl EtcdSnapshot {
                 snapshot::take(&hosts, handle, &to, credentials.as_ref(), SNAPSHOT_NAME).await
             }
         };
-        let taken = taken.map_err(|error| error.diagnostic("No snapshot was taken"))?;
+        let taken = taken.map_err(|error| error.diagnostic("Cannot take the snapshot"))?;
         for (name, value) in facts(&taken) {
             state.set(name, value);
         }
-        Ok(kept(state, diagnostics))
+        Ok(outcome(state, diagnostics))
     }
 }
 
-/// Where a snapshot goes.
+/// Where a snapshot is stored.
 enum Place {
-    /// It stays on the host of this node.
+    /// On the host of this node.
     Host(NodeKey, Encryption),
-    /// A bucket, or a directory here.
+    /// In a bucket, or in a directory on the controller.
     Other(Destination),
 }
 
 impl Place {
-    /// Reads it. Everything in it must be known.
+    /// Parses the destination. All of its attributes must be known.
     fn read(values: &Value) -> Result<Self, Problems> {
         let Some(node) = text(values, "node") else {
             return snapshot::destination(values).map(Self::Other);
@@ -96,8 +96,9 @@ impl Place {
         let mut problems = Problems::default();
         let is_elsewhere = !values.get("s3").is_null() || !values.get("directory").is_null();
         if is_elsewhere {
-            let detail = "Leave out node, or s3 and directory: one snapshot has one place.";
-            problems.error(&["node"], "Two places", detail);
+            let detail = "node cannot be combined with s3 or directory. Remove node, or remove the other \
+                 two.";
+            problems.error(&["node"], "Conflicting snapshot destinations", detail);
         }
         let key = NodeKey::parse(&node).map_err(|error| {
             problems.error(&["node"], "Invalid node key", error.to_string());
@@ -110,7 +111,7 @@ impl Place {
     }
 }
 
-fn kept(state: Value, diagnostics: Diagnostics) -> Outcome {
+fn outcome(state: Value, diagnostics: Diagnostics) -> Outcome {
     Outcome {
         state,
         private: Vec::new(),
@@ -119,7 +120,7 @@ fn kept(state: Value, diagnostics: Diagnostics) -> Outcome {
     }
 }
 
-/// What is known of a snapshot.
+/// The values of the computed attributes.
 fn facts(taken: &Taken) -> [(&'static str, Value); 7] {
     let (name, manifest) = (&taken.written.name, &taken.written.manifest);
     let size = i64::try_from(manifest.size).unwrap_or(i64::MAX);
@@ -143,33 +144,41 @@ fn computed() -> [Attribute; 7] {
     [
         text(
             "path",
-            "Its path below the folder of the cluster: what `restore.from` takes with the same bucket.",
+            "Path of the snapshot below the cluster's folder, for `restore.from` of \
+             `etcd_cluster` with the same bucket.",
         ),
-        text("location", "Where it lies."),
-        text("taken_at", "When it was taken, in RFC 3339."),
+        text(
+            "location",
+            "Full location of the snapshot: an `s3://` URL, a local path, or a path and its host.",
+        ),
+        text(
+            "taken_at",
+            "When the snapshot was taken, in RFC 3339 format.",
+        ),
         number("database_size", "Size of the database in bytes."),
         number(
             "revision_at_least",
-            "It holds this revision, and perhaps later ones.",
+            "An etcd revision that the snapshot is known to contain. It may also contain later \
+             ones.",
         ),
         text(
             "etcd_version",
-            "Version of etcd on the member that gave it.",
+            "The etcd version of the member that provided the snapshot.",
         ),
         text(
             "sha256",
-            "SHA-256 of the database, without the 32-byte checksum that ends the snapshot. The `.json` manifest beside the \
-             snapshot has the checksums of the files.",
+            "SHA-256 checksum of the database, excluding the snapshot's 32-byte trailer. The \
+             `.json` manifest beside the snapshot has the checksums of the files.",
         ),
     ]
 }
 
-/// Whether a change asks for another snapshot.
+/// Whether a change requires a new snapshot.
 fn is_due(prior: &Value, planned: &Value) -> bool {
     let cause = |values: &Value, name: &str| match name {
-        // A cluster that was changed is still the same.
+        // Only a different cluster counts, not a change to the same one.
         "cluster" => values.get(name).get("id").clone(),
-        // A secret stands in no state.
+        // The state never contains the secret.
         "s3" => {
             let mut s3 = values.get(name).clone();
             s3.set("secret_access_key", Value::Null);
@@ -178,7 +187,7 @@ fn is_due(prior: &Value, planned: &Value) -> bool {
         name => values.get(name).clone(),
     };
     prior.is_null()
-        || CAUSES
+        || TRIGGERING
             .iter()
             .any(|name| cause(prior, name) != cause(planned, name))
 }
@@ -194,38 +203,44 @@ impl Resource for EtcdSnapshot {
             Attribute::required(
                 "cluster",
                 handle_type(),
-                "The cluster: `etcd_cluster.NAME.cluster`.",
+                &format!("The cluster to take a snapshot of. {CLUSTER_REFERENCE}"),
             ),
             Attribute::optional(
                 "nodes",
                 Type::Dynamic,
-                &format!(
-                    "Hosts of members that are asked, one after the other until one answers. Default: all, by the SSH \
-                     settings of the provider. {}",
-                    nodes::DESCRIPTION
+                &attributes::describe_nodes(
+                    "The hosts through which to take the snapshot, under the cluster's node keys. They are tried in order until one is reachable. Default: the hosts of all members, with the provider's `ssh` settings.",
+                    &[],
                 ),
             ),
             Attribute::optional(
                 "triggers",
                 Type::map(Type::String),
-                "Any texts. When one changes, another snapshot is taken.",
+                "Arbitrary map of strings. Changing it takes a new snapshot.",
             ),
         ];
         attributes.push(Attribute::optional(
             "node",
             Type::String,
-            "Node key of a member on whose host it stays, below `/var/lib/etcd/backups`, instead of a bucket or a \
-             directory here. It is lost with that host.",
+            "Key of the node on whose host to store the snapshot, under `/var/lib/etcd/backups`. \
+             The snapshot is lost with that host. Conflicts with `s3` and `directory`.",
         ));
         attributes.extend(snapshot::attributes());
         attributes.extend(computed());
-        let rights = "Access key that writes and lists. Default: what AWS' own tools use on the machine that runs this.";
+        let rights = &format!(
+            "ID of an access key that can write and list objects. Default: {AWS_CREDENTIALS}."
+        );
         Schema {
             version: 0,
             block: Block {
                 description:
-                    "One encrypted snapshot of a cluster, taken by the apply that makes this. It comes through the machine \
-                     that runs the apply. It stays where it is when this is destroyed or takes another one."
+                    "Takes a single encrypted snapshot of a cluster during the apply, for example \
+                     before a risky change. Unless `node` is set, the snapshot is streamed \
+                     through the machine that runs the apply, so the hosts need no access to the \
+                     bucket. For regular backups, use \
+                     [`etcd_backup_schedule`](backup_schedule.md).\n\n~> **Note:** The provider \
+                     never deletes a snapshot, even when this resource is destroyed or takes a \
+                     new one."
                         .to_owned(),
                 attributes,
                 blocks: vec![bucket::block(rights)],
@@ -234,7 +249,7 @@ impl Resource for EtcdSnapshot {
     }
 
     async fn validate(&self, config: &Value) -> Diagnostics {
-        let is_known = CAUSES
+        let is_known = TRIGGERING
             .iter()
             .all(|name| *name == "cluster" || config.get(name).is_wholly_known());
         let mut problems = match Place::read(config) {
@@ -246,7 +261,8 @@ impl Resource for EtcdSnapshot {
     }
 
     async fn read(&self, current: Current) -> Outcome {
-        // It is a thing of its moment, and perhaps of another machine.
+        // There is nothing to refresh: the snapshot never changes, and it may be stored on another
+        // machine.
         Outcome::unchanged(current, Diagnostics::new())
     }
 
@@ -269,10 +285,10 @@ impl Resource for EtcdSnapshot {
 
     async fn update(&self, change: Change) -> Outcome {
         if change.planned.is_wholly_known() {
-            return kept(change.planned, Diagnostics::new());
+            return outcome(change.planned, Diagnostics::new());
         }
         let result = self.take(&change).await;
-        result.unwrap_or_else(|diagnostics| kept(change.prior, diagnostics))
+        result.unwrap_or_else(|diagnostics| outcome(change.prior, diagnostics))
     }
 
     async fn delete(&self, _current: Current) -> Outcome {
@@ -285,7 +301,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_snapshot_is_taken_when_a_person_asks_for_one() {
+    fn takes_a_new_snapshot_only_when_a_trigger_changes() {
         let values = |trigger: &str, id: &str, port: i64| {
             let cluster = [
                 ("id", Value::string(id)),

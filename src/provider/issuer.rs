@@ -1,6 +1,5 @@
-//! The handle `issuer`: what a cluster is given to get certificates from a CA.
-//!
-//! It names hosts and login profiles, never credentials, and not which node is active.
+//! The `issuer` object, which tells a cluster how to get certificates from a CA. It names hosts and
+//! SSH profiles. It never contains credentials or says which node is active.
 
 use std::collections::BTreeMap;
 
@@ -9,9 +8,8 @@ use planner::{
     name::{Name, NodeKey},
     node::NodeConfig,
 };
-use tf_plugin::{Diagnostic, Diagnostics, Path, Type, Value};
+use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Type, Value};
 
-/// The type of the handle.
 pub(crate) fn ty() -> Type {
     Type::object([
         ("name", Type::String),
@@ -34,12 +32,14 @@ pub(crate) fn ty() -> Type {
     ])
 }
 
-/// What the docs say of the handle.
-pub(crate) const DESCRIPTION: &str = "What clusters are given as their `issuer`: name, URLs and SSH \
-    targets of all nodes, provisioner and fingerprint of the root. Known at plan but for the \
-    fingerprint of a CA that is being made.";
+/// The `issuer` attribute of `etcd_step_ca`.
+pub(crate) fn output() -> Attribute {
+    let description = "Reference to this CA, for the `issuer` argument of `etcd_cluster` and \
+         `etcd_backup_schedule`. It contains no secrets.";
+    Attribute::computed("issuer", ty(), description).with_nested(&[("name", "Name of the CA."), ("urls", "URLs of step-ca on all nodes."), ("root_fingerprint", "SHA-256 fingerprint of the root certificate. For a new CA, it is the only attribute that is unknown until apply."), ("provisioner", "Name of the step-ca provisioner."), ("directory", "The CA's directory on its hosts."), ("port", "Port that step-ca listens on."), ("nodes", "SSH settings of the CA's nodes, through which certificates are requested."), ("nodes.key", "The node key."), ("nodes.host", "DNS name or IP address of the host."), ("nodes.port", "SSH port, if set."), ("nodes.user", "SSH user, if set."), ("nodes.ssh_profile", "Name of the `ssh_profile` block, if set."), ("nodes.host_key", "Pinned SSH host key, if set.")])
+}
 
-/// The handle of a CA.
+/// Builds the `issuer` object of a CA.
 pub(crate) fn value(
     issuer: &Issuer,
     provisioner: &str,
@@ -79,7 +79,7 @@ pub(crate) fn value(
     ])
 }
 
-/// The hosts of a CA as `nodes` has them; unknown until all of them are known.
+/// The CA's hosts in the form of a `nodes` attribute. Unknown until all of them are known.
 pub(crate) fn nodes(issuer: &Value) -> Value {
     let nodes = issuer.get("nodes");
     let Some(list) = nodes.as_list().filter(|_| nodes.is_wholly_known()) else {
@@ -96,7 +96,7 @@ pub(crate) fn nodes(issuer: &Value) -> Value {
     Value::Map(list.iter().filter_map(node).collect())
 }
 
-/// Stands for an issuer that is not known yet while the rest of a configuration is checked.
+/// A placeholder that lets the rest of a configuration be validated while its issuer is unknown.
 pub(crate) fn anonymous() -> Issuer {
     Issuer {
         name: Name::parse("unknown").expect("a plain word is a name"),
@@ -107,8 +107,8 @@ pub(crate) fn anonymous() -> Issuer {
     }
 }
 
-/// A configuration whose issuer or cluster is unknown if it is a mock: with `mock_provider`, the CLIs have no host in it,
-/// and still have configurations validated here.
+/// Replaces a mocked issuer or cluster with an unknown value. Under `mock_provider`, the CLIs
+/// generate objects without hosts but still ask the real provider to validate the configuration.
 pub(crate) fn without_mock(config: &Value) -> Value {
     let mut config = config.clone();
     let is_empty = |issuer: &Value, name: &str| issuer.get(name).as_list() == Some(&[]);
@@ -122,15 +122,15 @@ pub(crate) fn without_mock(config: &Value) -> Value {
     config
 }
 
-/// A handle that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Handle {
     pub(crate) issuer: Issuer,
-    /// The CA's nodes, as far as SSH needs them.
+    /// The SSH settings of the CA's nodes.
     pub(crate) nodes: BTreeMap<String, NodeConfig>,
 }
 
-/// Reads a handle; `None` if something but the fingerprint is unknown, or if it is none.
+/// Parses an `issuer` object. Returns `None` if it is invalid, or if anything other than the
+/// fingerprint is unknown.
 pub(crate) fn read(value: &Value, diagnostics: &mut Diagnostics) -> Option<Handle> {
     if value.is_unknown() {
         return None;
@@ -142,10 +142,10 @@ pub(crate) fn read(value: &Value, diagnostics: &mut Diagnostics) -> Option<Handl
     }
     let handle = parse(value);
     if handle.is_none() {
-        let detail = "issuer is the attribute issuer of an etcd_step_ca, such as \
-                      etcd_step_ca.main.issuer. For a step-ca that you run yourself it has name, urls, root_fingerprint and \
-                      provisioner, and no nodes.";
-        diagnostics.push(Diagnostic::error("Not an issuer", detail).at(Path::attribute("issuer")));
+        let detail = "Set issuer to the issuer attribute of an etcd_step_ca, such as \
+             etcd_step_ca.main.issuer. For a step-ca that this provider does not manage, set \
+             name, urls, root_fingerprint and provisioner, and leave nodes empty.";
+        diagnostics.push(Diagnostic::error("Invalid issuer", detail).at(Path::attribute("issuer")));
     }
     handle
 }
@@ -175,9 +175,9 @@ fn parse(value: &Value) -> Option<Handle> {
         .iter()
         .map(|url| url.as_str().map(str::to_owned));
     let urls = urls.collect::<Option<Vec<_>>>()?;
-    // The user wrote it by hand, for a CA on hosts that this run never enters.
-    let is_foreign = nodes.is_empty() && !urls.is_empty();
-    let (directory, port) = if is_foreign {
+    // The user described an external CA, whose hosts the provider never connects to.
+    let is_external = nodes.is_empty() && !urls.is_empty();
+    let (directory, port) = if is_external {
         value.get("root_fingerprint").as_str()?;
         (String::new(), 0)
     } else {

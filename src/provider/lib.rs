@@ -4,6 +4,7 @@
 //! It decides nothing about safety or order of steps (the planner does), knows no byte of the wire
 //! to Core (`tf-plugin`) or to a host (`host`), and writes no file on a host itself (`etcd-node`).
 
+mod attributes;
 mod bucket;
 mod certify;
 mod change_plan;

@@ -18,21 +18,6 @@ const MEMBERS: [(&str, &str); 9] = [
     ("machine", "string"),
 ];
 
-/// The description of `nodes`.
-pub(crate) const DESCRIPTION: &str = "The hosts, as a map from node key to object. A key has 1 to 16 \
-    lower-case letters and digits, and is a permanent part of unit names and paths. Each object supports:\n\
-    - `host` (string, required): Name or address that SSH connects to.\n\
-    - `address` (string): IP address of the host on the cluster's network. Required if `host` is a name. Default: `host`.\n\
-    - `advertise` (string): Name or address that a member or CA advertises to peers and clients. Default: `address`.\n\
-    - `port` (number): SSH port. Default: the provider's, or `22`.\n\
-    - `user` (string): SSH user. Default: the provider's.\n\
-    - `ssh_profile` (string): Name of an `ssh_profile` block of the provider.\n\
-    - `host_key` (string): Public key or `SHA256:` fingerprint of the host. If set, known hosts are not consulted.\n\
-    - `server_sans` (list of strings): Additional names for the server certificate of a member or CA.\n\
-    - `machine` (string): An ID that changes whenever the machine is replaced. With it, an apply waits for a new machine to \
-    boot and resets its pinned host key, a plan that replaces more machines than a cluster can lose is refused, and several \
-    nodes can move in one apply.";
-
 /// The nodes that were read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Nodes {

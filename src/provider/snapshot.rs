@@ -1,5 +1,5 @@
-//! Snapshots that are taken by an apply. The helper on a host reads one from a member; it is encrypted and written from
-//! here, so that the hosts need no right to a bucket.
+//! Snapshots that are taken during an apply. The helper reads the snapshot from a member, and the
+//! provider encrypts and stores it, so the hosts need no access to the bucket.
 
 use host::{
     Client,
@@ -27,28 +27,27 @@ use crate::{
     report::HostError,
 };
 
-/// Most bytes that a host may send: no database of etcd comes near.
-const MOST: u64 = 100 << 30;
+/// Maximum number of bytes to accept from a host. No etcd database comes close.
+const MAX_BYTES: u64 = 100 << 30;
 
-/// Pieces that wait to be encrypted.
-const PIECES: usize = 32;
+/// Number of chunks that can be queued for encryption.
+const QUEUED_CHUNKS: usize = 32;
 
-/// Where it goes, beside the block `s3`, and its encryption.
+/// The destination and encryption attributes, other than the `s3` block.
 pub(crate) fn attributes() -> Vec<Attribute> {
     let mut attributes = vec![Attribute::optional(
         "directory",
         Type::String,
-        "Directory on the machine that runs this, beside the bucket or instead of one. A relative path starts at the \
-         working directory, which under Terragrunt is its cache: use an absolute path there.",
+        "Directory on the machine that runs OpenTofu or Terraform in which to store the snapshot, \
+         in addition to `s3` or instead of it. A relative path is resolved against the working \
+         directory. Under Terragrunt that directory is a disposable cache, so use an absolute \
+         path.",
     )];
     attributes.extend(bucket::key_attributes("The caller needs"));
     attributes
 }
 
-/// Reads these. Everything in them must be known.
-///
-/// # Errors
-/// What is wrong with them.
+/// Parses and validates the destination. All of its attributes must be known.
 pub(crate) fn destination(values: &Value) -> Result<Destination, Problems> {
     let (mut problems, s3) = (bucket::check(values), values.get("s3"));
     let s3 = s3.as_map().map(|_| bucket::read(s3));
@@ -57,14 +56,13 @@ pub(crate) fn destination(values: &Value) -> Result<Destination, Problems> {
     found.filter(|_| !problems.has_errors()).ok_or(problems)
 }
 
-/// A snapshot that was taken.
 pub(crate) struct Taken {
     pub(crate) written: Written,
-    /// Where it lies, for people.
+    /// The location, for display.
     pub(crate) location: String,
 }
 
-/// Places that can be used now.
+/// The opened bucket and directory of a destination.
 pub(crate) struct Store {
     bucket: Option<Bucket>,
     folder: String,
@@ -72,7 +70,7 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// Opens the places of a destination for the backups of a cluster; nothing is asked yet.
+    /// Opens the destination for a cluster's backups, without sending any request.
     pub(crate) async fn open(
         to: &Destination,
         credentials: Option<&Credentials>,
@@ -92,7 +90,7 @@ impl Store {
         })
     }
 
-    /// What is in the first of them.
+    /// Lists the bucket, or the directory if there is no bucket.
     pub(crate) async fn list(&self) -> Result<Vec<Listed>, store::Error> {
         match (&self.bucket, &self.directory) {
             (Some(bucket), _) => bucket.list(&self.folder).await,
@@ -110,24 +108,21 @@ impl Store {
     }
 }
 
-/// Takes a snapshot of a cluster, whose attribute `cluster` is given, through the first of its hosts that answers.
-/// `called` stands in its name where backups of a schedule have that of the schedule.
-///
-/// # Errors
-/// No host answers, no member can give one, or it was not written. Then there is none.
+/// Takes a snapshot through the first reachable host. `handle` is the cluster's `cluster`
+/// attribute. `label` takes the place of the schedule's name in the file name.
 pub(crate) async fn take(
     hosts: &Hosts,
     handle: &Value,
     to: &Destination,
     credentials: Option<&Credentials>,
-    called: &str,
+    label: &str,
 ) -> Result<Taken, HostError> {
     let refused = |why: &str| HostError::Refused {
         why: why.to_owned(),
-        hint: "Run `tofu apply -refresh-only` first.".to_owned(),
+        hint: "Run an apply with -refresh-only first.".to_owned(),
     };
     let cluster = cluster::identify(handle, &mut Diagnostics::new())
-        .ok_or_else(|| refused("the state does not say which cluster it is"))?;
+        .ok_or_else(|| refused("the state does not identify the cluster"))?;
     let store = Store::open(to, credentials, &cluster).await?;
     let mut unreachable = None;
     for key in hosts.keys() {
@@ -143,7 +138,7 @@ pub(crate) async fn take(
                     &store,
                     to,
                     credentials,
-                    called,
+                    label,
                 ))
             })
             .await;
@@ -151,7 +146,7 @@ pub(crate) async fn take(
             Err(error) if error.is_unreachable() => unreachable = Some(error),
             taken => {
                 let written = taken??;
-                // The other copy may lie on a runner of CI that is gone in a minute.
+                // One copy is not enough: it may be on a CI runner that is about to be deleted.
                 if let Some(error) = written.lost {
                     return Err(error.into());
                 }
@@ -160,13 +155,11 @@ pub(crate) async fn take(
             }
         }
     }
-    Err(unreachable.unwrap_or_else(|| refused("none of its hosts is known")))
+    Err(unreachable.unwrap_or_else(|| refused("none of the nodes is a member of the cluster")))
 }
 
-/// Takes a snapshot that stays on the host of a node, where that of a schedule with a directory would lie.
-///
-/// # Errors
-/// What failed. Then there is none.
+/// Takes a snapshot and stores it on a node's host, in the layout that a schedule's `directory`
+/// has.
 pub(crate) async fn take_on(
     hosts: &Hosts,
     handle: &Value,
@@ -176,11 +169,11 @@ pub(crate) async fn take_on(
     let cluster = cluster::identify(handle, &mut Diagnostics::new());
     let job = cluster.and_then(|cluster| once(&cluster, node, encryption));
     let job = job.ok_or_else(|| HostError::Refused {
-        why: format!("the cluster has no member {node}"),
-        hint: "Choose one of its node keys.".to_owned(),
+        why: format!("the cluster has no node \"{node}\""),
+        hint: "Set node to one of the cluster's node keys.".to_owned(),
     })?;
     let request = BackUpRequest {
-        job: serde_json::to_string(&job).expect("texts and numbers are JSON"),
+        job: serde_json::to_string(&job).expect("a job serializes to JSON"),
     };
     let answer = hosts
         .call(node, "BackUp", |mut client| async move {
@@ -194,7 +187,7 @@ pub(crate) async fn take_on(
         .strip_prefix(&folder)
         .and_then(BackupName::parse);
     let (manifest, (name, _)) = manifest.ok().zip(name).ok_or_else(|| HostError::Refused {
-        why: format!("the host of {node} does not say what it wrote"),
+        why: format!("the host of node \"{node}\" did not report the snapshot that it wrote"),
         hint: String::new(),
     })?;
     Ok(Taken {
@@ -211,7 +204,8 @@ pub(crate) async fn take_on(
     })
 }
 
-/// How the helper on the host of a node asks the members, with the certificate that lies there.
+/// The request that makes the helper on node `here` query the members with its local client
+/// certificate.
 fn request(cluster: &Cluster, here: &NodeKey) -> Option<ReadSnapshotRequest> {
     let own = cluster.members.get(here)?;
     let queries = cluster.members.iter().map(|(node, member)| {
@@ -233,7 +227,7 @@ fn request(cluster: &Cluster, here: &NodeKey) -> Option<ReadSnapshotRequest> {
     })
 }
 
-/// Writes a snapshot while a host sends it.
+/// Stores a snapshot while a host streams it.
 async fn receive(
     mut client: Client,
     request: ReadSnapshotRequest,
@@ -241,26 +235,28 @@ async fn receive(
     store: &Store,
     to: &Destination,
     credentials: Option<&Credentials>,
-    called: &str,
+    label: &str,
 ) -> Result<Response<Result<Written, store::Error>>, Status> {
     let mut stream = client.read_snapshot(request).await?.into_inner();
     let first = stream.message().await?.and_then(|message| message.part);
     let Some(Part::Source(source)) = first else {
-        return Err(Status::internal("it does not say first what it sends"));
+        return Err(Status::internal(
+            "the snapshot stream does not start with its metadata",
+        ));
     };
-    let (sender, snapshot) = mpsc::channel(PIECES);
+    let (sender, snapshot) = mpsc::channel(QUEUED_CHUNKS);
     let reading = async move {
         let mut size = 0;
         while let Some(message) = stream.message().await? {
-            let Some(Part::Chunk(piece)) = message.part else {
+            let Some(Part::Chunk(chunk)) = message.part else {
                 continue;
             };
-            size += piece.len() as u64;
-            if size > MOST {
-                return Err(Status::internal("it sends more than 100 GiB"));
+            size += chunk.len() as u64;
+            if size > MAX_BYTES {
+                return Err(Status::internal("the snapshot is larger than 100 GiB"));
             }
-            // The writer has failed, and says why.
-            if sender.send(piece.to_vec()).await.is_err() {
+            // The writer failed and returns its own error.
+            if sender.send(chunk.to_vec()).await.is_err() {
                 break;
             }
         }
@@ -269,7 +265,7 @@ async fn receive(
     let draft = draft(cluster, source);
     let writing = back_up(
         store.places(),
-        called,
+        label,
         &to.encryption,
         credentials,
         draft,
@@ -285,8 +281,8 @@ fn draft(cluster: &Cluster, source: SnapshotSource) -> Manifest {
         client_name: cluster.client_name.clone(),
         etcd_version: source.version,
         revision_at_least: source.revision,
-        // Parts are as large as this demands.
-        size: source.size.min(MOST),
+        // The size determines the part size of the upload.
+        size: source.size.min(MAX_BYTES),
         limits: source.limits.into_iter().collect(),
         ..Manifest::draft(cluster.name.as_str(), &cluster.id, &source.node, now_ms())
     }

@@ -12,25 +12,26 @@ use crate::{context::Context, executor::Limits};
 /// Operations with their default limits in minutes.
 const DEFAULTS: [(&str, u64); 4] = [("create", 15), ("read", 1), ("update", 30), ("delete", 10)];
 
-/// The block.
 pub(crate) fn block() -> NestedBlock {
     let attributes = DEFAULTS.map(|(name, minutes)| {
-        let description =
-            format!("Limit of {name}, such as `\"90s\"` or `\"20m\"`. Default: `\"{minutes}m\"`.");
+        let description = format!(
+            "Timeout of the {name} operation, as a duration such as `\"90s\"` or `\"20m\"`. \
+             Default: `\"{minutes}m\"`."
+        );
         Attribute::optional(name, Type::String, &description)
     });
     NestedBlock {
         name: "timeouts",
         nesting: Nesting::Single,
         block: Block {
-            description: "How long operations may take.".to_owned(),
+            description: "Overrides the default timeouts.".to_owned(),
             attributes: attributes.to_vec(),
             blocks: Vec::new(),
         },
     }
 }
 
-/// Reports limits that are no durations.
+/// Reports timeouts that are not positive durations.
 pub(crate) fn validate(config: &Value, diagnostics: &mut Diagnostics) {
     for (name, minutes) in DEFAULTS {
         let Some(text) = config.get("timeouts").get(name).as_str() else {
@@ -46,7 +47,7 @@ pub(crate) fn validate(config: &Value, diagnostics: &mut Diagnostics) {
     }
 }
 
-/// The limit of an operation: `create`, `read`, `update` or `delete`.
+/// The timeout of `operation`, which is `create`, `read`, `update` or `delete`.
 pub(crate) fn limit(values: &Value, operation: &str) -> Duration {
     let default = DEFAULTS
         .iter()
@@ -61,7 +62,7 @@ pub(crate) fn limit(values: &Value, operation: &str) -> Duration {
         .map_or_else(|| Duration::from_secs(default * 60), Duration::from_millis)
 }
 
-/// Limits of a run of an operation.
+/// The timeout and the cancellation signal for one run of `operation`.
 pub(crate) fn limits(context: &Context, values: &Value, operation: &str) -> Limits {
     Limits {
         timeout: limit(values, operation),

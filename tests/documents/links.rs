@@ -1,4 +1,4 @@
-//! Links between pages lead to pages and headings that are there.
+//! Links between pages resolve, both in the repository and in the registries.
 
 use std::{
     fs,
@@ -7,7 +7,7 @@ use std::{
 
 use crate::root;
 
-/// Markdown files that people read, below a file or directory.
+/// The Markdown files at or below `path`.
 fn pages(path: &Path) -> Vec<PathBuf> {
     if path.is_dir() {
         let entries = fs::read_dir(path).expect("a directory");
@@ -19,47 +19,44 @@ fn pages(path: &Path) -> Vec<PathBuf> {
     is_page.then(|| path.to_owned()).into_iter().collect()
 }
 
-/// What a heading is called in a link, as GitHub and the registries have it.
+/// The anchor that GitHub and the registries generate for a heading.
 fn anchor(heading: &str) -> String {
     let mut name = heading.to_lowercase().replace(' ', "-");
     name.retain(|letter| letter.is_alphanumeric() || "-_".contains(letter));
     name
 }
 
-/// Whether `text` has this heading, or a place of this name.
+/// Whether `text` has a heading or an explicit anchor with this name.
 fn has(text: &str, name: &str) -> bool {
     let mut headings = text.lines().filter(|line| line.starts_with('#'));
     headings.any(|line| anchor(line.trim_start_matches('#').trim()) == name)
         || text.contains(&format!("<a id=\"{name}\">"))
 }
 
-/// Links of a page that lead nowhere.
+fn links(text: &str) -> impl Iterator<Item = &str> {
+    let rests = text.split("](").skip(1);
+    rests.filter_map(|rest| rest.split(')').next())
+}
+
 fn broken(page: &Path) -> Vec<String> {
     let text = fs::read_to_string(page).expect("a page");
-    let links = text
-        .split("](")
-        .skip(1)
-        .filter_map(|rest| rest.split(')').next());
     let is_good = |link: &&str| {
         let (path, name) = link.split_once('#').unwrap_or((link, ""));
         let target = match path {
             "" => page.to_owned(),
-            _ => page
-                .parent()
-                .expect("a page lies in a directory")
-                .join(path),
+            _ => page.parent().expect("a parent directory").join(path),
         };
         link.contains("://")
             || (target.exists()
                 && (name.is_empty() || has(&fs::read_to_string(target).unwrap_or_default(), name)))
     };
-    let bad = links.filter(|link| !is_good(link));
+    let bad = links(&text).filter(|link| !is_good(link));
     bad.map(|link| format!("{}: {link}", page.display()))
         .collect()
 }
 
 #[test]
-fn every_link_leads_somewhere() {
+fn every_link_resolves() {
     let places = [
         "README.md",
         "CHANGELOG.md",
@@ -75,4 +72,42 @@ fn every_link_leads_somewhere() {
     assert!(pages.len() > 20, "{pages:?}");
     let broken: Vec<_> = pages.iter().flat_map(|page| broken(page)).collect();
     assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+/// The parts of `docs` that the registries publish.
+const PUBLISHED: [&str; 6] = [
+    "index.md",
+    "data-sources",
+    "ephemeral-resources",
+    "functions",
+    "guides",
+    "resources",
+];
+
+#[test]
+fn relative_links_of_published_pages_stay_in_the_published_tree() {
+    let docs = root().join("docs").canonicalize().expect("docs");
+    let published: Vec<_> = PUBLISHED
+        .iter()
+        .flat_map(|part| pages(&docs.join(part)))
+        .collect();
+    assert!(published.len() > 20, "{published:?}");
+    let mut leaving = Vec::new();
+    for page in &published {
+        let text = fs::read_to_string(page).expect("a page");
+        for link in links(&text).filter(|link| !link.contains("://") && !link.starts_with('#')) {
+            let target = page.with_file_name(link.split('#').next().unwrap_or(link));
+            if !target
+                .canonicalize()
+                .is_ok_and(|target| published.contains(&target))
+            {
+                leaving.push(format!("{}: {link}", page.display()));
+            }
+        }
+    }
+    assert!(
+        leaving.is_empty(),
+        "use absolute URLs for:\n{}",
+        leaving.join("\n")
+    );
 }

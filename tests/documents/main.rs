@@ -1,6 +1,6 @@
-//! The generated pages are what the schemas say now, every example is complete, and dependencies are what they may be.
+//! Checks the documentation against the code: generated pages, examples, links, layers and dependencies.
 //!
-//! `UPDATE_EXPECT=1 cargo test -p tests --test documents` writes them anew.
+//! `UPDATE_EXPECT=1 cargo test -p tests --test documents` regenerates the pages.
 
 mod cli;
 mod dependencies;
@@ -19,7 +19,7 @@ use std::{
 use provider::EtcdProvider;
 use tf_plugin::{
     Schema,
-    docs::{Page, function_page, page},
+    docs::{Page, function_page, page, undescribed},
     provider::{Provider, Resource},
 };
 
@@ -32,7 +32,7 @@ fn example(path: &str) -> String {
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// The example of a resource, and after it those of special uses: `resource.tf`, `resource_<use>.tf`.
+/// The examples of a resource, the basic one first: `resource.tf`, `resource_<use>.tf`.
 fn examples(resource: &str) -> Vec<String> {
     let directory = root().join("examples/resources").join(resource);
     let entries = fs::read_dir(directory).expect("examples");
@@ -45,7 +45,7 @@ fn examples(resource: &str) -> Vec<String> {
     paths.into_iter().map(read).collect()
 }
 
-/// Compares a page with the schema, or writes it.
+/// Compares a committed page with the generated text, or rewrites it under `UPDATE_EXPECT`.
 fn check(path: &str, text: &str) {
     let place = root().join("docs").join(path);
     if std::env::var_os("UPDATE_EXPECT").is_some() {
@@ -53,11 +53,22 @@ fn check(path: &str, text: &str) {
         fs::write(&place, text).expect("a page");
         return;
     }
-    let there = fs::read_to_string(&place).unwrap_or_default();
+    let committed = fs::read_to_string(&place).unwrap_or_default();
     assert!(
-        there == text,
+        committed == text,
         "docs/{path} is stale: run this test with UPDATE_EXPECT=1 and commit it"
     );
+}
+
+/// The group of a page in the registry's navigation.
+fn subcategory(name: &str) -> &'static str {
+    match name {
+        "etcd_cluster" | "etcd_discovery" | "etcd_status" => "Clusters",
+        "etcd_client_certificate" | "etcd_step_ca" => "Certificates",
+        "etcd_backup_key" | "etcd_backup_schedule" | "etcd_backups" | "etcd_snapshot" => "Backups",
+        "schematic_id" | "talos_artifact" | "talos_artifact_copy" => "Talos",
+        _ => panic!("{name} has no subcategory"),
+    }
 }
 
 fn resources() -> Vec<Arc<dyn Resource>> {
@@ -69,11 +80,14 @@ fn the_provider_has_its_page() {
     let about = Page {
         name: "etcd",
         kind: "Provider",
+        subcategory: "",
         examples: &[example("provider/provider.tf")],
         import: "",
     };
     check("index.md", &page(&about, &EtcdProvider::new().schema()));
 }
+
+const NOT_IMPORTABLE: [&str; 3] = ["etcd_snapshot", "talos_artifact", "talos_artifact_copy"];
 
 #[test]
 fn every_resource_has_its_page_and_example() {
@@ -81,9 +95,15 @@ fn every_resource_has_its_page_and_example() {
         let name = resource.type_name();
         let import = root().join(format!("examples/resources/{name}/import.sh"));
         let import = fs::read_to_string(import).unwrap_or_default();
+        assert_eq!(
+            import.is_empty(),
+            NOT_IMPORTABLE.contains(&name),
+            "import.sh of {name}"
+        );
         let about = Page {
             name,
             kind: "Resource",
+            subcategory: subcategory(name),
             examples: &examples(name),
             import: &import,
         };
@@ -111,6 +131,7 @@ fn every_data_source_and_ephemeral_resource_has_its_page_and_example() {
             let about = Page {
                 name,
                 kind,
+                subcategory: subcategory(name),
                 examples: &[example(&format!("{stem}s/{name}/{stem}.tf"))],
                 import: "",
             };
@@ -130,7 +151,7 @@ fn every_function_has_its_page_and_example() {
         let hcl = example(&format!("functions/{}/function.tf", signature.name));
         check(
             &format!("functions/{}.md", signature.name),
-            &function_page("etcd", &signature, &hcl),
+            &function_page("etcd", subcategory(signature.name), &signature, &hcl),
         );
     }
 }
@@ -162,16 +183,12 @@ fn every_schema_is_valid_and_described() {
     let sources = EtcdProvider::new().data_sources().into_iter();
     let sources = sources.chain(EtcdProvider::new().ephemeral_resources());
     schemas.extend(sources.map(|one| (one.type_name().to_owned(), one.schema())));
+    let mut missing = Vec::new();
     for (name, schema) in schemas {
         assert_eq!(schema.problems(), Vec::<String>::new(), "{name}");
-        for attribute in &schema.block.attributes {
-            assert!(
-                attribute.description.ends_with(['.', '`']) || attribute.name == "nodes",
-                "{name}.{}",
-                attribute.name
-            );
-        }
+        missing.extend(undescribed(&schema.block, &name));
     }
+    assert!(missing.is_empty(), "not described: {missing:#?}");
 }
 
 /// Releases that froze four resource types and no backup.

@@ -1,4 +1,4 @@
-# Hosts write backups with this key; only CI can read them
+# The hosts encrypt backups with this key. Only the CI role can decrypt them.
 resource "etcd_backup_key" "main" {
   alias      = "etcd-backup"
   encrypters = ["arn:aws:iam::111122223333:role/etcd-hosts"]

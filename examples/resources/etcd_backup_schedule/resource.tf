@@ -1,4 +1,5 @@
-# Every half an hour to a bucket, where a lifecycle rule deletes what is old. The hosts can write backups and not read them.
+# Back up to S3 every 30 minutes. The hosts can write backups but cannot read them.
+# Without retention.node, a lifecycle rule on the bucket must delete old backups.
 resource "etcd_backup_schedule" "k8s" {
   name       = "k8s"
   cluster    = etcd_cluster.k8s.cluster

@@ -1,4 +1,4 @@
-# To a service that speaks like S3, with an access key, and with a call when no backup comes
+# S3-compatible storage with an access key, retention and monitoring
 
 variable "backup" {
   type = object({

@@ -1,4 +1,4 @@
-# API servers on hosts of their own keep their objects in a cluster.
+# Certificates for Kubernetes API servers that run on separate hosts.
 resource "etcd_client_certificate" "apiserver" {
   name    = "apiserver"
   cluster = etcd_cluster.k8s.cluster
@@ -13,7 +13,7 @@ output "apiserver_flags" {
   value = etcd_client_certificate.apiserver.apiserver_flags
 }
 
-# A service with a user of its own, which must be told of new certificates.
+# A certificate for a service that runs as its own user and must be reloaded after a renewal.
 resource "etcd_client_certificate" "metrics" {
   name             = "metrics"
   cluster          = etcd_cluster.k8s.cluster

@@ -8,7 +8,7 @@ resource "etcd_cluster" "k8s" {
     "3" = { host = "10.0.1.12" }
   }
 
-  # A member that needs work is a failed apply, not a green one.
+  # Fail the run if any member is unhealthy.
   lifecycle {
     postcondition {
       condition     = self.status == "ready"
@@ -23,7 +23,7 @@ resource "etcd_step_ca" "main" {
   active_node = "1"
 }
 
-# What kube-apiserver wants to know.
+# The flags that connect kube-apiserver to the cluster.
 output "apiserver_flags" {
   value = {
     etcd-servers  = join(",", etcd_cluster.k8s.endpoints)

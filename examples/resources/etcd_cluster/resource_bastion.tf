@@ -5,7 +5,7 @@ provider "etcd" {
     user             = "ops"
     private_key_file = "~/.ssh/id_ed25519"
 
-    # The keys of the bastion and of the hosts are looked up in ~/.ssh/known_hosts of this machine.
+    # The keys of both the bastion and the hosts are verified against the local ~/.ssh/known_hosts.
     bastion {
       host             = "203.0.113.5"
       user             = "ops"

@@ -1,4 +1,4 @@
-# Hosts with IPv6 alone
+# IPv6-only hosts
 
 resource "etcd_step_ca" "main" {
   name        = "main"
@@ -6,7 +6,7 @@ resource "etcd_step_ca" "main" {
   active_node = "1"
 }
 
-# A node whose host is a name says which address etcd listens on.
+# If host is a DNS name, address sets the IP address that etcd listens on.
 resource "etcd_cluster" "k8s" {
   name   = "k8s"
   issuer = etcd_step_ca.main.issuer

@@ -8,7 +8,7 @@ locals {
   }
 }
 
-# One CA serves them all, and still no client of one gets into another.
+# The clusters share a CA, but each one accepts only its own client certificates.
 resource "etcd_step_ca" "main" {
   name        = "main"
   nodes       = { "1" = local.nodes["1"] }
@@ -21,7 +21,7 @@ resource "etcd_cluster" "k8s" {
   nodes  = local.nodes
 }
 
-# Each further one needs two ports of its own; version and tuning are its own anyway.
+# Each additional cluster needs its own two ports, and can have its own version and tuning.
 resource "etcd_cluster" "events" {
   name                = "events"
   version             = "3.6.16"

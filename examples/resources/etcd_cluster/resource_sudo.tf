@@ -1,4 +1,4 @@
-# A user whose sudo asks for a password
+# sudo with a password
 
 variable "sudo_password" {
   type      = string

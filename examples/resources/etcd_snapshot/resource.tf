@@ -1,9 +1,9 @@
-# One snapshot of each cluster; another one when the reason changes
+# Take one snapshot of each cluster, and a new one whenever triggers changes.
 resource "etcd_snapshot" "all" {
   for_each = { k8s = etcd_cluster.k8s.cluster }
 
   cluster    = each.value
-  triggers   = { reason = "before the move to other namespaces" }
+  triggers   = { reason = "before the namespace migration" }
   recipients = [var.recipient]
 
   s3 {

@@ -1,4 +1,4 @@
-# One CA serves all clusters. It runs on a host of its own or beside a member.
+# One CA can serve all clusters. It can run on a dedicated host or share a host with a member.
 resource "etcd_step_ca" "main" {
   name        = "main"
   nodes       = { "1" = { host = "10.0.1.10" } }

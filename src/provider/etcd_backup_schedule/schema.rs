@@ -2,14 +2,25 @@
 
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
-use crate::{bucket, common, etcd_cluster::handle_type, issuer, nodes, timeouts};
+use crate::{
+    attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, ISSUER_REFERENCE},
+    bucket,
+    etcd_cluster::handle_type,
+    issuer, timeouts,
+};
 
 pub(super) fn schema() -> Schema {
     Schema {
         version: 0,
         block: Block {
-            description: "Backups of a cluster by timers on its hosts, encrypted, to S3 or to a directory. One host takes \
-                          each; the next takes over when it fails. Destroying the schedule keeps the backups."
+            description: "Schedules encrypted backups of an etcd cluster, or of a CA's keys, to \
+                 S3-compatible storage or a directory. systemd timers on the hosts take the \
+                 backups, so no apply has to run. One host takes each backup, and the next host \
+                 takes over if it fails.\n\nDestroying this resource removes the timers and keeps \
+                 the backups. See [Backup and restore](../guides/backup-and-restore.md).\n\n~> \
+                 **Note:** A backup can be restored only with the age private key of one of its \
+                 `recipients`, or with its KMS key. Store private keys away from the cluster's \
+                 hosts."
                 .to_owned(),
             attributes: attributes(),
             blocks: vec![s3(), retention(), rehearsal(), ping(), timeouts::block()],
@@ -23,64 +34,76 @@ fn text(name: &'static str, description: &str) -> Attribute {
 
 pub(super) fn attributes() -> Vec<Attribute> {
     let mut attributes = vec![
-        Attribute::computed("id", Type::String, "Uid, made at creation."),
+        attributes::id(),
         Attribute::required(
             "name",
             Type::String,
-            "Name of the schedule, unique on its hosts: 1 to 40 lower-case letters, digits and hyphens. Cannot change.",
+            "Name of the schedule, unique on its hosts: 1 to 40 lowercase letters, digits and \
+             hyphens. Cannot be changed.",
         ),
         Attribute::optional(
             "cluster",
             handle_type(),
-            "The cluster: `etcd_cluster.NAME.cluster`. Needed unless `issuer` is given.",
+            &format!(
+                "The cluster to back up. Exactly one of `cluster` and `issuer` is required. \
+                 {CLUSTER_REFERENCE}"
+            ),
         ),
         Attribute::optional(
             "issuer",
             issuer::ty(),
-            "A CA instead of a cluster: `etcd_step_ca.NAME.issuer`. Its keys are checked every 5 minutes, saved when they \
-             have changed, and kept for a year. Anyone who can decrypt them can access everything that trusts the CA: give them \
-             recipients of their own.",
+            &format!(
+                "The CA to back up instead of a cluster. Set it to `etcd_step_ca.<name>.issuer`. \
+                 By default its keys are checked every 5 minutes, saved when they have changed, \
+                 and kept for a year. Anyone who can decrypt these backups can access every \
+                 cluster that trusts the CA, so use separate `recipients`. {ISSUER_REFERENCE}"
+            ),
         ),
         Attribute::optional_computed(
             "nodes",
             Type::Dynamic,
-            &format!(
-                "Hosts that take backups, with the node keys of the cluster. Default: all its members, by the SSH \
-                 settings of the provider. {}",
-                nodes::DESCRIPTION
+            &attributes::describe_nodes(
+                "The hosts that take backups, under the same node keys as in the cluster or CA. Default: all of its hosts. A cluster's hosts are then reached with the provider's `ssh` settings.",
+                &[IDENTIFYING_ADDRESS],
             ),
         ),
         text(
             "schedule",
-            "When: an interval that divides an hour or a day, such as `30m`, or a calendar expression of systemd, such \
-             as `*:0/30` or `Mon..Fri 04:00 Europe/Berlin`. Without a time zone, that of each host applies. Cron syntax is \
-             refused; the error gives the equivalent. Default: `30m`.",
+            "When to take backups: an interval that divides an hour or a day, such as `30m`, or a \
+             systemd calendar expression, such as `*:0/30` or `Mon..Fri 04:00 Europe/Berlin`. \
+             Without a time zone, each host uses its own. Cron syntax is rejected with an error \
+             that shows the equivalent. Default: `30m` for a cluster, `5m` for a CA.",
         ),
         Attribute::optional(
             "enabled",
             Type::Bool,
-            "Whether timers run. Default: `true`.",
+            "Whether the timers run. Set it to `false` to pause backups. Default: `true`.",
         ),
         text(
             "directory",
-            "Directory on each host for its own copies, beside the bucket or instead of one. Only root may write above \
-             it. A copy that is only on the hosts is lost with them.",
+            "Directory in which each host stores the backups that it takes, in addition to `s3` \
+             or instead of it. Its parent directories must be writable only by root. Backups that \
+             are stored only here are lost with the host.",
         ),
         Attribute::optional(
             "secrets_version",
             Type::Number,
-            "Needed with write-only attributes, which are not stored in the state: they are written to the hosts when this number \
-             changes.",
+            "Version of the write-only attributes, and required if any is set. The provider \
+             cannot detect changes to those attributes, so change this number to write their new \
+             values to the hosts.",
         ),
     ];
     attributes.extend(bucket::key_attributes("The hosts need"));
-    attributes.extend(common::deletion_attributes("backup schedule"));
+    attributes.extend(attributes::deletion(
+        "backup schedule",
+        "Has no effect on this resource: destroying a schedule never deletes its backups.",
+    ));
     attributes.push(Attribute::computed(
         "location",
         Type::String,
-        "Where the backups are stored.",
+        "The `s3://` URL or the directory in which the backups are stored.",
     ));
-    attributes.extend(common::account_attributes());
+    attributes.extend(attributes::reports());
     attributes
 }
 
@@ -98,8 +121,8 @@ fn block(name: &'static str, description: &str, attributes: Vec<Attribute>) -> N
 
 fn s3() -> NestedBlock {
     bucket::block(
-        "Access key that writes and lists. It needs `s3:PutObject` and `s3:ListBucket`, and no right to read or delete. \
-         Default: the role of each host.",
+        "ID of the access key that uploads backups. It needs `s3:PutObject` and `s3:ListBucket`, \
+         and no permission to read or delete. Default: the instance role of each host.",
     )
 }
 
@@ -108,28 +131,35 @@ fn retention() -> NestedBlock {
     let attributes = vec![
         number(
             "days",
-            "Days after which a backup is deleted. Default: `90`.",
+            "Age in days at which a backup expires, from 1 to 36500. Default: `90` for a cluster, \
+             `365` for a CA.",
         ),
         number(
             "keep_last",
-            "The newest backups stay however old they are, this many of them. At least the last one always does. \
-             Default: `10`.",
+            "Number of most recent backups to keep regardless of their age, at least 1. Default: \
+             `10`.",
         ),
         text(
             "node",
-            "Node whose host deletes expired backups in the bucket. Default: none does, and a lifecycle rule of the bucket \
-             may. Copies in `directory` are deleted by each host.",
+            "Key of the node whose host deletes expired backups from the bucket. If unset, the \
+             provider deletes nothing there, and you can use a bucket lifecycle rule instead. \
+             Each host always deletes its own expired backups from `directory`.",
         ),
         text(
             "access_key_id",
-            "Access key for that, which no other host gets. It needs `s3:DeleteObject` and `s3:ListBucket`. Default: that of \
-             `s3`, or the role of the host.",
+            "ID of the access key that deletes expired backups. Only the host of `node` receives \
+             it. It needs `s3:DeleteObject` and `s3:ListBucket`. Default: the access key in `s3`, \
+             or else the host's instance role.",
         ),
-        text("secret_access_key", "Its secret part.").write_only(),
+        text(
+            "secret_access_key",
+            "Secret access key for `access_key_id`.",
+        )
+        .write_only(),
     ];
     block(
         "retention",
-        "What is deleted. Backups of other clusters never are.",
+        "Controls when old backups are deleted. Backups of other clusters are never deleted.",
         attributes,
     )
 }
@@ -139,31 +169,39 @@ fn rehearsal() -> NestedBlock {
         Attribute::required(
             "node",
             Type::String,
-            "Node whose host does it, while all members are healthy. It must be able to decrypt, so an attacker on that host can \
-             read backups.",
+            "Key of the node whose host runs the restore test. The test runs only while all \
+             members are healthy.",
         ),
         text(
             "schedule",
-            "When, as `schedule` of the backups. One that was missed or has failed follows a later backup. Default: \
-             `Sun 04:00`.",
+            "When to run the test, in the syntax of the top-level `schedule`. A missed or failed \
+             test is retried after a later backup. Default: `Sun 04:00`.",
         ),
         text(
             "identity",
-            "What opens the backups: the content of the file that `age-keygen` has written, best of a recipient of its own. Not \
-             needed with `kms_key_id`.",
+            "The age private key that decrypts the backups, as written by `age-keygen`. Prefer a \
+             key pair that is used only for restore tests. Not needed with `kms_key_id`.",
         )
         .write_only(),
         text(
             "access_key_id",
-            "Access key that reads, which no other host gets. It needs `s3:GetObject` and `s3:ListBucket`, and `kms:Decrypt` with \
-             `kms_key_id`. Default: that of `s3`, or the role of the host.",
+            "ID of the access key that downloads backups. Only the host of `node` receives it. It \
+             needs `s3:GetObject` and `s3:ListBucket`, and `kms:Decrypt` if `kms_key_id` is set. \
+             Default: the access key in `s3`, or else the host's instance role.",
         ),
-        text("secret_access_key", "Its secret part.").write_only(),
+        text(
+            "secret_access_key",
+            "Secret access key for `access_key_id`.",
+        )
+        .write_only(),
     ];
     block(
         "rehearsal",
-        "Restores the newest backup now and then into a member of its own, compares it with its manifest, and throws the member \
-         away. A backup that cannot be restored is drift.",
+        "Schedules a restore test. The test restores the latest backup into a temporary member, \
+         compares the result with the backup's manifest, and deletes the member. A failed test is \
+         reported as drift. It requires `s3` and a cluster of at least three members.\n\n~> \
+         **Note:** The host of `node` must be able to decrypt backups, so an attacker who \
+         controls that host can read them.",
         attributes,
     )
 }
@@ -173,14 +211,18 @@ fn ping() -> NestedBlock {
     let attributes = vec![
         url(
             "success_url",
-            "Called after the store has confirmed a backup.",
+            "URL to request after a backup has been stored and verified.",
         ),
-        url("failure_url", "Called when a backup has failed."),
-        url("rehearsal_url", "Called after a rehearsal went well."),
+        url("failure_url", "URL to request after a backup has failed."),
+        url(
+            "rehearsal_url",
+            "URL to request after a successful restore test.",
+        ),
     ];
     block(
         "ping",
-        "URLs of a service that tells people when no backup comes, such as Healthchecks. They are secrets.",
+        "Reports to a heartbeat monitoring service, such as Healthchecks.io, which alerts you \
+         when backups stop. The URLs are treated as secrets.",
         attributes,
     )
 }

@@ -1,4 +1,5 @@
-//! The ephemeral `etcd_client_certificate`: a key in memory and a short-lived certificate, for one run.
+//! The ephemeral `etcd_client_certificate`: an in-memory key and a short-lived certificate for one
+//! run.
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use tf_plugin::{
 };
 
 use crate::{
+    attributes::CLUSTER_REFERENCE,
     certify, cluster,
     common::{self, text},
     context::ready,
@@ -23,7 +25,6 @@ use crate::{
     report, root_certificate,
 };
 
-/// The ephemeral resource.
 pub(crate) struct EphemeralCertificate(pub(crate) Arc<Shared>);
 
 #[async_trait]
@@ -38,23 +39,29 @@ impl DataSource for EphemeralCertificate {
             Attribute::required(
                 "cluster",
                 handle_type(),
-                "The cluster that accepts it: `etcd_cluster.NAME.cluster`.",
+                &format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"),
             ),
             Attribute::optional(
                 "lifetime",
                 Type::String,
-                "How long it is valid, `1m` to `24h`. Default: `1h`.",
+                "Lifetime of the certificate, from `1m` to `24h`. Default: `1h`.",
             ),
             pem(
                 "certificate",
-                "The certificate and the intermediate that signed it, in PEM.",
+                "The PEM-encoded certificate, followed by the intermediate certificate that \
+                 signed it.",
             ),
-            pem("private_key", "Its key, in PEM.").sensitive(),
-            pem("root_certificate", "The root of the cluster's CA, in PEM."),
+            pem("private_key", "The PEM-encoded private key.").sensitive(),
+            pem(
+                "root_certificate",
+                "The PEM-encoded root certificate of the cluster's CA.",
+            ),
         ];
-        let description = "A short-lived client certificate for other providers and for commands of the same run. Each plan \
-                           and each apply gets a new one from the active node of the CA. Neither it nor its key is stored \
-                           in a state or a plan, and it cannot be renewed.";
+        let description = "Issues a short-lived client certificate for use by other providers and provisioners \
+             in the same run. Neither the certificate nor its private key is stored in the state \
+             or the plan, and the certificate cannot be renewed.\n\n~> **Note:** Every plan and \
+             every apply requests a new certificate, so the CA's active node must be reachable \
+             over SSH.";
         Schema {
             version: 0,
             block: Block {
@@ -90,13 +97,16 @@ impl EphemeralCertificate {
             .and_then(|cluster| Some((cluster, cluster::read_issuer(given, &mut diagnostics)?)));
         let (cluster, handle) = read.ok_or(diagnostics)?;
         let failed = |why: &str, hint: &str| {
-            let summary = format!("No client certificate for cluster {}", cluster.name);
+            let summary = format!(
+                "Cannot issue a client certificate for cluster {}",
+                cluster.name
+            );
             Diagnostic::error(summary, report::sentence(why) + &report::hint(hint))
                 .at(Path::attribute("cluster"))
         };
         let (issuer, name) = (&handle.issuer, common_name(&cluster.name, Role::Client));
         let (key, csr_pem) = new_key(&name, &cluster.client_name)
-            .map_err(|error| failed(&format!("making a key failed: {error}"), ""))?;
+            .map_err(|error| failed(&format!("generating the private key failed: {error}"), ""))?;
         let request = SignRequest {
             ca_directory: issuer.directory.clone(),
             csr_pem,
@@ -114,16 +124,17 @@ impl EphemeralCertificate {
         let signed = certify::sign(&ca, &issuer.name, request)
             .await
             .map_err(|error| {
-                let first = "If this run is to repair the CA, apply with -target on the CA first.";
+                let first = "If this run is meant to repair the CA, first apply with -target set to the \
+                     CA.";
                 failed(&error.line(), format!("{} {first}", error.hint()).trim())
             })?;
         let fingerprint = issuer.fingerprint.as_deref().unwrap_or_default();
         let root = root_certificate::find(&signed.root_pem, fingerprint).ok_or_else(|| {
             let why = format!(
-                "the CA {} no longer has the root {fingerprint}",
+                "CA {} no longer has the root certificate {fingerprint}",
                 issuer.name
             );
-            failed(&why, "put the CA back from its backup.")
+            failed(&why, "restore the CA from its backup.")
         })?;
         config.set("certificate", Value::string(signed.chain_pem));
         config.set("private_key", Value::string(key.serialize_pem()));
@@ -132,7 +143,7 @@ impl EphemeralCertificate {
     }
 }
 
-/// A key and its signing request in PEM.
+/// Generates a key and its PEM-encoded certificate signing request.
 fn new_key(common_name: &str, dns_name: &str) -> Result<(KeyPair, String), rcgen::Error> {
     let key = KeyPair::generate()?;
     let mut params = CertificateParams::new([dns_name.to_owned()])?;
@@ -150,7 +161,7 @@ fn lifetime_s(config: &Value) -> Result<u32, Diagnostics> {
     seconds
         .filter(|seconds| (60..=24 * 3600).contains(seconds))
         .ok_or_else(|| {
-            let detail = format!("\"{given}\" is not a duration from \"1m\" to \"24h\".");
+            let detail = format!("\"{given}\" is not a duration between \"1m\" and \"24h\".");
             Diagnostic::error("Invalid lifetime", detail)
                 .at(Path::attribute("lifetime"))
                 .into()
@@ -162,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lives_from_a_minute_to_a_day() {
+    fn lifetime_is_between_a_minute_and_a_day() {
         let read = |text| lifetime_s(&Value::object([("lifetime", Value::string(text))])).ok();
         assert_eq!(
             ["59s", "1m", "24h", "25h", "soon"].map(read),

@@ -2,15 +2,25 @@
 
 use tf_plugin::{Attribute, Block, Schema, Type};
 
-use crate::{common, etcd_cluster::handle_type, nodes, timeouts};
+use crate::{
+    attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS},
+    etcd_cluster::handle_type,
+    timeouts,
+};
 
 pub(super) fn schema() -> Schema {
     Schema {
         version: 0,
         block: Block {
-            description: "A client certificate for a cluster on each host that uses it, such as those of API servers. \
-                          The key is made on the host and never leaves it, and a timer renews the certificate."
-                .to_owned(),
+            description:
+                "Manages a client certificate for an etcd cluster on each host that needs one, \
+                 such as the hosts of Kubernetes API servers. Each private key is generated on \
+                 its host and never leaves it. A systemd timer renews the certificate.\n\nFor a \
+                 certificate that is needed only during a plan or an apply, use the [ephemeral \
+                 resource](../ephemeral-resources/client_certificate.md).\n\n~> **Note:** \
+                 Destroying this resource deletes the files but does not revoke the certificate. \
+                 The cluster accepts a copy of it until it expires."
+                    .to_owned(),
             attributes: attributes(),
             blocks: vec![timeouts::block()],
         },
@@ -21,85 +31,92 @@ pub(super) fn attributes() -> Vec<Attribute> {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     let path = |name, what: &str, end: &str| {
         let description = format!(
-            "Path of {what} on the hosts, in a directory that only root can write to. Cannot change. Default: \
-             `/etc/etcd-client/ssl/etcd-CLUSTER-{end}`."
+            "Path of {what} on the hosts. Its directory must be writable only by root. Cannot be \
+             changed. Default: `/etc/etcd-client/ssl/etcd-<cluster>-{end}`."
         );
         Attribute::optional_computed(name, Type::String, &description)
     };
     let mut attributes = vec![
-        Attribute::computed("id", Type::String, "Uid, made at creation."),
+        attributes::id(),
         Attribute::required(
             "name",
             Type::String,
-            "Name of the certificate, unique on its hosts: 1 to 40 lower-case letters, digits and hyphens. Cannot \
-             change.",
+            "Name of the certificate, unique on its hosts: 1 to 40 lowercase letters, digits and \
+             hyphens. Cannot be changed.",
         ),
         Attribute::required(
             "cluster",
             handle_type(),
-            "The cluster that accepts it: `etcd_cluster.NAME.cluster`.",
+            &format!("The cluster that the certificate grants access to. {CLUSTER_REFERENCE}"),
         ),
         Attribute::optional_computed(
             "nodes",
             Type::Dynamic,
-            &format!(
-                "Default: the cluster's hosts, with their SSH settings. {}",
-                nodes::DESCRIPTION
+            &attributes::describe_nodes(
+                "The hosts that get a certificate, by node key. A key has 1 to 16 lowercase letters \
+                 and digits, and is independent of the cluster's node keys. Default: the cluster's \
+                 hosts, with their SSH settings.",
+                &[IDENTIFYING_ADDRESS],
             ),
         ),
         text(
             "user",
-            "System user that owns the key: the one of the service that uses it. Default: `root`.",
+            "System user that owns the private key. Set it to the user that the client runs as. \
+             Default: `root`.",
         ),
         text(
             "group",
-            "Group of the key. Default: that of the name of the user.",
+            "Group that owns the private key. Default: the group with the same name as `user`.",
         ),
         text(
             "key_mode",
-            "Permission bits of the key: `0400`, `0440`, `0600` or `0640`. Default: `0400`.",
+            "File mode of the private key: `0400`, `0440`, `0600` or `0640`. Default: `0400`.",
         ),
         Attribute::optional(
             "sans",
             Type::list(Type::String),
-            "More names and addresses for the certificate. The cluster does not need them.",
+            "Additional DNS names and IP addresses (subject alternative names) for the \
+             certificate. The cluster does not require any.",
         ),
         text(
             "certificate_lifetime",
-            "Lifetime of certificates, `1h` to `26280h`. They are renewed after two thirds of it. Default: `17520h` \
-             (two years).",
+            "Lifetime of the certificates, from `1h` to `26280h`. They are renewed after two \
+             thirds of their lifetime. Default: `17520h` (two years).",
         ),
         Attribute::optional(
             "renewal_timers",
             Type::Bool,
-            "Let timers on the hosts renew the certificates. With `false`, each plan names those that are due, and an \
-             apply renews them. Default: `true`.",
+            "Whether systemd timers on the hosts renew the certificates. If `false`, the plan \
+             lists the certificates that are due and the apply renews them. Default: `true`.",
         ),
         text(
             "renew_trigger",
-            "Any text, such as a date. When it changes, the certificates are issued anew, for the same keys.",
+            "Arbitrary string, such as a date. Changing it reissues the certificates with the \
+             same private keys.",
         ),
         Attribute::optional(
             "trusted_roots",
             Type::list(Type::String),
-            "Root certificates in PEM for `ca_file`: `etcd_cluster.NAME.trusted_roots`. The client then keeps working while \
-             its cluster [goes to another CA](../guides/certificates.md#go-to-another-ca). Default: the root of the cluster's CA.",
+            "PEM-encoded root certificates to write to `ca_file`. Set it to \
+             `etcd_cluster.<name>.trusted_roots` to keep the client working during a [CA \
+             rotation](../guides/certificates.md). Default: the root of the cluster's CA.",
         ),
-        path("ca_file", "the root certificate", "ca.crt"),
+        path("ca_file", "the trusted root certificates", "ca.crt"),
         path("certificate_file", "the certificate", "client.crt"),
-        path("key_file", "its key", "client.key"),
+        path("key_file", "the private key", "client.key"),
         text(
             "reload_unit",
-            "Service that is reloaded after each renewal, or restarted if it cannot reload. An API server needs none: \
-             it reads the certificate anew for each connection. It does need a restart when `ca_file` gets another root.",
+            "The systemd service to reload after each renewal. A service that cannot reload is \
+             restarted. kube-apiserver does not need this, because it rereads the certificate for \
+             each connection, but it must be restarted when the roots in `ca_file` change.",
         ),
     ];
-    attributes.extend(common::deletion_attributes("certificate"));
+    attributes.extend(attributes::deletion("certificate", "Has no effect on this resource: a destroy always deletes the certificate, its private key and its renewal timer, and never touches the cluster's data."));
     attributes.push(Attribute::computed(
         "apiserver_flags",
         Type::list(Type::String),
-        "What a kube-apiserver on these hosts is started with to keep its objects in the cluster.",
+        "The command-line flags that connect a kube-apiserver on these hosts to the cluster.",
     ));
-    attributes.extend(common::account_attributes());
+    attributes.extend(attributes::reports());
     attributes
 }

@@ -11,6 +11,7 @@ use tf_plugin::{Block, Diagnostics, NestedBlock, Nesting, Value};
 
 use super::observe;
 use crate::{
+    attributes::AWS_CREDENTIALS,
     bucket, cluster,
     common::now_ms,
     local_directory,
@@ -30,10 +31,11 @@ pub(super) fn block() -> NestedBlock {
         name: NAME,
         nesting: Nesting::Single,
         block: Block {
-            description: "Takes a snapshot before the cluster is removed, and removes nothing without one. Credentials \
-                          come from where AWS' own tools look on the machine that runs this: a destroy knows only the \
-                          state, which has none."
-                .to_owned(),
+            description: format!(
+                "Takes a snapshot before the cluster is destroyed. If the snapshot fails, nothing \
+                 is removed. A destroy reads this block from the state, which holds no secrets, \
+                 so credentials come from {AWS_CREDENTIALS}."
+            ),
             attributes: snapshot::attributes(),
             blocks: vec![bucket::place()],
         },

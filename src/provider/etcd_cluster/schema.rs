@@ -4,22 +4,32 @@ use planner::options::{self, EtcdOption};
 use tf_plugin::{Attribute, Block, Schema, Type};
 
 use super::{final_snapshot, restore};
-use crate::{common, issuer, nodes, timeouts};
+use crate::{
+    attributes::{self, ISSUER_REFERENCE},
+    issuer, timeouts,
+};
 
 pub(super) fn schema() -> Schema {
     Schema {
         version: 0,
         block: Block {
-            description: "An etcd cluster with TLS on hosts of yours, each member a systemd unit. \
-                          Several clusters may share hosts."
-                .to_owned(),
+            description:
+                "Manages an etcd cluster with mutual TLS on Linux hosts that the provider reaches \
+                 over SSH. Each member runs as a systemd unit, and several clusters can share the \
+                 same hosts.\n\nUpgrades, membership changes and configuration changes are rolled \
+                 out one member at a time, and only while the other members have quorum. \
+                 `change_plan` lists the steps in the plan.\n\n~> **Note:** A cluster with fewer \
+                 than three members loses quorum whenever a member restarts. Use three or five \
+                 members in production.\n\n!> **Warning:** Changing `restore.trigger` stops the \
+                 cluster and replaces its data. All writes since the backup are lost."
+                    .to_owned(),
             attributes: attributes(),
             blocks: vec![restore::block(), final_snapshot::block(), timeouts::block()],
         },
     }
 }
 
-/// What is known of a member.
+/// The type of an entry of `members`.
 pub(super) fn member() -> Type {
     Type::object([
         ("name", Type::String),
@@ -42,8 +52,7 @@ fn client_certificate() -> Type {
     ])
 }
 
-/// The handle for other resources.
-/// The type of what other resources are given as their cluster.
+/// The type of the `cluster` output, which other resources take as an argument.
 pub(crate) fn cluster() -> Type {
     Type::object([
         ("name", Type::String),
@@ -57,160 +66,196 @@ pub(crate) fn cluster() -> Type {
 }
 
 pub(super) fn attributes() -> Vec<Attribute> {
-    let mut attributes = wanted();
+    let mut attributes = arguments();
     attributes.extend(options());
-    attributes.extend(common::deletion_attributes("cluster"));
+    attributes.extend(attributes::deletion(
+        "cluster",
+        "Whether destroying the cluster deletes its data directories. If `false`, they are moved \
+         aside and stay on the hosts.",
+    ));
     attributes.extend(computed());
-    attributes.extend(common::account_attributes());
+    attributes.extend(attributes::reports());
     attributes
 }
 
-fn wanted() -> Vec<Attribute> {
+fn nodes_description() -> String {
+    attributes::describe_nodes(
+        "The hosts that run the members, by node key. A key has 1 to 16 lowercase letters and digits. It is part of the member's name, unit and paths, and identifies the member for life. Add or remove an entry to [add or remove a member](../guides/change-members.md).",
+        &[
+            "- `address` (string): IP address that etcd listens on. Required if `host` is a DNS name. Default: `host`.",
+            "- `advertise` (string): DNS name or IP address that the member advertises to peers and clients. Default: `address`.",
+            "- `server_sans` (list of string): Additional subject alternative names for this member's server certificate.",
+            "- `machine` (string): Value that changes when the machine is replaced, such as the ID of its VM resource. With it, the plan refuses to replace more machines than the cluster can lose, and one apply can move several members to new machines.",
+        ],
+    )
+}
+
+fn arguments() -> Vec<Attribute> {
     vec![
-        Attribute::computed("id", Type::String, "Uid, made at creation."),
+        attributes::id(),
         Attribute::required(
             "name",
             Type::String,
-            "Name of the cluster: 1 to 40 lower-case letters, digits and hyphens. Cannot change.",
+            "Name of the cluster: 1 to 40 lowercase letters, digits and hyphens. Cannot be \
+             changed.",
         ),
         Attribute::optional_computed(
             "version",
             Type::String,
-            "Version of etcd, such as `3.5.35`. Default: the newest known patch of the 3.5 line when \
-             the cluster is made. Another one is brought to the members one at a time, over all versions between, in \
-             one apply.",
+            "The etcd version, such as `3.5.35`. Changing it performs a rolling upgrade or \
+             downgrade in one apply, through every minor version in between. Default: the latest \
+             3.5 release that the provider knows when the cluster is created.",
         ),
         Attribute::required(
             "issuer",
             issuer::ty(),
-            "The CA that signs its certificates: `etcd_step_ca.NAME.issuer`. The members go to another one \
-             [while they serve](../guides/lost-ca.md). A step-ca that you run yourself is \
-             [written by hand](../guides/your-own-ca.md).",
+            &format!(
+                "The CA that signs the cluster's certificates. Set it to \
+                 `etcd_step_ca.<name>.issuer`, or describe [your own \
+                 step-ca](../guides/your-own-ca.md). Changing it [moves the members to the new \
+                 CA](../guides/lost-ca.md) while they keep serving. {ISSUER_REFERENCE}"
+            ),
         ),
         Attribute::optional(
             "trusted_roots",
             Type::list(Type::String),
-            "Root certificates in PEM that the members trust, that of `issuer` among them. With two, the cluster \
-             [goes to another CA and refuses no client](../guides/certificates.md#go-to-another-ca). A change restarts the \
-             members, one at a time. Default: the root of `issuer`.",
+            "PEM-encoded root certificates that the members trust, including the root of \
+             `issuer`. List the old and the new root to [rotate the \
+             CA](../guides/certificates.md) without rejecting any client. Changing it triggers a \
+             rolling restart. Default: the root of `issuer`.",
         ),
         Attribute::optional(
             "issuer_password",
             Type::String,
-            "Password of the provisioner of a step-ca that you run yourself. It is needed when certificates are issued, \
-             and kept nowhere.",
+            "Provisioner password of a step-ca that this provider does not manage. It is needed \
+             whenever certificates are issued, and is never stored.",
         )
         .write_only(),
-        Attribute::required("nodes", Type::Dynamic, nodes::DESCRIPTION),
+        Attribute::required("nodes", Type::Dynamic, &nodes_description()),
         Attribute::optional(
             "take_over",
             Type::Bool,
-            "Adopts the members that another tool runs on these hosts, without a restart, instead of making new ones: \
-             [how](../guides/take-over-an-existing-cluster.md). They keep the certificates that their clients trust for as \
-             long as it is `true`. Taken out later, it makes them go to certificates of `issuer`. Default: `false`.",
+            "Whether to [adopt the members](../guides/take-over-an-existing-cluster.md) that \
+             another tool runs on these hosts, without a restart, instead of creating new ones. \
+             While it is `true`, they keep the certificates that their clients already trust. \
+             Removing it later switches them to certificates from `issuer`. Default: `false`.",
         ),
         Attribute::optional(
             "converge",
             Type::String,
-            "`now` moves adopted members to the units, paths, user, version and options of this configuration, with one \
-             restart each. Without it they do so with the next change of an option or the version.",
+            "Set to `now` to migrate adopted members to this configuration's units, paths, user, \
+             version and options, with one restart each. If unset, they migrate with the next \
+             change of an option or of the version.",
         ),
         Attribute::optional(
             "retire",
             Type::list(Type::String),
-            "Cron jobs, timers and renewers of the older tool to switch off while `take_over` is set, as the plan names \
-             them: `\"1: etcd-backup.timer\"`. Taking one out of the list does not switch it on again.",
+            "Cron jobs, timers and certificate renewers of the previous tool to disable while \
+             `take_over` is set. Copy the names from the plan, such as `\"1: \
+             etcd-backup.timer\"`. Removing an entry does not re-enable it.",
         ),
         Attribute::optional(
             "accept_losses",
             Type::list(Type::String),
-            "Features of adopted members that clients may lose when the members converge, as the plan names them, such as \
-             `\"enable-v2\"` or `\"http://127.0.0.1:2379\"`. The plan refuses to converge while a loss is not listed.",
+            "Features of adopted members that you accept losing when the members converge. Copy \
+             the names from the plan, such as `\"enable-v2\"` or `\"http://127.0.0.1:2379\"`. The \
+             plan refuses to converge until every such feature is listed.",
         ),
         Attribute::optional(
             "client_port",
             Type::Number,
-            "Port for clients, on every node. An apply with another one brings the members to it one at a time; give clients both \
-             endpoints before. Default: `2379`.",
+            "Port on which every member serves clients. Changing it moves the members one at a \
+             time, so configure clients with both the old and the new endpoints first. Default: \
+             `2379`.",
         ),
         Attribute::optional(
             "peer_port",
             Type::Number,
-            "Port for the other members, on every node. Changes as `client_port` does. Default: `2380`.",
+            "Port on which every member serves its peers. Changing it moves the members one at a \
+             time. Default: `2380`.",
         ),
         Attribute::optional(
             "metrics_port",
             Type::Number,
-            "Port for `/metrics` and `/health` over plain HTTP, without a login. Default: none.",
+            "Port on which every member serves `/metrics` and `/health` over plain HTTP, without \
+             authentication. Default: disabled.",
         ),
         Attribute::optional(
             "metrics_address",
             Type::String,
-            "Where `metrics_port` listens: `loopback`, `node` (the address of each node too, for a Prometheus \
-             on another host) or `all`. Default: `loopback`.",
+            "Addresses on which `metrics_port` listens: `loopback`, `node` (loopback and the \
+             node's address, for a Prometheus server on another host) or `all`. Default: \
+             `loopback`.",
         ),
         Attribute::optional(
             "data_dir",
             Type::String,
-            "Directory on each host below which its member keeps its data, in `etcd-<name>-<key>`. Only root may be able to \
-             write it. After a change the members join anew there, one at a time, which takes three members. Default: \
-             `/var/lib/etcd`.",
+            "Parent of each member's data directory, `etcd-<name>-<key>`. It must be writable \
+             only by root. Changing it makes the members rejoin one at a time with empty data \
+             directories, which requires at least three members. Default: `/var/lib/etcd`.",
         ),
         Attribute::optional(
             "wal_dir",
             Type::String,
-            "The same for the write-ahead log, on a disk of its own, in `etcd-<name>-<key>.wal`. Default: with the data.",
+            "Parent of each member's write-ahead log directory, `etcd-<name>-<key>.wal`, for a \
+             dedicated disk. The same rules apply as for `data_dir`. Default: the log is stored \
+             in the data directory.",
         ),
         Attribute::optional(
             "defragmentation_hour",
             Type::Number,
-            "Hour of the day (UTC) at which timers on the hosts give free space in the databases back to the disk, one \
-             member after the other. A member serves no requests meanwhile, so it is done only if a third of its file is free, \
-             no change is under way, and all members are healthy; the leader hands over before. Default: none. An apply does \
-             it in any case before a database is full.",
+            "Hour of the day (UTC) at which systemd timers defragment the members, one at a time. \
+             A member serves no requests while it is defragmented, so the timer acts only if at \
+             least a third of the database file is free, no change is in progress and all members \
+             are healthy. The leader transfers leadership first. Regardless of this setting, an \
+             apply defragments a database that is nearly full. Default: no scheduled \
+             defragmentation.",
         ),
         Attribute::optional(
             "server_sans",
             Type::list(Type::String),
-            "More names and addresses for all server certificates.",
+            "Additional DNS names and IP addresses (subject alternative names) for the server \
+             certificates of all members.",
         ),
         Attribute::optional(
             "certificate_lifetime",
             Type::String,
-            "Lifetime of certificates, from `1h` to `26280h`. Timers renew them when two thirds are \
-             over. Default: `17520h` (two years).",
+            "Lifetime of the cluster's certificates, from `1h` to `26280h`. They are renewed \
+             after two thirds of their lifetime. Default: `17520h` (two years).",
         ),
         Attribute::optional(
             "renewal_timers",
             Type::Bool,
-            "Let timers on the hosts renew certificates. With `false`, each plan names those that are due, and an \
-             apply renews them. Default: `true`.",
+            "Whether systemd timers on the hosts renew the certificates. If `false`, the plan \
+             lists the certificates that are due and the apply renews them. Default: `true`.",
         ),
         Attribute::optional(
             "renew_trigger",
             Type::String,
-            "Any text, such as a date. When it changes, all certificates are issued anew. No member restarts for it, \
-             and the apply ends when all show the new ones.",
+            "Arbitrary string, such as a date. Changing it reissues all certificates without \
+             restarting any member. The apply waits until every member serves its new certificate.",
         ),
         Attribute::optional_computed(
             "user",
             Type::String,
-            "System user that the members run as, made where there is none. Any process of this user can read the \
-             keys and the data of the cluster, so use it for nothing else. Default: `etcd-<name>`, shortened if that has more than \
-             32 characters; for a cluster that an older provider made, `etcd`, which all of those share. An apply \
-             with another user restarts the members as it, one at a time.",
+            "System user that the members run as. It is created if it does not exist. Any process \
+             of this user can read the cluster's keys and data, so do not use it for anything \
+             else. Changing it triggers a rolling restart. Default: `etcd-<name>`, shortened to \
+             32 characters. Clusters created by older provider versions keep the shared user \
+             `etcd`.",
         ),
         Attribute::optional_computed(
             "release_sha256",
             Type::map(Type::String),
-            "SHA-256 of the release archive by architecture (`amd64`, `arm64`), for a version that this provider does \
-             not know yet. Default: what is known of it, else what the release's checksum file says at the first \
-             installation. Builds of your own are named in `download.sha256sums` of the provider.",
+            "SHA-256 checksums of the etcd release archives by architecture (`amd64`, `arm64`), \
+             for a version that the provider does not know yet. For custom builds, use the \
+             provider's `download.sha256sums` instead. Default: the provider's built-in \
+             checksums, or else those in the release's checksum file at the first installation.",
         ),
     ]
 }
 
-/// Options of etcd: some have an attribute, the others share one.
+/// One attribute for each common etcd option, and `extra_options` for the rest.
 fn options() -> Vec<Attribute> {
     let attribute = |(name, option): (_, &EtcdOption)| {
         let ty = if option.is_number() {
@@ -223,8 +268,8 @@ fn options() -> Vec<Attribute> {
     let extra = Attribute::optional(
         "extra_options",
         Type::map(Type::String),
-        "More options of etcd by the name of its flag without the leading dashes: [all of them](../guides/etcd-options.md). \
-         Unknown ones are refused.",
+        "Additional etcd options, keyed by flag name without the leading dashes. Only the \
+         [supported options](../guides/etcd-options.md) are accepted.",
     );
     options::attributes()
         .map(attribute)
@@ -238,40 +283,40 @@ fn computed() -> Vec<Attribute> {
         computed(
             "certificate_scope",
             Type::String,
-            "Part of the names in certificates that is new for each creation: a client is let in if its certificate \
-             has the DNS name `<certificate_scope>.<name>.client.etcd.internal`, so no client of a former cluster of \
-             the same name is. `null` if an older provider made the cluster: then it is \
-             `<name>.client.etcd.internal`.",
+            "Label that ties certificates to this instance of the cluster. A client certificate \
+             must have the DNS name `<certificate_scope>.<name>.client.etcd.internal`, so clients \
+             of an earlier cluster with the same name are rejected. It is `null` for clusters \
+             created by older provider versions, which require `<name>.client.etcd.internal`.",
         ),
         computed(
             "restored_from",
             Type::String,
-            "The backup that its data was taken from last. `null` if it was taken from none.",
+            "The backup from which the cluster was last restored, or `null` if it was never \
+             restored.",
         ),
         computed(
             "members",
             Type::map(member()),
-            "What each member is called and where it is, by node key.",
-        ),
+            "The members, by node key.").with_nested(&[("name", "Name of the member in etcd's member list."), ("host", "The `host` of the member's node."), ("address", "IP address that the member listens on."), ("client_url", "URL that the member advertises to clients."), ("peer_url", "URL that the member advertises to its peers."), ("unit", "Name of the member's systemd unit."), ("data_directory", "Path of the member's data directory."), ("configuration_file", "Path of the member's etcd configuration file."), ("client_certificate", "Paths of the client certificate on the member's host. It has the same attributes as the top-level `client_certificate`.")]),
         computed(
             "endpoints",
             Type::list(Type::String),
-            "Client URLs in the order of the node keys.",
-        ),
+            "Client URLs of all members, ordered by node key.").with_nested(&[("name", "Name of the member in etcd's member list."), ("host", "The `host` of the member's node."), ("address", "IP address that the member listens on."), ("client_url", "URL that the member advertises to clients."), ("peer_url", "URL that the member advertises to its peers."), ("unit", "Name of the member's systemd unit."), ("data_directory", "Path of the member's data directory."), ("configuration_file", "Path of the member's etcd configuration file."), ("client_certificate", "Paths of the client certificate on the member's host. It has the same attributes as the top-level `client_certificate`.")]),
         computed(
             "endpoints_joined",
             Type::String,
-            "The same, separated by commas.",
+            "The `endpoints` as one comma-separated string, for flags such as `--endpoints` and \
+             `--etcd-servers`.",
         ),
         computed(
             "client_certificate",
             client_certificate(),
-            "Paths of a client certificate on the first node; those of the others are in `members`.",
-        ),
+            "Paths of the client certificate on the first node's host. For the other hosts, see \
+             `members`.").with_nested(&[("ca_file", "Path of the trusted root certificates, for `etcdctl --cacert`."), ("certificate_file", "Path of the certificate, for `etcdctl --cert`."), ("key_file", "Path of the private key, for `etcdctl --key`.")]),
         computed(
             "cluster",
             cluster(),
-            "What other resources are given as their cluster.",
-        ),
+            "Reference to this cluster, for the `cluster` argument of `etcd_backup_schedule`, \
+             `etcd_snapshot` and `etcd_client_certificate`. It contains no secrets.").with_nested(&[("name", "Name of the cluster."), ("id", "The `id` of this resource."), ("client_name", "DNS name that the members require in client certificates."), ("client_port", "Port on which the members serve clients."), ("peer_port", "Port on which the members serve their peers."), ("members", "The members, with the same attributes as the top-level `members`."), ("issuer", &format!("The cluster's CA. {ISSUER_REFERENCE}"))]),
     ]
 }

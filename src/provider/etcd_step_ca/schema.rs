@@ -2,16 +2,21 @@
 
 use tf_plugin::{Attribute, Block, Schema, Type};
 
-use crate::{common, issuer, nodes, timeouts};
+use crate::{attributes, issuer, timeouts};
 
 pub(super) fn schema() -> Schema {
     Schema {
         version: 0,
         block: Block {
-            description: "A certificate authority (step-ca) on hosts of yours, for clusters and their \
-                          clients. Keys and passwords are made on the active node. They go to nodes that stand \
-                          by, encrypted from host to host, and nowhere else."
-                .to_owned(),
+            description:
+                "Manages a [step-ca](https://smallstep.com/docs/step-ca/) certificate authority \
+                 that issues certificates to etcd clusters and their clients. One CA can serve \
+                 many clusters.\n\nThe CA's private keys and passwords are generated on the \
+                 active node and never reach the state. Standby nodes receive copies that are \
+                 encrypted from host to host.\n\n~> **Note:** The state cannot restore a lost CA. \
+                 Add a standby node, or back up the keys with the `issuer` argument of \
+                 [`etcd_backup_schedule`](backup_schedule.md)."
+                    .to_owned(),
             attributes: attributes(),
             blocks: vec![timeouts::block()],
         },
@@ -22,77 +27,97 @@ pub(super) fn attributes() -> Vec<Attribute> {
     let text = |name, description: &str| Attribute::optional(name, Type::String, description);
     let computed = |name, ty, description: &str| Attribute::computed(name, ty, description);
     let mut attributes = vec![
-        computed("id", Type::String, "Uid, made at creation."),
+        attributes::id(),
         Attribute::required(
             "name",
             Type::String,
-            "Name of the CA: 1 to 40 lower-case letters, digits and hyphens. Cannot change.",
+            "Name of the CA: 1 to 40 lowercase letters, digits and hyphens. Cannot be changed.",
         ),
-        Attribute::required("nodes", Type::Dynamic, nodes::DESCRIPTION),
+        Attribute::required(
+            "nodes",
+            Type::Dynamic,
+            &attributes::describe_nodes(
+                "The hosts of the CA, by node key. A key has 1 to 16 lowercase letters and digits. Every node other than `active_node` is a standby.",
+                &[
+                    "- `address` (string): IP address of the host, which is included in step-ca's server certificate. Required if `host` is a DNS name. Default: `host`.",
+                    "- `advertise` (string): DNS name or IP address in this node's URL. Default: `address`.",
+                    "- `server_sans` (list of string): Additional subject alternative names for step-ca's server certificate.",
+                ],
+            ),
+        ),
         Attribute::required(
             "active_node",
             Type::String,
-            "Key of the node that signs. The others stand by with the same keys. Change it to have another one take \
-             over, also when the former one is lost: no cluster notices.",
+            "Key of the node that issues certificates. The other nodes are standbys with the same \
+             keys. Change it to fail over, even if the previous active node is lost. Clusters are \
+             not affected by a failover.",
         ),
         Attribute::optional(
             "standbys_renew",
             Type::Bool,
-            "Let step-ca run on the other nodes too: while the active one is away, certificates renew there without \
-             an apply. New ones come from the active node alone. Default: `false`.",
+            "Whether step-ca also runs on the standby nodes, so that certificates can be renewed \
+             while the active node is down. New certificates are always issued by the active \
+             node. Default: `false`.",
         ),
         Attribute::optional(
             "may_issue",
             Type::map(Type::list(Type::String)),
-            "Users and `%groups` of the CA's hosts, by the name of a cluster. A sudo rule lets them \
-             [get client certificates of one hour](../guides/certificates.md#for-a-person) for that cluster, and nothing else.",
+            "Users and `%groups` on the CA's hosts that may [issue one-hour client \
+             certificates](../guides/certificates.md), by cluster name. Each gets a sudo rule \
+             that permits only this, and only for that cluster.",
         ),
         Attribute::optional(
             "port",
             Type::Number,
-            "Port of the CA. Cannot change. Default: `9000`.",
+            "Port that step-ca listens on. Cannot be changed. Default: `9000`.",
         ),
         text(
             "instance",
-            "Name of a second CA on the same host; it has a unit and a directory of its own. Cannot \
-             change.",
+            "Instance name that gives the CA its own systemd unit and directory. Set it to run a \
+             second CA on the same host. Cannot be changed.",
         ),
         text(
             "provisioner_name",
-            "Name of the provisioner. Cannot change. Default: `etcd-provisioner`.",
+            "Name of the step-ca provisioner. Cannot be changed. Default: `etcd-provisioner`.",
         ),
         text(
             "min_lifetime",
-            "Shortest lifetime of certificates. Default: `1h`.",
+            "Minimum lifetime of the certificates that the CA issues. Default: `1h`.",
         ),
         text(
             "default_lifetime",
-            "Lifetime of certificates for which none is asked. Default: `17520h` (two years).",
+            "Lifetime of a certificate whose request does not specify one. Default: `17520h` (two \
+             years).",
         ),
         text(
             "max_lifetime",
-            "Longest lifetime of certificates. Default: `26280h` (three years).",
+            "Maximum lifetime of the certificates that the CA issues. Default: `26280h` (three \
+             years).",
         ),
     ];
-    attributes.extend(common::deletion_attributes("CA"));
+    attributes.extend(attributes::deletion(
+        "CA",
+        "Whether destroying the CA deletes its directory, including its private keys. If `false`, \
+         the directory is moved aside and stays on the hosts.",
+    ));
     attributes.extend([
-        computed("issuer", issuer::ty(), issuer::DESCRIPTION),
+        issuer::output(),
         computed(
             "root_certificate",
             Type::String,
-            "The root certificate, in PEM.",
+            "The PEM-encoded root certificate.",
         ),
         computed(
             "root_fingerprint",
             Type::String,
-            "SHA-256 of the root certificate, in hexadecimal.",
+            "SHA-256 fingerprint of the root certificate, in hexadecimal.",
         ),
         computed(
             "urls",
             Type::list(Type::String),
-            "URLs of all nodes, in the order of their keys.",
+            "URLs of step-ca on all nodes, ordered by node key.",
         ),
     ]);
-    attributes.extend(common::account_attributes());
+    attributes.extend(attributes::reports());
     attributes
 }

@@ -15,7 +15,7 @@ use tokio::sync::OnceCell;
 pub(super) use backup::Backup;
 use backup::{Key, Place};
 
-use crate::{bucket, common::text, local_directory};
+use crate::{attributes::AWS_CREDENTIALS, bucket, common::text, local_directory};
 
 /// What backups of etcd-ansible end with.
 const ENVELOPE: &str = ".kms";
@@ -32,38 +32,53 @@ pub(super) fn block() -> NestedBlock {
         Attribute::required(
             "from",
             Type::String,
-            "`latest`, the path of a backup in the bucket, such as `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`, \
-             or the path of a snapshot on the machine that runs this, such as `./snapshot.db`. Backups of etcd-ansible, \
-             which end with `.kms`, are read too. Where a quorum is lost for good, `member:1` lets the member of node `1` go \
-             on alone, and the others join it.",
+            "The backup to restore. One of:\n- `latest`: the cluster's latest backup in the `s3` \
+             bucket.\n- The path of a backup in the bucket, such as \
+             `2026/12/20261221T093000Z-0123456789abcdef-hourly.db.age`. etcd-ansible's `.kms` \
+             backups are also supported.\n- The path of a snapshot on the machine that runs \
+             OpenTofu or Terraform, such as `./snapshot.db`.\n- `member:<key>`, to recover from a \
+             permanent loss of quorum: the member of that node forms a new cluster from its own \
+             data (`force-new-cluster`), and the other members rejoin it.",
         ),
         text(
             "trigger",
-            "Any text. When it changes, the data of the cluster is replaced: all members are stopped for it, and what \
-             was written since the backup is lost. Without it only a new cluster is restored.",
+            "Arbitrary string. Changing it triggers a restore, which stops all members and \
+             replaces the cluster's data. All writes since the backup are lost. Without it, only \
+             a new cluster is restored.",
         ),
         Attribute::optional(
             "gone_nodes",
             Type::list(Type::String),
-            "Keys of nodes whose hosts are lost for good. All others must answer, because a member that still ran could \
-             serve the former data; the restore skips only these. One that comes back anyway rejoins the cluster. A new cluster \
-             that names all nodes of a former one takes its place at the CA.",
+            "Keys of nodes whose hosts are permanently lost. The restore skips these nodes and \
+             requires all others to be reachable, because a member that kept running could serve \
+             the old data. A listed host that comes back rejoins the cluster. A new cluster that \
+             lists all nodes of an earlier one replaces that cluster's registration at the CA.",
         ),
-        text("cluster", "Name of the cluster that the backup is of. Default: that of this one."),
+        text(
+            "cluster",
+            "Name of the cluster that was backed up. Default: the `name` of this cluster.",
+        ),
         text(
             "identity",
-            "What opens the backup: the content of the file that `age-keygen` has written. Not needed for backups that a \
-             KMS key guards.",
+            "The age private key that decrypts the backup, as written by `age-keygen`. Not needed \
+             for backups that were encrypted with a KMS key.",
         )
         .write_only(),
-        text("kms_endpoint", "URL of a KMS that is not AWS' own."),
+        text(
+            "kms_endpoint",
+            "Custom endpoint URL for the KMS API. Default: the AWS endpoint of the key's region.",
+        ),
     ];
-    let rights = "Access key that reads and lists. Default: what AWS' own tools use on the machine that runs this.";
+    let rights =
+        &format!("ID of an access key that can read and list objects. Default: {AWS_CREDENTIALS}.");
     NestedBlock {
         name: "restore",
         nesting: Nesting::Single,
         block: Block {
-            description: "Takes the data of the cluster from a backup.".to_owned(),
+            description:
+                "Restores the cluster's data from a backup, when the cluster is created or when \
+                 `trigger` changes. See [Backup and restore](../guides/backup-and-restore.md)."
+                    .to_owned(),
             attributes,
             blocks: vec![bucket::block(rights)],
         },
