@@ -8,7 +8,7 @@ mod chosen;
 pub(crate) mod found;
 mod page;
 mod token;
-mod unfit;
+mod unusable;
 mod value;
 
 use semver::Version;

@@ -1,8 +1,8 @@
 //! All checks of a CA, each with the moments at which it runs.
 
 use super::{
-    admission::admit, change::refuse, desired::Desired, observed::Observed, place::check_machines,
-    render::file as unit_file, root::other_root, warnings::warnings,
+    admission::admit, change::refuse, desired::Desired, machine::check_machines,
+    observed::Observed, render::file as unit_file, root::other_root, warnings::warnings,
 };
 use crate::{
     check::{self, CREATIONS, Check, Stage, row},

@@ -9,9 +9,9 @@ mod drift;
 mod findings;
 #[cfg(test)]
 pub(crate) mod fixture;
+mod machine;
 mod names;
 mod observed;
-mod place;
 mod plan;
 mod render;
 mod resource;
