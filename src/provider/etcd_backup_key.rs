@@ -64,11 +64,11 @@ async fn drift(
     key: &BackupKey,
     arn: &str,
 ) -> Result<Option<Vec<String>>, store::Error> {
-    let Some(observed) = service.see_key(arn).await? else {
+    let Some(observed) = service.observe_key(arn).await? else {
         return Ok(None);
     };
     let mut drift = key.drift(&observed);
-    if service.aliased(key).await? != Some(observed.arn) {
+    if service.alias_target(key).await? != Some(observed.arn) {
         drift.push(format!("alias/{} does not point to this key", key.alias));
     }
     Ok(Some(drift))
@@ -76,7 +76,7 @@ async fn drift(
 
 async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
     let (key, service) = (read(&change.planned), service(&change.planned, "").await?);
-    let arn = service.make_key(&key).await.map_err(|error| {
+    let arn = service.create_key(&key).await.map_err(|error| {
         let mut diagnostics = failed("Cannot create the backup key", &error);
         if error.kind == store::Kind::Exists {
             diagnostics = Diagnostic::error(
@@ -97,7 +97,7 @@ async fn create(change: &Change) -> Result<Outcome, Diagnostics> {
 async fn update(change: &Change) -> Result<Outcome, Diagnostics> {
     let arn = text(&change.prior, "arn").unwrap_or_default();
     let service = service(&change.prior, &arn).await?;
-    let updated = service.mend_key(&read(&change.planned), &arn).await;
+    let updated = service.update_key(&read(&change.planned), &arn).await;
     updated.map_err(|error| failed("Cannot update the backup key", &error))?;
     Ok(made(change.planned.clone(), Vec::new(), Diagnostics::new()))
 }
@@ -109,7 +109,7 @@ async fn delete(current: &Current) -> Result<Diagnostics, Diagnostics> {
         return Err(refused);
     }
     let (key, arn) = (read(state), text(state, "arn").unwrap_or_default());
-    let dropped = service(state, &arn).await?.drop_key(&key, &arn).await;
+    let dropped = service(state, &arn).await?.delete_key(&key, &arn).await;
     dropped.map_err(|error| failed("Cannot delete the backup key", &error))?;
     let mut diagnostics = Diagnostics::new();
     diagnostics.warning(
@@ -302,7 +302,7 @@ impl Resource for EtcdBackupKey {
         );
         let alias = id.trim_start_matches("alias/");
         let found = match service(&state, "").await {
-            Ok(service) => service.see_key(&format!("alias/{alias}")).await,
+            Ok(service) => service.observe_key(&format!("alias/{alias}")).await,
             Err(diagnostics) => return Outcome::failed(diagnostics),
         };
         match found {

@@ -1,4 +1,5 @@
-//! A snapshot becomes a backup: encrypted while it comes, confirmed by the store, and described last.
+//! Turns a snapshot into a backup. The stream is encrypted as it arrives, the store confirms its
+//! checksum, and the manifest is written last.
 
 use std::io::Write;
 
@@ -16,19 +17,19 @@ use crate::{
     upload::{Upload, part_size},
 };
 
-/// Where the copies of a backup go. At least one of them is given.
+/// The destinations of a backup. At least one must be set.
 #[derive(Clone, Copy, Debug)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Places<'a> {
-    /// A bucket.
     pub bucket: Option<&'a Bucket>,
-    /// Folder of the cluster in the bucket; ends with a slash.
+    /// The cluster's folder in the bucket, with a trailing slash.
     pub folder: &'a str,
-    /// Folder of the cluster on a disk.
+    /// The cluster's directory on disk.
     pub directory: Option<&'a Directory>,
 }
 
 impl Places<'_> {
-    /// Where a backup lies: in the bucket, if copies go to one.
+    /// The location of a backup: in the bucket if there is one, else in the directory.
     pub fn path(&self, name: &BackupName) -> String {
         match (self.bucket, self.directory) {
             (Some(bucket), _) => {
@@ -39,7 +40,7 @@ impl Places<'_> {
         }
     }
 
-    /// A name that no backup has: a person may take two in one second.
+    /// An unused name, because two backups may be taken in the same second.
     async fn free_name(&self, mut name: BackupName) -> Result<BackupName, Error> {
         loop {
             let snapshot = name.snapshot();
@@ -61,20 +62,17 @@ impl Places<'_> {
 
 /// A backup that was written.
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Written {
-    /// Its name.
     pub name: BackupName,
-    /// What stands beside it.
     pub manifest: Manifest,
-    /// Why the bucket has no copy, although the directory has one.
+    /// The bucket's error, if only the directory got a copy.
     pub lost: Option<Error>,
 }
 
-/// Writes the snapshot that comes in pieces, with the checksum of etcd at its end. `draft` says all that is known of it
-/// before; its size is what is expected. `credentials` are for KMS.
-///
-/// # Errors
-/// What failed. Then no place has a backup of this name.
+/// Stores a streamed snapshot, which ends with etcd's checksum. `draft` has the manifest fields
+/// that are known in advance, including the expected size. `credentials` are for KMS. After an
+/// error, no destination has a backup with this name.
 pub async fn back_up(
     places: Places<'_>,
     schedule: &str,
@@ -106,7 +104,7 @@ pub async fn back_up(
     let sealing = spawn_blocking(move || seal(snapshot, encryptor));
     let taken = copies.take(received).await;
     let content = sealing.await;
-    // A write that failed ends the encryption too, and is the reason.
+    // A failed write also ends the encryption, so report it first.
     let content = taken.and_then(|()| {
         content
             .unwrap_or_else(|error| Err(Error::new(Kind::Other, "encrypting", error.to_string())))
@@ -128,14 +126,15 @@ pub async fn back_up(
         sealed,
         ..draft
     };
-    let text = serde_json::to_vec_pretty(&manifest).expect("texts and numbers are JSON");
+    let text = serde_json::to_vec_pretty(&manifest).expect("a manifest serializes to JSON");
     if let Some(directory) = places.directory {
         let mut file = directory.file(&name.manifest())?;
         file.write(&text)?;
         file.complete()?;
     }
     if let (Some(bucket), None) = (places.bucket, &copies.lost) {
-        // No other run writes one of this name: what is there came from a try whose answer was lost.
+        // No other run writes this name, so an existing manifest is from an attempt whose response
+        // was lost.
         bucket
             .create(&format!("{}{}", places.folder, name.manifest()), text)
             .await?;
@@ -147,7 +146,7 @@ pub async fn back_up(
     })
 }
 
-/// The recipients of the file, and what the manifest says about it.
+/// The recipients to encrypt to, and the manifest's record of the encryption.
 async fn recipients(
     encryption: &Encryption,
     credentials: Option<&Credentials>,
@@ -177,13 +176,14 @@ async fn recipients(
     Ok((vec![recipient], sealed))
 }
 
-/// Encrypts what comes, and checks it meanwhile. A file that holds something else than its checksum says gets no end.
+/// Encrypts the stream while verifying its checksum. On a mismatch the age file is not finalized,
+/// so it cannot be decrypted.
 fn seal(mut snapshot: mpsc::Receiver<Vec<u8>>, mut sealer: Sealer) -> Result<Content, Error> {
     let failed = |error: std::io::Error| Error::new(Kind::Other, "encrypting", error.to_string());
     let mut content = Checked::default();
-    while let Some(piece) = snapshot.blocking_recv() {
-        content.take(&piece);
-        sealer.write_all(&piece).map_err(failed)?;
+    while let Some(chunk) = snapshot.blocking_recv() {
+        content.take(&chunk);
+        sealer.write_all(&chunk).map_err(failed)?;
     }
     let content = content
         .finish()
@@ -192,18 +192,19 @@ fn seal(mut snapshot: mpsc::Receiver<Vec<u8>>, mut sealer: Sealer) -> Result<Con
     Ok(content)
 }
 
-/// Files under way, which have no name yet.
+/// The copies that are being written. They have no final name yet.
 struct Copies {
     upload: Option<Upload>,
     file: Option<File>,
     size: u64,
     hash: Context,
-    /// Why the bucket gets none.
+    /// The error that made the upload fail.
     lost: Option<Error>,
 }
 
 impl Copies {
-    /// Takes all parts to where they go. A bucket that fails costs only its own copy where there is another.
+    /// Writes all parts to the destinations. A failing bucket is fatal only if there is no
+    /// directory.
     async fn take(&mut self, mut parts: mpsc::Receiver<Vec<u8>>) -> Result<(), Error> {
         while let Some(part) = parts.recv().await {
             self.size += part.len() as u64;
@@ -216,7 +217,7 @@ impl Copies {
             };
             let sent = upload.part(part).await;
             if let Err(error) = sent {
-                self.give_up().await;
+                self.abort_upload().await;
                 if self.file.is_none() {
                     return Err(error);
                 }
@@ -226,12 +227,12 @@ impl Copies {
         Ok(())
     }
 
-    /// Gives the files their names. The copy on the disk comes first, and stays whatever the store says.
+    /// Finalizes the copies. The file is completed first, and is kept even if the upload fails.
     async fn complete(&mut self) -> Result<(), Error> {
         let has_file = self.file.is_some();
         let kept = self.file.take().map_or(Ok(()), File::complete);
         if kept.is_err() {
-            self.give_up().await;
+            self.abort_upload().await;
         }
         kept?;
         let Some(upload) = self.upload.take() else {
@@ -244,14 +245,14 @@ impl Copies {
         Ok(())
     }
 
-    async fn give_up(&mut self) {
+    async fn abort_upload(&mut self) {
         if let Some(upload) = self.upload.take() {
             upload.abort().await;
         }
     }
 
     async fn abort(mut self) {
-        self.give_up().await;
+        self.abort_upload().await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! Keys of KMS that guard backups: making them, looking after them, and taking them back.
+//! Creates, observes, updates and deletes the KMS keys that encrypt backups.
 
 use aws_sdk_kms::operation::describe_key::DescribeKeyError;
 use formats::backup::{BackupKey, SeenKey};
@@ -8,64 +8,61 @@ use crate::{
     kms::Kms,
 };
 
-/// The one policy that a key has.
+/// The name of a key's only policy.
 const POLICY: &str = "default";
 
 fn alias(key: &BackupKey) -> String {
     format!("alias/{}", key.alias)
 }
 
-/// The id in the ARN of a key. AWS takes both; services that imitate it change a key by its id alone.
+/// The key ID in an ARN. AWS accepts both, but some KMS-compatible services can modify a key only
+/// by its ID.
 fn id(arn: &str) -> &str {
     arn.rsplit('/').next().unwrap_or(arn)
 }
 
 impl Kms {
-    /// Makes a key under its alias.
-    ///
-    /// # Errors
-    /// The alias is taken, or the service refuses. A key that was made before that is deleted again.
-    pub async fn make_key(&self, key: &BackupKey) -> Result<String, Error> {
-        let (alias, doing) = (alias(key), || format!("making the KMS key {}", key.alias));
-        if self.see_key(&alias).await?.is_some() {
+    /// Creates a key with its alias, and returns its ARN. If a later call fails, the new key is
+    /// scheduled for deletion.
+    pub async fn create_key(&self, key: &BackupKey) -> Result<String, Error> {
+        let (alias, doing) = (alias(key), || format!("creating the KMS key {}", key.alias));
+        if self.observe_key(&alias).await?.is_some() {
             return Err(Error::new(
                 Kind::Exists,
                 doing(),
-                format!("there is a key {alias}"),
+                format!("the key {alias} already exists"),
             ));
         }
-        let description = "Guards backups of etcd. Made by terraform-provider-etcd.";
-        let made = self.0.create_key().description(description).send().await;
-        let made = made.map_err(|error| Error::of(doing(), &error))?;
-        let made = made.key_metadata.and_then(|facts| facts.arn);
-        let arn = made.ok_or_else(|| Error::new(Kind::Other, doing(), "the answer is empty"))?;
-        // Of two runs that make the key at once, the second fails at the alias.
-        let finished = match self.name_key(key, &arn).await {
+        let description = "Encrypts etcd backups. Managed by terraform-provider-etcd.";
+        let created = self.0.create_key().description(description).send().await;
+        let created = created.map_err(|error| Error::of(doing(), &error))?;
+        let created = created.key_metadata.and_then(|facts| facts.arn);
+        let arn =
+            created.ok_or_else(|| Error::new(Kind::Other, doing(), "the response is empty"))?;
+        // If two runs create the key concurrently, the second fails to create the alias.
+        let finished = match self.create_alias(key, &arn).await {
             Ok(()) => self.configure_key(key, &arn).await,
             failed => failed,
         };
         if let Err(error) = finished {
-            // Nothing was encrypted with it.
-            let _ = self.drop_key(key, &arn).await;
+            // Nothing has been encrypted with it.
+            let _ = self.delete_key(key, &arn).await;
             return Err(error);
         }
         Ok(arn)
     }
 
-    /// ARN of the key that has the alias of `key` now, if one has.
-    ///
-    /// # Errors
-    /// It may not be looked at.
-    pub async fn aliased(&self, key: &BackupKey) -> Result<Option<String>, Error> {
-        Ok(self.see_key(&alias(key)).await?.map(|seen| seen.arn))
+    /// The ARN of the key that the alias of `key` points to, if any.
+    pub async fn alias_target(&self, key: &BackupKey) -> Result<Option<String>, Error> {
+        Ok(self
+            .observe_key(&alias(key))
+            .await?
+            .map(|observed| observed.arn))
     }
 
-    /// A key by ARN, id or alias; `None` if there is none.
-    ///
-    /// # Errors
-    /// It may not be looked at.
-    pub async fn see_key(&self, id: &str) -> Result<Option<SeenKey>, Error> {
-        let doing = || format!("looking at the KMS key {id}");
+    /// Observes a key by ARN, ID or alias. Returns `None` if it does not exist.
+    pub async fn observe_key(&self, id: &str) -> Result<Option<SeenKey>, Error> {
+        let doing = || format!("reading the KMS key {id}");
         let facts = match self.0.describe_key().key_id(id).send().await {
             Ok(answer) => answer.key_metadata,
             Err(error)
@@ -78,7 +75,8 @@ impl Kms {
             }
             Err(error) => return Err(Error::of(doing(), &error)),
         };
-        let facts = facts.ok_or_else(|| Error::new(Kind::Other, doing(), "the answer is empty"))?;
+        let facts =
+            facts.ok_or_else(|| Error::new(Kind::Other, doing(), "the response is empty"))?;
         let policy = self
             .0
             .get_key_policy()
@@ -94,7 +92,7 @@ impl Kms {
             .key_id(&facts.key_id)
             .send()
             .await;
-        // A key that is going to be deleted tells nothing of it.
+        // A key that is pending deletion does not report its rotation status.
         let rotation = rotation.ok().filter(|status| status.key_rotation_enabled);
         Ok(Some(SeenKey {
             arn: facts.arn.unwrap_or_default(),
@@ -107,14 +105,11 @@ impl Kms {
         }))
     }
 
-    /// Makes a key what it should be. One that was to be deleted is kept.
-    ///
-    /// # Errors
-    /// The service refuses.
-    pub async fn mend_key(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
-        let doing = || format!("changing the KMS key {}", key.alias);
-        let seen = self.see_key(arn).await?;
-        let state = seen.map_or_else(String::new, |seen| seen.state);
+    /// Brings a key to the configured state, canceling a pending deletion.
+    pub async fn update_key(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
+        let doing = || format!("updating the KMS key {}", key.alias);
+        let observed = self.observe_key(arn).await?;
+        let state = observed.map_or_else(String::new, |observed| observed.state);
         if state == "PendingDeletion" {
             let kept = self.0.cancel_key_deletion().key_id(id(arn)).send().await;
             kept.map_err(|error| Error::of(doing(), &error))?;
@@ -123,7 +118,7 @@ impl Kms {
             let enabled = self.0.enable_key().key_id(id(arn)).send().await;
             enabled.map_err(|error| Error::of(doing(), &error))?;
         }
-        match self.aliased(key).await? {
+        match self.alias_target(key).await? {
             Some(target) if target == arn => {}
             Some(_) => {
                 let moved = self
@@ -136,12 +131,12 @@ impl Kms {
                     .await
                     .map_err(|error| Error::of(doing(), &error))?;
             }
-            None => self.name_key(key, arn).await?,
+            None => self.create_alias(key, arn).await?,
         }
         self.configure_key(key, arn).await
     }
 
-    async fn name_key(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
+    async fn create_alias(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
         let named = self
             .0
             .create_alias()
@@ -149,14 +144,17 @@ impl Kms {
             .target_key_id(arn)
             .send()
             .await;
-        named
-            .map(drop)
-            .map_err(|error| Error::of(format!("naming the KMS key {}", key.alias), &error))
+        named.map(drop).map_err(|error| {
+            Error::of(
+                format!("creating the alias of the KMS key {}", key.alias),
+                &error,
+            )
+        })
     }
 
-    /// Sets policy and rotation.
+    /// Sets the key policy and the rotation period.
     async fn configure_key(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
-        let doing = || format!("changing the KMS key {}", key.alias);
+        let doing = || format!("updating the KMS key {}", key.alias);
         let policy = key.policy(arn).to_string();
         let policy = self
             .0
@@ -181,16 +179,13 @@ impl Kms {
         Ok(())
     }
 
-    /// Has a key deleted when its days are over, and takes its alias away.
-    ///
-    /// # Errors
-    /// The service refuses.
-    pub async fn drop_key(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
+    /// Schedules a key's deletion and deletes its alias.
+    pub async fn delete_key(&self, key: &BackupKey, arn: &str) -> Result<(), Error> {
         let doing = || format!("deleting the KMS key {}", key.alias);
-        let Some(seen) = self.see_key(arn).await? else {
+        let Some(observed) = self.observe_key(arn).await? else {
             return Ok(());
         };
-        if seen.state != "PendingDeletion" {
+        if observed.state != "PendingDeletion" {
             let days = i32::try_from(key.deletion_days).unwrap_or(30);
             let dropped = self
                 .0
@@ -202,7 +197,7 @@ impl Kms {
                 .await
                 .map_err(|error| Error::of(doing(), &error))?;
         }
-        if self.aliased(key).await?.as_deref() == Some(arn) {
+        if self.alias_target(key).await?.as_deref() == Some(arn) {
             let unnamed = self.0.delete_alias().alias_name(alias(key)).send().await;
             unnamed.map_err(|error| Error::of(doing(), &error))?;
         }

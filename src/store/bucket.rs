@@ -1,4 +1,4 @@
-//! A bucket of S3, or of a service that speaks like it.
+//! A bucket in Amazon S3 or S3-compatible storage.
 
 use std::{io, time::Duration};
 
@@ -20,27 +20,27 @@ use crate::{
     upload::{Upload, sha256},
 };
 
-/// Objects that one call deletes at most (S3, `DeleteObjects`).
+/// The maximum number of objects in one `DeleteObjects` request.
 const BATCH: usize = 1000;
 
-/// Whether something new was made.
+/// The result of a conditional write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Created {
-    /// It was.
+    /// The object was created.
     New,
-    /// It was there already, and was left alone.
+    /// The object already existed and was not changed.
     Exists,
 }
 
-/// A bucket that can be used.
+/// A client for one bucket.
 #[derive(Clone, Debug)]
 pub struct Bucket {
     pub(crate) client: Client,
     pub(crate) name: String,
 }
 
-/// Settings that all services of AWS share. Without credentials they come from where AWS' own tools look: the
-/// environment, a profile, the role of the machine.
+/// The configuration that all AWS clients share. Without `credentials`, the SDK's default
+/// credential chain is used.
 pub(crate) async fn settings(
     http: SharedHttpClient,
     region: &str,
@@ -68,15 +68,13 @@ pub(crate) async fn settings(
 }
 
 impl Bucket {
-    /// Prepares the use of a bucket; nothing is asked yet.
-    ///
-    /// # Errors
-    /// Its certificates cannot be used.
+    /// Creates the client without sending any request. Fails if the CA certificates are invalid.
     pub async fn open(s3: &S3, credentials: Option<&Credentials>) -> Result<Self, Error> {
         let settings = settings(http::client(s3.ca_pem.as_deref())?, &s3.region, credentials).await;
         let mut config = aws_sdk_s3::config::Builder::from(&settings)
             .force_path_style(s3.path_style)
-            // Checksums are given with each upload. Those that the SDK adds by itself are refused by many services.
+            // Each upload sets its own checksum. Many S3-compatible services reject the ones that
+            // the SDK adds by default.
             .request_checksum_calculation(RequestChecksumCalculation::WhenRequired)
             .response_checksum_validation(ResponseChecksumValidation::WhenRequired);
         if let Some(url) = &s3.endpoint {
@@ -88,22 +86,20 @@ impl Bucket {
         })
     }
 
-    /// Its name.
+    /// The bucket's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Writes a small object, unless there is one.
-    ///
-    /// # Errors
-    /// It was not written, or that is not known.
+    /// Writes a small object unless it exists. After an error, the object may or may not have been
+    /// written.
     pub async fn create(&self, path: &str, content: Vec<u8>) -> Result<Created, Error> {
         match self.put(path, content.clone(), true).await {
             Ok(_) => Ok(Created::New),
             Err(Error {
                 kind: Kind::Exists, ..
             }) => Ok(Created::Exists),
-            // A second call shows that this store cannot pick one writer.
+            // This store does not support conditional writes.
             Err(Error {
                 kind: Kind::Unsupported,
                 ..
@@ -112,16 +108,14 @@ impl Bucket {
         }
     }
 
-    /// Writes a small object in the place of what is there.
-    ///
-    /// # Errors
-    /// It was not written, or that is not known.
+    /// Writes a small object, replacing any existing one. After an error, the object may or may not
+    /// have been written.
     pub async fn replace(&self, path: &str, content: Vec<u8>) -> Result<(), Error> {
         self.put(path, content, false).await.map(drop)
     }
 
-    /// Writes an object in one piece. Gives the checksum that the store confirmed, and the one that was sent. A bucket that
-    /// locks its objects takes none without a checksum.
+    /// Writes an object in one request, and returns the checksum that the store confirmed and the
+    /// one that was sent. A bucket with Object Lock requires a checksum.
     pub(crate) async fn put(
         &self,
         path: &str,
@@ -141,15 +135,12 @@ impl Bucket {
         Ok((answer.checksum_sha256, checksum))
     }
 
-    /// Begins an object of any size.
+    /// Starts the upload of an object of any size.
     pub(crate) fn upload(&self, path: String) -> Upload {
         Upload::new(self.clone(), path)
     }
 
-    /// All objects whose path begins with `folder`, by the rest of their paths.
-    ///
-    /// # Errors
-    /// The list is not whole.
+    /// Lists all objects under the prefix `folder`, with the prefix removed.
     pub async fn list(&self, folder: &str) -> Result<Vec<Listed>, Error> {
         let mut files = Vec::new();
         let call = self
@@ -171,51 +162,43 @@ impl Bucket {
         Ok(files)
     }
 
-    /// Reads an object; `most` is how many bytes it may have.
-    ///
-    /// # Errors
-    /// It is not there, larger, or was not read to its end.
-    pub async fn read(&self, path: &str, most: u64) -> Result<Vec<u8>, Error> {
+    /// Reads an object. Fails if it is larger than `max_bytes`.
+    pub async fn read(&self, path: &str, max_bytes: u64) -> Result<Vec<u8>, Error> {
         let (mut body, size) = self.stream(path).await?;
         let broken = |why: String| Error::new(Kind::Damaged, self.doing("reading", path), why);
-        if size > most {
-            return Err(broken(format!("it has {size} bytes")));
+        if size > max_bytes {
+            return Err(broken(format!("it is too large ({size} bytes)")));
         }
         let mut read = Vec::new();
-        while let Some(piece) = body.next().await {
-            read.extend_from_slice(&piece.map_err(|error| broken(error.to_string()))?);
+        while let Some(chunk) = body.next().await {
+            read.extend_from_slice(&chunk.map_err(|error| broken(error.to_string()))?);
         }
         Ok(read)
     }
 
-    /// The start of an object, at least `least` bytes if it has that many, and the size of the whole.
-    ///
-    /// # Errors
-    /// It does not exist, or cannot be read.
-    pub async fn head(&self, path: &str, least: usize) -> Result<(Vec<u8>, u64), Error> {
+    /// Reads at least the first `min_bytes` of an object, or all of a shorter one, and returns its
+    /// total size too.
+    pub async fn head(&self, path: &str, min_bytes: usize) -> Result<(Vec<u8>, u64), Error> {
         let (mut body, size) = self.stream(path).await?;
         let broken = |why: String| Error::new(Kind::Unreachable, self.doing("reading", path), why);
         let mut head = Vec::new();
-        while head.len() < least
-            && let Some(piece) = body.next().await
+        while head.len() < min_bytes
+            && let Some(chunk) = body.next().await
         {
-            head.extend_from_slice(&piece.map_err(|error| broken(error.to_string()))?);
+            head.extend_from_slice(&chunk.map_err(|error| broken(error.to_string()))?);
         }
         Ok((head, size))
     }
 
-    /// An object in pieces, for a reader that blocks.
-    ///
-    /// # Errors
-    /// It is not there, or cannot be read.
+    /// Streams an object in chunks, for a blocking reader.
     pub async fn pieces(&self, path: &str) -> Result<mpsc::Receiver<io::Result<Vec<u8>>>, Error> {
         let (mut body, _) = self.stream(path).await?;
         let (sender, pieces) = mpsc::channel(4);
         tokio::spawn(async move {
-            while let Some(piece) = body.next().await {
-                let piece = piece.map(|piece| piece.to_vec()).map_err(io::Error::other);
-                let is_last = piece.is_err();
-                if sender.send(piece).await.is_err() || is_last {
+            while let Some(chunk) = body.next().await {
+                let chunk = chunk.map(|chunk| chunk.to_vec()).map_err(io::Error::other);
+                let is_last = chunk.is_err();
+                if sender.send(chunk).await.is_err() || is_last {
                     return;
                 }
             }
@@ -223,10 +206,7 @@ impl Bucket {
         Ok(pieces)
     }
 
-    /// An object as it comes, and its size in bytes.
-    ///
-    /// # Errors
-    /// It is not there, or cannot be read.
+    /// An object's body and its size in bytes.
     async fn stream(&self, path: &str) -> Result<(ByteStream, u64), Error> {
         let answer = self
             .client
@@ -240,10 +220,7 @@ impl Bucket {
         Ok((answer.body, size.unwrap_or_default()))
     }
 
-    /// Deletes objects. One that is not there is no failure.
-    ///
-    /// # Errors
-    /// The first that was not deleted.
+    /// Deletes objects, ignoring missing ones. Returns the first failure.
     pub async fn delete(&self, paths: &[String]) -> Result<(), Error> {
         for batch in paths.chunks(BATCH) {
             let objects = batch

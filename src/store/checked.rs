@@ -1,26 +1,26 @@
-//! Streams that end with a checksum of their own.
+//! Verifies streams that end with their own checksum.
 
 use aws_lc_rs::digest::{Context, SHA256};
 
-/// SHA-256 of all that comes before it (of a snapshot of etcd: `maintenance.go`, `Snapshot`).
+/// The length of the trailing SHA-256 (for etcd snapshots, see `Snapshot` in `maintenance.go`).
 const TRAILER: usize = 32;
 
-/// What was in the stream.
+/// The size and checksums of a verified stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Content {
-    /// Without the checksum at its end, in bytes.
+    /// Size in bytes, excluding the trailer.
     pub size: u64,
-    /// Hex.
+    /// SHA-256 of the content, excluding the trailer; hex.
     pub sha256: String,
     /// SHA-256 of the whole stream, including the checksum at its end; hex.
     pub stream_sha256: String,
 }
 
-/// A stream whose last bytes are the checksum of all others.
+/// A verifier for a stream whose last bytes are the checksum of the rest.
 pub struct Checked {
     hash: Context,
     size: u64,
-    /// What may be the checksum.
+    /// The last bytes so far, which may be the trailer.
     last: Vec<u8>,
 }
 
@@ -35,29 +35,26 @@ impl Default for Checked {
 }
 
 impl Checked {
-    /// Takes what comes next.
-    pub fn take(&mut self, piece: &[u8]) {
-        let content = (self.last.len() + piece.len()).saturating_sub(TRAILER);
+    /// Consumes the next chunk.
+    pub fn take(&mut self, chunk: &[u8]) {
+        let content = (self.last.len() + chunk.len()).saturating_sub(TRAILER);
         let of_last = content.min(self.last.len());
-        let of_piece = content - of_last;
+        let of_chunk = content - of_last;
         self.hash.update(&self.last[..of_last]);
-        self.hash.update(&piece[..of_piece]);
+        self.hash.update(&chunk[..of_chunk]);
         self.last.drain(..of_last);
-        self.last.extend_from_slice(&piece[of_piece..]);
+        self.last.extend_from_slice(&chunk[of_chunk..]);
         self.size += content as u64;
     }
 
-    /// What was in it.
-    ///
-    /// # Errors
-    /// It holds something else than its checksum says, or was cut off.
+    /// Verifies the trailer. Fails if the stream is corrupt or truncated.
     pub fn finish(self) -> Result<Content, String> {
         let mut stream = self.hash.clone();
         stream.update(&self.last);
         let sha256 = self.hash.finish();
         if sha256.as_ref() != self.last {
             return Err(format!(
-                "after {} bytes its checksum does not fit",
+                "its checksum does not match after {} bytes",
                 self.size
             ));
         }
@@ -75,10 +72,10 @@ mod tests {
 
     use super::*;
 
-    fn check(pieces: &[&[u8]]) -> Result<u64, String> {
+    fn check(chunks: &[&[u8]]) -> Result<u64, String> {
         let mut checked = Checked::default();
-        for piece in pieces {
-            checked.take(piece);
+        for chunk in chunks {
+            checked.take(chunk);
         }
         checked.finish().map(|content| content.size)
     }

@@ -1,4 +1,4 @@
-//! A directory that only its owner writes to.
+//! Backups in a local directory that only its owner can write to.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use formats::backup::{Listed, UNFINISHED};
 
 use crate::error::{Error, Kind};
 
-/// A directory for backups. What it does blocks.
+/// A directory of backups. All of its operations block.
 #[derive(Clone, Debug)]
 pub struct Directory(PathBuf);
 
@@ -32,27 +32,24 @@ fn failed(doing: &str, path: &Path, error: &io::Error) -> Error {
 }
 
 impl Directory {
-    /// Nothing is looked at yet.
+    /// Wraps a path without accessing it.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self(path.into())
     }
 
-    /// Where a file of it lies.
+    /// The path of a file in the directory.
     pub fn path(&self, name: &str) -> PathBuf {
         self.0.join(name)
     }
 
-    /// Begins a file.
-    ///
-    /// # Errors
-    /// It cannot be written.
+    /// Starts writing a file.
     pub fn file(&self, path: &str) -> Result<File, Error> {
         let path = self.0.join(path);
         let unfinished = path.with_added_extension(&UNFINISHED[1..]);
         if let Some(parent) = path.parent() {
             let mut builder = fs::DirBuilder::new();
-            let made = builder.recursive(true).mode(0o700).create(parent);
-            made.map_err(|error| failed("making", parent, &error))?;
+            let created = builder.recursive(true).mode(0o700).create(parent);
+            created.map_err(|error| failed("creating", parent, &error))?;
         }
         let mut options = fs::OpenOptions::new();
         let file = options
@@ -69,10 +66,7 @@ impl Directory {
         })
     }
 
-    /// Files below it.
-    ///
-    /// # Errors
-    /// They cannot be listed.
+    /// Lists the files in the directory, recursively.
     pub fn list(&self) -> Result<Vec<Listed>, Error> {
         let (mut files, mut open) = (Vec::new(), vec![self.0.clone()]);
         while let Some(directory) = open.pop() {
@@ -83,12 +77,12 @@ impl Directory {
             };
             for entry in entries {
                 let entry = entry.map_err(|error| failed("listing", &directory, &error))?;
-                let (path, facts) = (entry.path(), entry.metadata());
-                let facts = facts.map_err(|error| failed("listing", &path, &error))?;
-                if facts.is_dir() {
+                let (path, metadata) = (entry.path(), entry.metadata());
+                let metadata = metadata.map_err(|error| failed("listing", &path, &error))?;
+                if metadata.is_dir() {
                     open.push(path);
                 } else if let Some(name) = path.strip_prefix(&self.0).ok().and_then(Path::to_str) {
-                    let written = facts
+                    let written = metadata
                         .modified()
                         .ok()
                         .and_then(|at| at.duration_since(UNIX_EPOCH).ok());
@@ -96,7 +90,7 @@ impl Directory {
                         written.map_or(0, |age| i64::try_from(age.as_secs()).unwrap_or(i64::MAX));
                     files.push(Listed {
                         path: name.to_owned(),
-                        size: facts.len(),
+                        size: metadata.len(),
                         written_s,
                     });
                 }
@@ -106,10 +100,7 @@ impl Directory {
         Ok(files)
     }
 
-    /// Deletes files. One that is not there is no failure.
-    ///
-    /// # Errors
-    /// The first that was not deleted.
+    /// Deletes files, ignoring missing ones. Returns the first failure.
     pub fn delete(&self, paths: &[String]) -> Result<(), Error> {
         for path in paths {
             let path = self.0.join(path);
@@ -124,7 +115,7 @@ impl Directory {
     }
 }
 
-/// A file under way. It has its name only when it is whole.
+/// A file that is being written. It gets its final name only when it is complete.
 #[derive(Debug)]
 pub struct File {
     open: fs::File,
@@ -133,19 +124,13 @@ pub struct File {
 }
 
 impl File {
-    /// Writes what comes next.
-    ///
-    /// # Errors
-    /// The disk is full, for example.
+    /// Appends bytes.
     pub fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         let written = self.open.write_all(bytes);
         written.map_err(|error| failed("writing", &self.path, &error))
     }
 
-    /// Gives it its name, once it is on the disk.
-    ///
-    /// # Errors
-    /// It is not on the disk.
+    /// Syncs the file and renames it to its final name.
     pub fn complete(self) -> Result<(), Error> {
         let done = self
             .open
@@ -161,7 +146,7 @@ impl File {
 
 impl Drop for File {
     fn drop(&mut self) {
-        // Gone already if it is whole.
+        // A completed file has already been renamed.
         let _ = fs::remove_file(&self.unfinished);
     }
 }

@@ -1,5 +1,5 @@
-//! Backups of etcd-ansible, which end with `.kms`: the length of a data key in four bytes, the data key as KMS encrypted it,
-//! a nonce of twelve bytes, and one message of AES-256-GCM.
+//! Decrypts etcd-ansible's `.kms` backups. The format is the length of the data key (4 bytes), the
+//! data key encrypted by KMS, a nonce (12 bytes), and one AES-256-GCM message.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
@@ -12,10 +12,7 @@ fn damaged(why: &str) -> Error {
     Error::new(Kind::Damaged, "decrypting the backup", why)
 }
 
-/// Decrypts a whole file: its one message proves nothing before its end.
-///
-/// # Errors
-/// KMS does not decrypt its key, or the file was changed.
+/// Decrypts a whole file in memory, because its single message is authenticated only at the end.
 pub async fn open_envelope(mut file: Vec<u8>, kms: &Kms) -> Result<Vec<u8>, Error> {
     let (key, start) = data_key(&file, kms).await?;
     open(&key, file.split_off(start))
@@ -36,18 +33,18 @@ async fn data_key(file: &[u8], kms: &Kms) -> Result<(Vec<u8>, usize), Error> {
         .map(|bytes| u32::from_be_bytes(*bytes) as usize);
     let key = length.and_then(|length| file.get(4..length.checked_add(4)?));
     let key = key
-        .ok_or_else(|| damaged("it does not begin with a data key"))?
+        .ok_or_else(|| damaged("it does not start with a data key"))?
         .to_vec();
     let start = 4 + key.len();
     Ok((kms.decrypt(None, key, None).await?, start))
 }
 
-/// `message` begins with its nonce.
+/// `message` starts with its nonce.
 fn open(key: &[u8], mut message: Vec<u8>) -> Result<Vec<u8>, Error> {
     let key = UnboundKey::new(&AES_256_GCM, key)
         .map_err(|_| damaged("its data key is not an AES-256 key"))?;
     let nonce = message.first_chunk::<NONCE_LEN>().copied();
-    let nonce = nonce.ok_or_else(|| damaged("it is cut off"))?;
+    let nonce = nonce.ok_or_else(|| damaged("it is truncated"))?;
     message.drain(..NONCE_LEN);
     let opened = LessSafeKey::new(key).open_in_place(
         Nonce::assume_unique_for_key(nonce),
@@ -55,7 +52,7 @@ fn open(key: &[u8], mut message: Vec<u8>) -> Result<Vec<u8>, Error> {
         &mut message,
     );
     let size = opened
-        .map_err(|_| damaged("it is not what was encrypted with its key"))?
+        .map_err(|_| damaged("it is corrupt or was encrypted with a different key"))?
         .len();
     message.truncate(size);
     Ok(message)
@@ -66,7 +63,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_message_opens_whole_or_not_at_all() {
+    async fn decrypts_only_an_intact_message() {
         let (key, nonce) = ([3; 32], [5; NONCE_LEN]);
         let sealing = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).expect("a key"));
         let mut sealed = b"a snapshot".to_vec();

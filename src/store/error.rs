@@ -1,56 +1,56 @@
-//! Why a store or a key service did not do what it was asked, in words that help.
+//! Errors from stores and from KMS, with hints.
 
 use std::error::Error as StdError;
 
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 
-/// What kind of failure it is, as far as the user can do something about it.
+/// The class of a failure, which determines the hint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// These credentials may not do this, or are none.
+    /// The credentials are invalid or lack the permission.
     Denied,
-    /// The credentials were good once.
+    /// The credentials have expired.
     Expired,
-    /// There are no credentials at all.
+    /// No credentials were found.
     NoCredentials,
-    /// The clock here is too far from that of the service.
+    /// The local clock is too far from the service's.
     Clock,
-    /// No such bucket, key or object.
+    /// The bucket, key or object does not exist.
     Missing,
-    /// Something is there already, and is never overwritten.
+    /// The object or key already exists, and is never overwritten.
     Exists,
     /// The bucket is in another region.
     Region,
-    /// An object lock or a legal hold keeps it.
+    /// Object Lock or a legal hold protects the object.
     Locked,
-    /// No answer.
+    /// The service did not respond.
     Unreachable,
-    /// It answers that it cannot answer now.
+    /// The service is overloaded or failed temporarily.
     Busy,
-    /// What arrived is not what was sent.
+    /// The data is corrupt.
     Damaged,
-    /// It does not know what was asked for.
+    /// The service does not implement the request.
     Unsupported,
-    /// There is no room.
+    /// There is no space left.
     Full,
-    /// An identity that does not open the file.
+    /// The identity cannot decrypt the file.
     WrongKey,
     /// Anything else.
     Other,
 }
 
-/// A failure: what was being done, and why it did not work.
+/// A failed operation and its cause.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{doing} failed: {why}")]
 pub struct Error {
-    /// What kind it is.
+    /// The class of the failure.
     pub kind: Kind,
     doing: String,
     why: String,
 }
 
 impl Error {
-    /// A failure while doing something: `writing a into bucket b`.
+    /// `doing` names the operation, as in `writing s3://bucket/path`.
     pub fn new(kind: Kind, doing: impl Into<String>, why: impl Into<String>) -> Self {
         Self {
             kind,
@@ -59,11 +59,11 @@ impl Error {
         }
     }
 
-    /// What an AWS SDK says.
+    /// Converts an AWS SDK error.
     pub(crate) fn of<E, R>(doing: impl Into<String>, error: &SdkError<E, R>) -> Self
     where
         E: StdError + ProvideErrorMetadata + 'static,
-        R: std::fmt::Debug + Answer,
+        R: std::fmt::Debug + HttpStatus,
     {
         let (status, code) = match error {
             SdkError::ServiceError(context) => (context.raw().status(), context.err().code()),
@@ -82,51 +82,55 @@ impl Error {
                 None => code.to_owned(),
             },
             (SdkError::ServiceError(_) | SdkError::ResponseError(_), None) => {
-                format!("it answers with status {status}")
+                format!("the server responded with status {status}")
             }
             _ => chain(error),
         };
         Self::new(kind, doing, why)
     }
 
-    /// What a person can do next, as a sentence; empty if there is nothing special.
+    /// What the user can do next, as a sentence; empty if there is no specific advice.
     pub fn hint(&self) -> &'static str {
         match self.kind {
             Kind::Denied => {
-                "Check the credentials, and the policy that they and the bucket or key have."
+                "Check the credentials, their IAM policy, and the policy of the bucket or key."
             }
-            Kind::Expired => "Give new credentials.",
+            Kind::Expired => "Provide new credentials.",
             Kind::NoCredentials => {
-                "Give credentials, or a role to the machine. Those of a person's shell are not known to services."
+                "Configure credentials, or attach an instance role to the machine. systemd \
+                 services do not see the credentials in a user's shell."
             }
-            Kind::Clock => "Set the clock of this machine, with chrony or systemd-timesyncd.",
+            Kind::Clock => {
+                "Synchronize the clock of this machine, for example with chrony or \
+                 systemd-timesyncd."
+            }
             Kind::Missing => {
-                "Check the name, and that the credentials belong to the account that has it."
+                "Check the name, and that the credentials belong to the account that owns it."
             }
-            Kind::Region => "Set the region in which the bucket is.",
-            Kind::Locked => "It can go when its lock has ended.",
+            Kind::Region => "Set the region to that of the bucket.",
+            Kind::Locked => "The object can be deleted after its lock expires.",
             Kind::Unreachable => {
-                "Check address, name service and firewall between this machine and the service. One with a CA of \
-                 its own needs ca_certificate."
+                "Check the address, DNS and the firewall between this machine and the service. If \
+                 the service uses a private CA, set ca_certificate."
             }
-            Kind::Full => "Make room.",
-            Kind::WrongKey => "Use the identity of a recipient that the backup was made for.",
+            Kind::Full => "Free some space, or raise the quota.",
+            Kind::WrongKey => "Use the private key of one of the backup's recipients.",
             Kind::Exists | Kind::Busy | Kind::Damaged | Kind::Unsupported | Kind::Other => "",
         }
     }
 
-    /// Whether the same may work in a while.
+    /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         matches!(self.kind, Kind::Unreachable | Kind::Busy | Kind::Damaged)
     }
 }
 
-/// The status of an answer, whichever version of its types an SDK has.
-pub(crate) trait Answer {
+/// The HTTP status of a response, independent of the SDK's type for it.
+pub(crate) trait HttpStatus {
     fn status(&self) -> u16;
 }
 
-impl Answer for aws_smithy_runtime_api::http::Response {
+impl HttpStatus for aws_smithy_runtime_api::http::Response {
     fn status(&self) -> u16 {
         self.status().as_u16()
     }
@@ -137,7 +141,7 @@ fn names_credentials(error: &dyn StdError) -> bool {
     text.contains("credential") || text.contains("identity")
 }
 
-/// Codes of S3 and KMS (their API references, "Error responses").
+/// Classifies the error codes of S3 and KMS (see "Error responses" in their API references).
 pub(crate) fn kind(code: &str, status: u16) -> Kind {
     match code {
         "RequestTimeTooSkewed" | "RequestExpired" => Kind::Clock,
@@ -180,7 +184,8 @@ pub(crate) fn kind(code: &str, status: u16) -> Kind {
     }
 }
 
-/// An error with all its causes, the outermost first, each once: libraries say little in their own text.
+/// An error and its causes, outermost first and without repetitions. A library's own message often
+/// omits the cause.
 pub fn chain(error: &dyn StdError) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

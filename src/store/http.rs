@@ -1,4 +1,4 @@
-//! The HTTP client of the AWS SDK: whose certificates it takes, and how it finds names.
+//! The HTTP client for the AWS SDK, with its trust store and DNS resolver.
 
 use aws_smithy_http_client::{
     Builder,
@@ -12,19 +12,19 @@ use crate::{
     web,
 };
 
-/// A client that takes certificates of the system's roots, and of `ca_pem`.
+/// A client that trusts the system's roots and `ca_pem`.
 pub(crate) fn client(ca_pem: Option<&str>) -> Result<SharedHttpClient, Error> {
-    let failed = |why: String| Error::new(Kind::Other, "making an HTTP client", why);
+    let failed = |why: String| Error::new(Kind::Other, "creating an HTTP client", why);
     let mut roots = TrustStore::default();
     if let Some(pem) = ca_pem {
-        // The client of the SDK panics over others.
+        // The SDK's client panics on an invalid certificate.
         web::check_certificates(pem).map_err(|error| failed(error.to_string()))?;
         roots.add_pem_certificate(formats::text::normalize_pem(pem).as_bytes());
     }
     let context = TlsContext::builder().with_trust_store(roots).build();
     let context = context.map_err(|error| failed(error.to_string()))?;
-    let resolver =
-        Resolver::new().ok_or_else(|| failed("names cannot be resolved here".to_owned()))?;
+    let resolver = Resolver::new()
+        .ok_or_else(|| failed("the system's DNS configuration is unusable".to_owned()))?;
     Ok(Builder::new()
         .tls_provider(tls::Provider::Rustls(CryptoMode::AwsLc))
         .tls_context(context)

@@ -1,4 +1,4 @@
-//! Identities that a KMS key guards.
+//! Encrypts and decrypts the identities of backups with AWS KMS.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -16,11 +16,11 @@ use crate::{
     http,
 };
 
-/// The key service.
+/// A KMS client.
 #[derive(Debug)]
 pub struct Kms(pub(crate) Client);
 
-/// A secret that only a KMS key gives back.
+/// A secret that is encrypted with a KMS key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guarded {
     /// ARN of the key.
@@ -30,10 +30,7 @@ pub struct Guarded {
 }
 
 impl Kms {
-    /// Prepares the use of the service; nothing is asked yet.
-    ///
-    /// # Errors
-    /// Its certificates cannot be used.
+    /// Creates the client without sending any request. Fails if the CA certificates are invalid.
     pub async fn open(kms: &Settings, credentials: Option<&Credentials>) -> Result<Self, Error> {
         let settings = settings(
             http::client(kms.ca_pem.as_deref())?,
@@ -48,11 +45,8 @@ impl Kms {
         Ok(Self(Client::from_conf(config.build())))
     }
 
-    /// Encrypts a secret of at most 4096 bytes. The context must be said again to get it back, and stands in the log of
-    /// KMS.
-    ///
-    /// # Errors
-    /// The key cannot be used.
+    /// Encrypts a secret of at most 4096 bytes. Decryption requires the same encryption context,
+    /// which appears in the KMS audit log.
     pub async fn guard(
         &self,
         key_id: &str,
@@ -61,7 +55,7 @@ impl Kms {
     ) -> Result<Guarded, Error> {
         let doing = || format!("encrypting with KMS key {key_id}");
         let call = self.0.encrypt().key_id(key_id).plaintext(Blob::new(secret));
-        let call = call.set_encryption_context(Some(words(context)));
+        let call = call.set_encryption_context(Some(to_hash_map(context)));
         let answer = call
             .send()
             .await
@@ -70,17 +64,14 @@ impl Kms {
             .ciphertext_blob()
             .map(|blob| BASE64_STANDARD.encode(blob));
         let secret =
-            secret.ok_or_else(|| Error::new(Kind::Other, doing(), "the answer is empty"))?;
+            secret.ok_or_else(|| Error::new(Kind::Other, doing(), "the response is empty"))?;
         Ok(Guarded {
             key_id: answer.key_id().unwrap_or(key_id).to_owned(),
             secret,
         })
     }
 
-    /// The secret again.
-    ///
-    /// # Errors
-    /// The key may not be used, or the context is another one.
+    /// Decrypts a secret. Fails if access is denied or the context differs.
     pub async fn reveal(
         &self,
         guarded: &Guarded,
@@ -92,14 +83,14 @@ impl Kms {
         };
         let secret = BASE64_STANDARD
             .decode(&guarded.secret)
-            .map_err(|_| broken("it is not base64"))?;
+            .map_err(|_| broken("the ciphertext is not valid base64"))?;
         let secret = self
-            .decrypt(Some(&guarded.key_id), secret, Some(words(context)))
+            .decrypt(Some(&guarded.key_id), secret, Some(to_hash_map(context)))
             .await?;
-        String::from_utf8(secret).map_err(|_| broken("it is no text"))
+        String::from_utf8(secret).map_err(|_| broken("the plaintext is not valid UTF-8"))
     }
 
-    /// What the service makes of a secret. It knows the key itself if none is given.
+    /// Decrypts a ciphertext. Without `key_id`, KMS takes the key from the ciphertext.
     pub(crate) async fn decrypt(
         &self,
         key_id: Option<&str>,
@@ -117,13 +108,13 @@ impl Kms {
     }
 }
 
-/// The region that AWS' own tools use on this machine, from the environment or the profile.
+/// The default AWS region, from the environment or the profile.
 pub async fn default_region() -> Option<String> {
     let chain = RegionProviderChain::first_try(EnvironmentVariableRegionProvider::new())
         .or_else(ProfileFileRegionProvider::new());
     Some(chain.region().await?.to_string())
 }
 
-fn words(context: &BTreeMap<String, String>) -> HashMap<String, String> {
+fn to_hash_map(context: &BTreeMap<String, String>) -> HashMap<String, String> {
     context.clone().into_iter().collect()
 }

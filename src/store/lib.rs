@@ -1,6 +1,6 @@
-//! Where backups lie: buckets of S3 and what speaks like it, and directories. Everything in them is an `age` file.
+//! Stores backups as `age` files in S3-compatible buckets and in directories.
 //!
-//! It must never know what etcd is, or decide what is kept.
+//! This crate must never call etcd or decide which backups are kept.
 
 mod backup;
 mod backup_key;

@@ -1,16 +1,16 @@
-//! Names to addresses without the C library: a static program has no name service modules.
+//! DNS resolution without the C library, because a static binary cannot load NSS modules.
 
 use std::{fmt, sync::Arc};
 
 use aws_smithy_runtime_api::client::dns::{DnsFuture, ResolveDns, ResolveDnsError};
 use hickory_resolver::TokioResolver;
 
-/// Reads /etc/hosts and /etc/resolv.conf when it is made.
+/// Reads `/etc/hosts` and `/etc/resolv.conf` when it is created.
 #[derive(Clone)]
 pub(crate) struct Resolver(Arc<TokioResolver>);
 
 impl Resolver {
-    /// `None` if the system's settings cannot be used at all.
+    /// Returns `None` if the system's configuration is unusable.
     pub(crate) fn new() -> Option<Self> {
         dns::system_resolver()
             .ok()

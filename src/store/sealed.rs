@@ -1,4 +1,4 @@
-//! Encryption and decryption of streams as `age` files, which the stock tool reads and writes too.
+//! Streaming encryption and decryption of `age` files, compatible with the `age` CLI.
 
 use std::{
     io::{self, Read, Write},
@@ -18,7 +18,7 @@ use crate::{
     identity::parse_identities,
 };
 
-/// Why a text cannot be a recipient.
+/// Why a string is not a valid recipient.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct InvalidRecipient(String);
@@ -26,27 +26,26 @@ pub struct InvalidRecipient(String);
 fn recipients(texts: &[String]) -> Result<Vec<Box<dyn Recipient>>, InvalidRecipient> {
     let one = |text: &String| -> Result<Box<dyn Recipient>, InvalidRecipient> {
         if text.to_uppercase().starts_with("AGE-SECRET-KEY-") {
-            // Not shown: it opens all backups.
-            let why = "an entry is an identity (AGE-SECRET-KEY-…), which is secret. Give its recipient, which \
-                       `age-keygen -y` prints, and make a new identity: this one is exposed in a configuration";
+            // Never quote it, because it decrypts all backups.
+            let why = "an entry is a secret key (AGE-SECRET-KEY-…), not a recipient. The key is now \
+                 exposed in a configuration, so generate a new one and use its public key, which \
+                 `age-keygen -y` prints";
             return Err(InvalidRecipient(why.to_owned()));
         }
-        #[expect(deprecated, reason = "the age of Debian 12 has no other recipients")]
+        #[expect(deprecated, reason = "Debian 12's age supports only X25519 recipients")]
         let classic = x25519::Recipient::from_str(text).map(|recipient| Box::new(recipient) as _);
         let modern = || pq::Recipient::from_str(text).map(|recipient| Box::new(recipient) as _);
         classic.or_else(|_| modern()).map_err(|_| {
             InvalidRecipient(format!(
-                "\"{text}\" is no recipient of age, such as age1… of `age-keygen`"
+                "\"{text}\" is not an age recipient. Use the public key (age1…) that `age-keygen` \
+                 prints"
             ))
         })
     };
     texts.iter().map(one).collect()
 }
 
-/// Whether a file can be encrypted for all of them.
-///
-/// # Errors
-/// The first that cannot be a recipient, or that they exclude each other.
+/// Checks that each string is a recipient, and that they can be combined in one file.
 pub fn check_recipients(texts: &[String]) -> Result<(), InvalidRecipient> {
     encryptor(texts).map(|_| ())
 }
@@ -59,9 +58,9 @@ fn encryptor(texts: &[String]) -> Result<Encryptor, InvalidRecipient> {
     Encryptor::with_recipients(all).map_err(|error| InvalidRecipient(error.to_string()))
 }
 
-/// A new identity and its recipient. Every version of `age` knows its kind.
+/// Generates an identity and its recipient, of a type that every version of `age` supports.
 pub(crate) fn new_identity() -> (String, String) {
-    #[expect(deprecated, reason = "the age of Debian 12 has no other identities")]
+    #[expect(deprecated, reason = "Debian 12's age supports only X25519 identities")]
     let identity = x25519::Identity::generate();
     (
         identity.to_string().expose_secret().to_owned(),
@@ -69,24 +68,21 @@ pub(crate) fn new_identity() -> (String, String) {
     )
 }
 
-/// An identity that exists in the memory of this process alone.
+/// An identity that exists only in this process's memory.
 pub struct Transient(pq::Identity);
 
 impl Transient {
-    /// A new one.
+    /// Generates a new identity.
     pub fn generate() -> Self {
         Self(pq::Identity::generate())
     }
 
-    /// The recipient for what only this opens.
+    /// The identity's public key.
     pub fn recipient(&self) -> String {
         self.0.to_public().to_string()
     }
 
-    /// Decrypts a whole file.
-    ///
-    /// # Errors
-    /// It was made for another recipient, or was changed.
+    /// Decrypts a whole file. Fails if it was encrypted to another recipient or is corrupt.
     pub fn open(&self, sealed: &[u8]) -> Result<Vec<u8>, Error> {
         age::decrypt(&self.0, sealed).map_err(|error| {
             let kind = match error {
@@ -98,10 +94,7 @@ impl Transient {
     }
 }
 
-/// Encrypts something small for all recipients.
-///
-/// # Errors
-/// One of them cannot be a recipient.
+/// Encrypts a small payload to all recipients.
 pub fn seal(content: &[u8], recipients: &[String]) -> Result<Vec<u8>, Error> {
     let failed = |why: String| Error::new(Kind::Other, "encrypting", why);
     let encryptor = encryptor(recipients).map_err(|error| failed(error.to_string()))?;
@@ -114,14 +107,12 @@ pub fn seal(content: &[u8], recipients: &[String]) -> Result<Vec<u8>, Error> {
     Ok(sealed)
 }
 
-/// Encrypts what is written to it, and hands the file on in parts. It blocks, so it has a thread of its own.
+/// Encrypts what is written to it and sends the result in parts. It blocks, so it needs its own
+/// thread.
 pub(crate) struct Sealer(StreamWriter<Parts>);
 
 impl Sealer {
-    /// Parts have `part_size` bytes, but for the last one.
-    ///
-    /// # Errors
-    /// A recipient is invalid.
+    /// Every part except the last has `part_size` bytes.
     pub(crate) fn new(
         recipients: &[String],
         part_size: usize,
@@ -140,13 +131,10 @@ impl Sealer {
         Ok(Self(writer))
     }
 
-    /// Writes the end of the file. Without it no reader takes what was written for the whole.
-    ///
-    /// # Errors
-    /// The parts' receiver is gone.
+    /// Finalizes the file. Without this, readers reject it as truncated.
     pub(crate) fn finish(self) -> io::Result<()> {
         let mut parts = self.0.finish()?;
-        parts.hand_on()
+        parts.send_part()
     }
 }
 
@@ -167,7 +155,7 @@ struct Parts {
 }
 
 impl Parts {
-    fn hand_on(&mut self) -> io::Result<()> {
+    fn send_part(&mut self) -> io::Result<()> {
         let part = std::mem::take(&mut self.part);
         let sent = self.to.blocking_send(part);
         sent.map_err(|_| io::Error::from(io::ErrorKind::BrokenPipe))
@@ -182,7 +170,7 @@ impl Write for Parts {
         let taken = bytes.len().min(self.part_size - self.part.len());
         self.part.extend_from_slice(&bytes[..taken]);
         if self.part.len() == self.part_size {
-            self.hand_on()?;
+            self.send_part()?;
         }
         Ok(taken)
     }
@@ -192,7 +180,7 @@ impl Write for Parts {
     }
 }
 
-/// Pieces of a file as they arrive, for a reader that blocks. An error ends it.
+/// A blocking reader over a channel of chunks. An error ends the stream.
 pub struct Pieces {
     from: mpsc::Receiver<io::Result<Vec<u8>>>,
     piece: Vec<u8>,
@@ -200,7 +188,7 @@ pub struct Pieces {
 }
 
 impl Pieces {
-    /// Reads what is sent.
+    /// Wraps the receiving end of the channel.
     pub fn new(pieces: mpsc::Receiver<io::Result<Vec<u8>>>) -> Self {
         Self {
             from: pieces,
@@ -226,14 +214,12 @@ impl Read for Pieces {
     }
 }
 
-/// A file whose content is decrypted while it arrives. Reading it blocks.
+/// A blocking reader that decrypts a file as it arrives.
 pub struct Opened(StreamReader<Box<dyn Read + Send>>);
 
 impl Opened {
-    /// Opens a file with one of these identities: lines as `age-keygen` writes them, with their comments.
-    ///
-    /// # Errors
-    /// None of them opens it, or it is no `age` file.
+    /// Starts decrypting with `identities`, the content of an identity file. Fails if none of them
+    /// matches, or if it is not an `age` file.
     pub fn new(
         pieces: mpsc::Receiver<io::Result<Vec<u8>>>,
         identities: &str,
@@ -259,7 +245,7 @@ impl Opened {
         opened.map(Self).map_err(|error| match error {
             age::DecryptError::NoMatchingKeys => failed(
                 Kind::WrongKey,
-                "it was not made for this identity".to_owned(),
+                "it was not encrypted to this identity".to_owned(),
             ),
             error => failed(Kind::Damaged, error.to_string()),
         })
@@ -276,12 +262,12 @@ impl Read for Opened {
 mod tests {
     use super::*;
 
-    /// What comes out of a file that holds `content` and was made for `recipients`.
+    /// The parts of `content`, encrypted to `recipients`.
     fn parts(content: &[u8], recipients: &[String]) -> Vec<Vec<u8>> {
         let (sender, mut receiver) = mpsc::channel(1000);
         let mut sealer = Sealer::new(recipients, 1000, sender).expect("recipients");
-        sealer.write_all(content).expect("somebody takes it");
-        sealer.finish().expect("somebody takes it");
+        sealer.write_all(content).expect("an open channel");
+        sealer.finish().expect("an open channel");
         std::iter::from_fn(|| receiver.blocking_recv()).collect()
     }
 
@@ -300,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_sealed_comes_back_whole_or_not_at_all() {
+    fn decrypts_only_an_intact_file() {
         let (identity, recipient) = new_identity();
         let content: Vec<u8> = (0..=255).cycle().take(100_000).collect();
         let sealed = parts(&content, std::slice::from_ref(&recipient));
@@ -311,7 +297,7 @@ mod tests {
         );
         let (other, _) = new_identity();
         let wrong = open(sealed.clone(), &other).expect_err("another identity");
-        assert!(wrong.contains("not made for this identity"), "{wrong}");
+        assert!(wrong.contains("not encrypted to this identity"), "{wrong}");
         let mut flipped = sealed.clone();
         flipped[50][500] ^= 1;
         assert!(open(flipped, &identity).is_err());
@@ -320,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_is_no_recipient_and_is_not_shown() {
+    fn rejects_an_identity_as_a_recipient_without_quoting_it() {
         let (identity, recipient) = new_identity();
         assert_eq!(check_recipients(&[recipient]), Ok(()));
         let refused = check_recipients(std::slice::from_ref(&identity))

@@ -1,4 +1,4 @@
-//! An object that is written part by part, and confirmed by the store.
+//! Multipart uploads whose checksum and size are verified with the store.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_sdk_s3::{
@@ -13,32 +13,33 @@ use crate::{
     error::{Error, Kind},
 };
 
-/// Smallest part but for the last one (S3, multipart upload limits).
+/// The minimum size of every part except the last (S3 multipart upload limits).
 const PART_SIZE: usize = 5 << 20;
 
-/// Parts that an upload has at most, with some to spare below the 10 000 of S3.
-const MOST_PARTS: u64 = 9000;
+/// The maximum number of parts, with a margin below S3's limit of 10,000.
+const MAX_PARTS: u64 = 9000;
 
-/// Parts on their way at the same time. Each is in memory until it has arrived.
-const AT_ONCE: usize = 3;
+/// The number of concurrent part uploads. Each part stays in memory until it is uploaded.
+const CONCURRENT_PARTS: usize = 3;
 
 /// Size of the parts for an object of about `size` bytes.
 pub(crate) fn part_size(size: u64) -> usize {
-    usize::try_from(size / MOST_PARTS)
+    usize::try_from(size / MAX_PARTS)
         .unwrap_or(usize::MAX)
         .max(PART_SIZE)
 }
 
 type Sent = Result<(usize, CompletedPart), Error>;
 
-/// An object under way. Nothing is seen of it before [`Upload::complete`], and it never replaces another.
+/// An upload in progress. The object is invisible until [`Upload::complete`], and never replaces
+/// another.
 #[derive(Debug)]
 pub(crate) struct Upload {
     bucket: Bucket,
     path: String,
-    /// A first part that may be the only one.
+    /// The first part, held back in case it is the only one.
     first: Option<Vec<u8>>,
-    /// Given by the store when the second part comes.
+    /// The multipart upload ID, which is requested when the second part arrives.
     id: Option<String>,
     sending: JoinSet<Sent>,
     sent: Vec<(usize, CompletedPart)>,
@@ -68,10 +69,7 @@ impl Upload {
         }
     }
 
-    /// Takes the next part, and waits if several are on their way already.
-    ///
-    /// # Errors
-    /// A part did not arrive.
+    /// Queues the next part, waiting if too many are in flight.
     pub(crate) async fn part(&mut self, part: Vec<u8>) -> Result<(), Error> {
         self.size += part.len() as u64;
         if self.digests.is_empty() && self.first.is_none() {
@@ -95,8 +93,8 @@ impl Upload {
     }
 
     async fn send(&mut self, part: Vec<u8>) -> Result<(), Error> {
-        while self.sending.len() >= AT_ONCE {
-            self.arrived().await?;
+        while self.sending.len() >= CONCURRENT_PARTS {
+            self.await_part().await?;
         }
         let digest = sha256(&part);
         self.digests.push(digest);
@@ -122,8 +120,8 @@ impl Upload {
         Ok(())
     }
 
-    /// Waits for one part to arrive.
-    async fn arrived(&mut self) -> Result<(), Error> {
+    /// Waits for one part to finish uploading.
+    async fn await_part(&mut self) -> Result<(), Error> {
         match self.sending.join_next().await {
             Some(Ok(sent)) => self.sent.push(sent?),
             Some(Err(error)) => {
@@ -135,10 +133,7 @@ impl Upload {
         Ok(())
     }
 
-    /// Makes the object whole, and has the store confirm its checksum. Gives its size in bytes.
-    ///
-    /// # Errors
-    /// There is no object, or a store confirmed another one.
+    /// Completes the object, verifies its checksum, and returns its size in bytes.
     pub(crate) async fn complete(mut self) -> Result<u64, Error> {
         let done = match self.first.take() {
             Some(only) => self.put(only).await,
@@ -146,12 +141,13 @@ impl Upload {
             None => self.join().await,
         };
         match done {
-            Ok((Some(confirmed), wanted)) if confirmed != wanted => {
-                let why = "the store has another checksum than what was sent";
+            Ok((Some(confirmed), expected)) if confirmed != expected => {
+                let why = "the store's checksum does not match the uploaded data";
                 let doing = self.bucket.doing("writing", &self.path);
                 return Err(Error::new(Kind::Damaged, doing, why));
             }
-            // Its name was free: what is there may be ours, from a try whose answer was lost.
+            // The name was unused, so an existing object may be from an attempt whose response was
+            // lost.
             Ok(_)
             | Err(Error {
                 kind: Kind::Exists, ..
@@ -177,7 +173,7 @@ impl Upload {
 
     async fn join(&mut self) -> Result<(Option<String>, String), Error> {
         while !self.sending.is_empty() {
-            self.arrived().await?;
+            self.await_part().await?;
         }
         self.sent.sort_by_key(|(number, _)| *number);
         let parts = self.sent.iter().map(|(_, part)| part.clone()).collect();
@@ -200,14 +196,15 @@ impl Upload {
             }) => call.send().await.map_err(|error| self.failed(&error))?,
             done => done?,
         };
-        // The checksum of an object in parts is that of their checksums (S3, "Composite checksums").
-        let wanted = BASE64_STANDARD.encode(sha256(&self.digests.concat()));
+        // The checksum of a multipart object is the checksum of its parts' checksums (S3,
+        // "Composite checksums").
+        let expected = BASE64_STANDARD.encode(sha256(&self.digests.concat()));
         let confirmed = answer.checksum_sha256;
         let confirmed = confirmed.map(|text| text.split('-').next().unwrap_or_default().to_owned());
-        Ok((confirmed, wanted))
+        Ok((confirmed, expected))
     }
 
-    /// Checks the object in the list: a writer of backups may not read them.
+    /// Verifies the size through a listing, because a writer of backups has no read permission.
     async fn check_size(&self) -> Result<(), Error> {
         let listed = self.bucket.list(&self.path).await?;
         let size = listed
@@ -218,7 +215,7 @@ impl Upload {
             return Ok(());
         }
         let has = size.map_or_else(|| "none".to_owned(), |size| size.to_string());
-        let why = format!("{} bytes were sent, and the store has {has}", self.size);
+        let why = format!("{} bytes were uploaded, but the store has {has}", self.size);
         Err(Error::new(
             Kind::Damaged,
             self.bucket.doing("writing", &self.path),
@@ -226,8 +223,8 @@ impl Upload {
         ))
     }
 
-    /// Lets go of what has arrived. What stays behind in a store that cannot be reached is invisible, and is
-    /// removed by its rule for incomplete uploads.
+    /// Aborts the upload. If the store is unreachable, the parts stay invisible until its lifecycle
+    /// rule for incomplete uploads removes them.
     pub(crate) async fn abort(mut self) {
         self.sending.shutdown().await;
         if let Some(id) = self.id.take() {
@@ -238,7 +235,7 @@ impl Upload {
                 .bucket(&self.bucket.name);
             if let Err(error) = call.key(&self.path).upload_id(id).send().await {
                 let failed = self.failed(&error);
-                tracing::warn!(%failed, "parts of an upload stay");
+                tracing::warn!(%failed, "could not abort a multipart upload");
             }
         }
     }

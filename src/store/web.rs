@@ -1,4 +1,4 @@
-//! An HTTP client for what is not AWS: which certificates it takes, how long it bears silence.
+//! The HTTP client for everything other than AWS, with its trust store and timeouts.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,24 +6,24 @@ use formats::text::normalize_pem;
 use reqwest::redirect;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 
-/// Why there is no client.
+/// Why the client could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A file of certificates that holds none.
-    #[error("it holds no certificate in PEM")]
+    /// The CA file contains no certificate.
+    #[error("it contains no PEM-encoded certificate")]
     NoCertificate,
-    /// The client cannot be made.
-    #[error("the HTTP client cannot be made")]
+    /// reqwest rejected the settings.
+    #[error("cannot create the HTTP client")]
     Build(#[source] reqwest::Error),
 }
 
-/// A client that takes certificates of the system's roots, or of Mozilla's where there are none, as in
-/// a minimal container image, and of `ca` (PEM). `silence` is the limit for a server that sends
-/// nothing; slow ones are fine.
-pub fn client(silence: Duration, ca: Option<&str>) -> Result<reqwest::Client, Error> {
+/// A client that trusts `ca` (PEM) and the system's roots, or Mozilla's roots on a system without
+/// any, such as a minimal container image. `read_timeout` limits inactivity, not the duration of a
+/// transfer.
+pub fn client(read_timeout: Duration, ca: Option<&str>) -> Result<reqwest::Client, Error> {
     dns::client_builder()
         .connect_timeout(Duration::from_secs(10))
-        .read_timeout(silence)
+        .read_timeout(read_timeout)
         .user_agent(concat!(
             "terraform-provider-etcd/",
             env!("CARGO_PKG_VERSION")
@@ -34,10 +34,11 @@ pub fn client(silence: Duration, ca: Option<&str>) -> Result<reqwest::Client, Er
         .map_err(Error::Build)
 }
 
-/// Redirects that are followed at most.
+/// The maximum number of redirects.
 const REDIRECTS: usize = 10;
 
-/// What was asked for over HTTPS comes over HTTPS: the first image that arrives is the one that all get.
+/// Refuses a redirect from HTTPS to HTTP, because the first image that is downloaded is the one
+/// that every destination gets.
 fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
     let before = attempt.previous().last();
     if before.is_some_and(|url| url.scheme() == "https") && attempt.url().scheme() != "https" {
@@ -49,37 +50,34 @@ fn follow(attempt: redirect::Attempt<'_>) -> redirect::Action {
     }
 }
 
-/// How an answer ended.
+/// How reading a response body ended.
 #[derive(Debug)]
 pub enum End {
-    /// All of it was read.
+    /// The whole body was read.
     Whole,
-    /// There was more of it.
+    /// The body is longer than the limit.
     Cut,
-    /// The connection broke off.
+    /// The connection failed.
     Broken(reqwest::Error),
 }
 
-/// At most the first `most` bytes of an answer: a server asked by mistake may send an image.
-pub async fn beginning(mut response: reqwest::Response, most: usize) -> (Vec<u8>, End) {
+/// Reads at most `max_bytes` of a response, because a wrong URL may return a whole disk image.
+pub async fn beginning(mut response: reqwest::Response, max_bytes: usize) -> (Vec<u8>, End) {
     let mut read = Vec::new();
     loop {
         match response.chunk().await {
-            Ok(Some(piece)) if read.len() + piece.len() > most => {
-                read.extend_from_slice(&piece[..most - read.len()]);
+            Ok(Some(chunk)) if read.len() + chunk.len() > max_bytes => {
+                read.extend_from_slice(&chunk[..max_bytes - read.len()]);
                 return (read, End::Cut);
             }
-            Ok(Some(piece)) => read.extend_from_slice(&piece),
+            Ok(Some(chunk)) => read.extend_from_slice(&chunk),
             Ok(None) => return (read, End::Whole),
             Err(error) => return (read, End::Broken(error)),
         }
     }
 }
 
-/// Whether a text holds certificates in PEM, and nothing that cannot be read.
-///
-/// # Errors
-/// [`Error::NoCertificate`].
+/// Checks that `pem` contains at least one certificate, and that all of them can be parsed.
 pub fn check_certificates(pem: &str) -> Result<(), Error> {
     let pem = normalize_pem(pem);
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
@@ -122,23 +120,23 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_answer_without_an_end_is_not_read_to_it() {
+    async fn stops_reading_an_endless_response() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("it is bound");
         let server = tokio::spawn(async move {
-            let (mut stream, _) = listener.accept().await.expect("somebody asks");
-            // A short question comes in one piece.
-            let mut question = [0; 4096];
-            let length = stream.read(&mut question).await.expect("a question");
+            let (mut stream, _) = listener.accept().await.expect("a connection");
+            // A short request arrives in one read.
+            let mut request = [0; 4096];
+            let length = stream.read(&mut request).await.expect("a request");
             assert!(length > 0);
             let head = b"HTTP/1.1 500 Internal Server Error\r\n\r\n";
             stream.write_all(head).await.expect("a head");
-            // Until the client has had enough.
+            // Write until the client disconnects.
             while stream.write_all(&[b'x'; 4096]).await.is_ok() {}
         });
         let client = client(Duration::from_mins(1), None).expect("a client");
         let request = client.get(format!("http://{address}/"));
-        let response = request.send().await.expect("an answer");
+        let response = request.send().await.expect("a response");
         let (read, end) = beginning(response, 10_000).await;
         assert_eq!(read.len(), 10_000);
         assert!(matches!(end, End::Cut));

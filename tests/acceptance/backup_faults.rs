@@ -238,7 +238,7 @@ fn a_failed_creation_leaves_nothing_and_unusable_settings_fail_at_plan() -> Outc
     fs::create_dir(site.directory().join("other"))?;
     Age::new(&site.directory().join("other"))?;
     restore("latest", "other/identity.txt")?;
-    refused("not made for this identity")?;
+    refused("not encrypted to this identity")?;
     // As Notepad saves it.
     let identity = fs::read_to_string(site.directory().join("identity.txt"))?;
     let saved = format!("\u{feff}{}", identity.replace('\n', "\r\n"));

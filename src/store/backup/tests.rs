@@ -12,11 +12,11 @@ fn draft() -> Manifest {
     Manifest::draft("k8s", "0123456789abcdef", "1", 1_797_845_400_000)
 }
 
-/// Backs up what comes in these pieces.
-async fn back_up(places: Places<'_>, pieces: &[&[u8]]) -> Result<Written, Error> {
+/// Backs up a stream of these chunks.
+async fn back_up(places: Places<'_>, chunks: &[&[u8]]) -> Result<Written, Error> {
     let (sender, snapshot) = mpsc::channel(10);
-    for piece in pieces {
-        sender.send(piece.to_vec()).await.expect("room for all");
+    for chunk in chunks {
+        sender.send(chunk.to_vec()).await.expect("room for all");
     }
     drop(sender);
     let (_, recipient) = new_identity();
@@ -24,7 +24,7 @@ async fn back_up(places: Places<'_>, pieces: &[&[u8]]) -> Result<Written, Error>
     super::back_up(places, "k8s", &encryption, None, draft(), snapshot).await
 }
 
-/// Backs up a whole snapshot of so many bytes.
+/// Backs up a valid snapshot of this size.
 async fn whole(places: Places<'_>, size: usize) -> Result<Written, Error> {
     let content = vec![7; size];
     back_up(places, &[&content, digest(&SHA256, &content).as_ref()]).await
@@ -61,7 +61,7 @@ async fn only_a_whole_snapshot_becomes_a_backup() {
     let manifest = whole(places, 1000).await.expect("a backup").manifest;
     assert_eq!(manifest.size, 1000);
     assert_eq!(manifest.sha256, hex::encode(digest(&SHA256, &[7; 1000])));
-    // Another one of the same second replaces nothing.
+    // A second backup in the same second does not overwrite the first.
     let next = whole(places, 1000).await.expect("a backup");
     assert_eq!(next.name.taken_s, 1_797_845_401);
     let object = std::fs::read(directory.path(&next.name.snapshot())).expect("the backup");
@@ -74,7 +74,7 @@ async fn only_a_whole_snapshot_becomes_a_backup() {
 }
 
 #[tokio::test]
-async fn a_full_disk_is_told_and_leaves_nothing() {
+async fn reports_a_full_disk_and_leaves_no_file() {
     let place = tempfile::tempdir().expect("a directory");
     let directory = Directory::new(place.path());
     let name = BackupName {
@@ -91,11 +91,14 @@ async fn a_full_disk_is_told_and_leaves_nothing() {
         directory: Some(&directory),
     };
     let full = whole(places, 1000).await.expect_err("no room");
-    assert_eq!((full.kind, full.hint()), (Kind::Full, "Make room."));
+    assert_eq!(
+        (full.kind, full.hint()),
+        (Kind::Full, "Free some space, or raise the quota.")
+    );
     assert_eq!(directory.list(), Ok(Vec::new()));
 }
 
-/// What a bucket does on its worst days, what is said then, and what a person is told to do.
+/// Bucket faults, each with the expected text of the error and of the hint.
 const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
     (
         "PutObject",
@@ -130,7 +133,7 @@ const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
         Fault::Error(403, "RequestTimeTooSkewed"),
         1000,
         "(RequestTimeTooSkewed)",
-        "Set the clock",
+        "Synchronize the clock",
     ),
     (
         "PutObject",
@@ -165,7 +168,7 @@ const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
         Fault::Error(507, "XMinioStorageFull"),
         1000,
         "(XMinioStorageFull)",
-        "Make room",
+        "Free some space",
     ),
     (
         "PutObject",
@@ -178,7 +181,7 @@ const FAULTS: [(&str, Fault, usize, &str, &str); 12] = [
         "PutObject",
         Fault::Damage,
         1000,
-        "another checksum than what was sent",
+        "does not match the uploaded data",
         "",
     ),
 ];
@@ -236,7 +239,7 @@ async fn a_copy_on_the_disk_survives_a_bucket_that_fails() {
 }
 
 #[tokio::test]
-async fn a_key_service_guards_what_opens_a_backup() {
+async fn kms_encrypts_the_identity_of_a_backup() {
     let (place, cloud) = (tempfile::tempdir().expect("a directory"), Cloud::start());
     let directory = Directory::new(place.path());
     let places = Places {
@@ -250,8 +253,8 @@ async fn a_key_service_guards_what_opens_a_backup() {
         secret_access_key: "secret".to_owned(),
     };
     let (sender, snapshot) = mpsc::channel(10);
-    for piece in [&[7; 10][..], digest(&SHA256, &[7; 10]).as_ref()] {
-        sender.send(piece.to_vec()).await.expect("room for all");
+    for chunk in [&[7; 10][..], digest(&SHA256, &[7; 10]).as_ref()] {
+        sender.send(chunk.to_vec()).await.expect("room for all");
     }
     drop(sender);
     let encryption = Encryption::Kms(settings.clone());
@@ -281,7 +284,7 @@ async fn a_key_service_guards_what_opens_a_backup() {
         .expect("a client");
     let identity = kms.reveal(&guarded, &context).await.expect("the identity");
     assert!(identity.starts_with("AGE-SECRET-KEY-"));
-    // It belongs to this very backup.
+    // The encrypted identity is bound to this backup.
     context.insert("object".to_owned(), "another".to_owned());
     assert!(kms.reveal(&guarded, &context).await.is_err());
 }
