@@ -1,4 +1,4 @@
-//! Where a member listens and what it tells others.
+//! Listen addresses and advertised names.
 
 use std::net::IpAddr;
 
@@ -23,7 +23,7 @@ pub fn loopback(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Whether a text is an IP address or can be a DNS name.
+/// Whether `text` is an IP address or a syntactically valid DNS name.
 pub fn is_name(text: &str) -> bool {
     let is_label = |label: &str| {
         let inner = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
@@ -43,9 +43,9 @@ pub fn unusable(address: IpAddr) -> Option<&'static str> {
         IpAddr::V6(address) => (address.segments()[0] & 0xffc0) == 0xfe80,
     };
     if address.is_unspecified() {
-        Some("is no address that another host can reach")
+        Some("is not an address that other hosts can connect to")
     } else if address.is_loopback() {
-        Some("is reached only from the host itself")
+        Some("is reachable only from the host itself")
     } else if address.is_multicast() {
         Some("is a multicast address")
     } else if link_local {
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tells_names_from_what_would_break_a_list_or_a_certificate() {
+    fn rejects_names_that_would_break_a_list_or_a_certificate() {
         for good in ["10.0.0.1", "fd00::1", "etcd.example", "db_1", "a-b.c"] {
             assert!(is_name(good), "{good}");
         }
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn says_which_addresses_no_other_host_can_reach() {
+    fn detects_addresses_that_other_hosts_cannot_reach() {
         let why = |text: &str| unusable(text.parse().expect(text));
         for bad in [
             "0.0.0.0",

@@ -1,4 +1,4 @@
-//! May something be made on these hosts?
+//! Checks that apply to the creation of any resource on hosts.
 
 use crate::{
     access,
@@ -7,10 +7,10 @@ use crate::{
     problem::Problems,
 };
 
-/// Oldest systemd whose units are rendered.
+/// The oldest supported systemd version.
 pub(crate) const OLDEST_SYSTEMD: u32 = 239;
 
-/// Collects what stands against a creation, whatever is made; hosts that were not seen are warnings.
+/// Collects the problems that prevent a creation. An unreachable host is only a warning.
 pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     let desired = &view.wanted;
     for (key, node) in desired.nodes() {
@@ -21,8 +21,8 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
             Some(Fact::Unknown(_)) => {
                 problems.warning(
                     &place,
-                    format!("Host {} cannot be checked now", node.host),
-                    "If it is made in the same apply, that is expected.",
+                    format!("Host {} cannot be checked yet", node.host),
+                    "This is expected if the same apply creates the host.",
                 );
                 continue;
             }
@@ -30,13 +30,13 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
         check_host(&node.host, host, &place, problems);
         let is_other = |id: &str| Some(id) != view.own_id();
         if host.owner.as_ref().is_some_and(|owner| is_other(&owner.id)) {
-            let (name, what) = (desired.name(), sentence(D::WHAT));
+            let (name, what) = (desired.name(), capitalize(D::WHAT));
             problems.error(
                 &["name"],
-                format!("{what} {name} exists already on {}", node.host),
+                format!("{what} {name} already exists on {}", node.host),
                 format!(
-                    "It was made by this provider and is not in this state. Take it over with `tofu import ADDRESS \
-                     {name}@{}`. Nothing was changed.",
+                    "This provider created it, but it is not in this state. Nothing was \
+                     changed.\nHint: Import it with the ID {name}@{}.",
                     node.host
                 ),
             );
@@ -44,26 +44,28 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     }
 }
 
-/// With a capital at its beginning.
-fn sentence(what: &str) -> String {
+fn capitalize(what: &str) -> String {
     let (first, rest) = what.split_at(1);
     format!("{}{rest}", first.to_uppercase())
 }
 
-/// Refuses hosts on which nothing of ours runs.
+/// Rejects hosts that the provider does not support.
 pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems: &mut Problems) {
     if host.init != "systemd" {
         problems.error(
             place,
             format!("Host {name} does not run systemd"),
-            format!("Process 1 is \"{}\". Members are systemd units.", host.init),
+            format!(
+                "Process 1 is \"{}\". The provider runs its services as systemd units.",
+                host.init
+            ),
         );
     } else if host.systemd_version != 0 && host.systemd_version < OLDEST_SYSTEMD {
         problems.error(
             place,
             format!("systemd on {name} is too old"),
             format!(
-                "It is {}; {OLDEST_SYSTEMD} or newer is needed.",
+                "The host has systemd {}, but {OLDEST_SYSTEMD} or later is required.",
                 host.systemd_version
             ),
         );
@@ -72,9 +74,9 @@ pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems:
     if !matches!(host.architecture.as_str(), "x86_64" | "aarch64") {
         problems.error(
             place,
-            format!("No programs for host {name}"),
+            format!("Host {name} has an unsupported architecture"),
             format!(
-                "It is a {}; there are programs for x86_64 and aarch64.",
+                "Its architecture is {}. Only x86_64 and aarch64 are supported.",
                 host.architecture
             ),
         );

@@ -1,51 +1,52 @@
-//! Checks: each is a row that names the moments at which it runs.
+//! Tables of checks. Each row lists the stages at which its check runs.
 
 use crate::problem::Problems;
 
-/// A moment in the life of a resource.
+/// A point in a resource's lifecycle at which checks run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// A creation is planned. Hosts may be away: perhaps they are made in the same apply.
+    /// Planning a creation. Hosts may be unreachable, because the same apply may create them.
     PlanCreation,
-    /// A creation is about to begin, on hosts that were all seen.
+    /// Just before a creation. All hosts have been observed.
     Creation,
-    /// A change is planned, mostly by the facts of the last refresh.
+    /// Planning a change, mostly from the facts of the last refresh.
     PlanChange,
-    /// A change is about to begin.
+    /// Just before a change.
     Change,
-    /// The object is refreshed.
+    /// During a refresh.
     Read,
-    /// The object is about to be removed.
+    /// Just before a removal.
     Removal,
 }
 
-/// A creation is planned, or about to begin.
+/// The plan and the start of a creation.
 pub(crate) const CREATIONS: &[Stage] = &[Stage::PlanCreation, Stage::Creation];
 
-/// The same, or a change is about to begin.
+/// The plan and the start of a creation, and the start of a change.
 pub(crate) const ALL_WRITES: &[Stage] = &[Stage::PlanCreation, Stage::Creation, Stage::Change];
 
-/// One check of a resource whose facts are a `V`.
+/// One check of a resource whose view has the type `V`.
 pub(crate) struct Check<V: 'static> {
     pub(crate) stages: &'static [Stage],
     pub(crate) find: fn(&V, &mut Problems),
 }
 
-/// A check that runs at these moments.
+/// A check that runs at these stages.
 pub(crate) const fn row<V>(stages: &'static [Stage], find: fn(&V, &mut Problems)) -> Check<V> {
     Check { stages, find }
 }
 
-/// What the checks of a stage find.
+/// Runs the checks of a stage.
 pub(crate) fn run<V>(checks: &[Check<V>], stage: Stage, view: &V) -> Problems {
-    // Plans name all that is wrong at once. On hosts that are not those of this object, everything else is wrong too.
-    let is_patient = matches!(
+    // Plans and creations report every problem at once. Other stages stop at the first error,
+    // because on the wrong hosts every later check would fail too.
+    let reports_all = matches!(
         stage,
         Stage::PlanCreation | Stage::PlanChange | Stage::Creation
     );
     let mut problems = Problems::default();
     for check in checks {
-        if check.stages.contains(&stage) && (is_patient || !problems.has_errors()) {
+        if check.stages.contains(&stage) && (reports_all || !problems.has_errors()) {
             (check.find)(view, &mut problems);
         }
     }

@@ -1,4 +1,4 @@
-//! Creations that were begun, by what hosts have noted of them.
+//! Unfinished creations, as recorded in the hosts' journals.
 
 use std::{collections::BTreeMap, fmt::Display};
 
@@ -8,24 +8,22 @@ use crate::{
     problem::Problems,
 };
 
-/// Facts of hosts by node.
 type Hosts = BTreeMap<NodeKey, Fact<HostFacts>>;
 
-/// A creation under this name that was begun and never handed back, whatever its configuration was.
-///
-/// The entry is written on all hosts before anything else, and goes with the first read of the object
-/// in a state: a host that has something of it and no entry says that a state has it.
+/// The journal entry of a creation with this name that never reached a state, whatever its
+/// configuration. The entry is written on all hosts before anything else, and is deleted by the
+/// first refresh. So a host that has the resource but no entry proves that a state has it.
 pub fn unfinished(hosts: &Hosts) -> Option<&JournalFact> {
     let hosts = || hosts.values().filter_map(Fact::known);
     let journal = hosts().find_map(|host| host.journal.as_ref())?;
-    let was_handed_back = hosts().any(|host| {
+    let is_in_state = hosts().any(|host| {
         let owner = host.owner.as_ref();
         host.journal.is_none() && owner.is_some_and(|owner| owner.id == journal.id)
     });
-    (!was_handed_back).then_some(journal)
+    (!is_in_state).then_some(journal)
 }
 
-/// Warns of a creation of the same configuration that was begun, and is resumed.
+/// Warns that an unfinished creation with the same configuration will be resumed.
 pub(crate) fn goes_on(
     what: &str,
     name: impl Display,
@@ -39,24 +37,26 @@ pub(crate) fn goes_on(
             &["name"],
             format!("Resuming an unfinished creation of {what} {name}"),
             format!(
-                "{} began it, and no state is known to have it. If it is not yours, choose another \
-                 name: what is made here will be in this state.",
+                "An apply by {} started to create it but never recorded it in a state. This apply \
+                 will complete it and add it to this state. If it belongs to someone else, choose \
+                 a different name.",
                 journal.by
             ),
         );
     }
 }
 
-/// Refuses to work on files that are there without the ledger that says so. `anew` is what lets them be made anew if no
-/// backup is left.
-pub(crate) fn forgotten(what: &str, host: &str, anew: &str, problems: &mut Problems) {
+/// Refuses to change files that are missing from the host's ledger. `fallback` is appended to the
+/// hint, and says how to recreate them if there is no backup.
+pub(crate) fn forgotten(what: &str, host: &str, fallback: &str, problems: &mut Problems) {
     problems.error(
         &[],
-        format!("{what}: the ledger on {host} does not know it any more"),
+        format!("{what} is missing from the ledger on {host}"),
         format!(
-            "Its files are there and are left as they are: without a ledger the provider does not treat them as \
-             its own. Nothing was changed.\nHint: Put /var/lib/etcd-node/ledger.json on {host} back from \
-             a backup (its copy is /etc/etcd-node/ledger.json), and plan again.{anew}"
+            "Its files are on the host, but without a ledger entry the provider does not treat \
+             them as its own. Nothing was changed.\nHint: Restore /var/lib/etcd-node/ledger.json \
+             on {host} from a backup (its second copy is /etc/etcd-node/ledger.json), and plan \
+             again.{fallback}"
         ),
     );
 }
@@ -89,30 +89,33 @@ mod tests {
     }
 
     #[test]
-    fn a_creation_is_unfinished_until_it_was_handed_back() {
-        let id = |seen| unfinished(&hosts(seen)).map(|journal| journal.id.clone());
+    fn a_creation_is_unfinished_until_a_state_has_it() {
+        let id = |observed| unfinished(&hosts(observed)).map(|journal| journal.id.clone());
         let bare = || host(None, None);
-        let begun = || host(Some("1"), Some("1"));
+        let started = || host(Some("1"), Some("1"));
         assert_eq!(id([bare(), bare(), bare()]), None);
-        assert_eq!(id([begun(), begun(), begun()]).as_deref(), Some("1"));
-        // Cut off while the entries were written, or a host that was made anew since.
-        assert_eq!(id([begun(), bare(), bare()]).as_deref(), Some("1"));
-        let away = Fact::Unknown("it is off".to_owned());
-        assert_eq!(id([begun(), away, begun()]).as_deref(), Some("1"));
-        // One entry is left of a cluster that a state has.
-        let handed_back = host(Some("1"), None);
-        assert_eq!(id([begun(), handed_back, bare()]), None);
+        assert_eq!(id([started(), started(), started()]).as_deref(), Some("1"));
+        // Interrupted while writing the entries, or a host has been reinstalled since.
+        assert_eq!(id([started(), bare(), bare()]).as_deref(), Some("1"));
+        let unreachable = Fact::Unknown("it is off".to_owned());
+        assert_eq!(
+            id([started(), unreachable, started()]).as_deref(),
+            Some("1")
+        );
+        // A leftover entry of a cluster that is in a state.
+        let in_state = host(Some("1"), None);
+        assert_eq!(id([started(), in_state, bare()]), None);
     }
 
     #[test]
-    fn goes_on_only_with_the_same_configuration() {
-        let begun = || host(Some("1"), Some("1"));
-        let hosts = hosts([begun(), begun(), begun()]);
-        let told = |fingerprint: &str| {
+    fn resumes_only_with_the_same_configuration() {
+        let started = || host(Some("1"), Some("1"));
+        let hosts = hosts([started(), started(), started()]);
+        let warnings = |fingerprint: &str| {
             let mut problems = Problems::default();
             goes_on("cluster", "k8s", &hosts, fingerprint, &mut problems);
             problems.0.len()
         };
-        assert_eq!((told("w"), told("other")), (1, 0));
+        assert_eq!((warnings("w"), warnings("other")), (1, 0));
     }
 }

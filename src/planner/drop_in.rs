@@ -1,14 +1,13 @@
-//! Drop-ins: what a person adds to a unit of ours.
-//!
-//! They are that person's, so they are neither removed nor drift. A unit that starts something else
-//! because of one is said all the same, since nothing that is done here makes it right.
+//! systemd drop-ins that an operator adds to the provider's units. They are never removed and are
+//! not drift. A drop-in that changes what a unit starts causes a warning, because no apply can
+//! correct it.
 
 use crate::facts::{FileFact, UnitFact};
 
-/// Directories of drop-ins for all units of a type, which distributions use.
+/// Drop-in directories that apply to all units of a type. Distributions use them.
 const FOR_ALL: [&str; 2] = ["service.d", "timer.d"];
 
-/// Drop-ins that are meant for this unit.
+/// The drop-ins that are specific to this unit.
 pub(crate) fn own(unit: &UnitFact) -> Vec<&str> {
     let directory = |path: &str| path.rsplit('/').nth(1).unwrap_or_default().to_owned();
     let paths = unit.drop_ins.iter().map(String::as_str);
@@ -17,8 +16,8 @@ pub(crate) fn own(unit: &UnitFact) -> Vec<&str> {
         .collect()
 }
 
-/// Drop-ins because of which a service starts something else than its own file says, or as another
-/// user. `None` if none does, and where the file is not ours: that is mended first.
+/// The drop-ins that override a service's command or user. Returns `None` if there are none, or if
+/// the unit file itself was edited, which is repaired first.
 pub(crate) fn overriding<'a>(unit: &'a UnitFact, file: Option<&FileFact>) -> Option<Vec<&'a str>> {
     let file = file.filter(|file| !file.is_edited())?;
     let text = file.content.as_deref()?;
@@ -36,7 +35,7 @@ pub(crate) fn overriding<'a>(unit: &'a UnitFact, file: Option<&FileFact>) -> Opt
     })
 }
 
-/// What to add to a sentence about a service that is not well: drop-ins that may be why.
+/// A suffix for a sentence about an unhealthy service, naming the drop-ins that may be the cause.
 pub(crate) fn because(unit: Option<&UnitFact>) -> String {
     let drop_ins = unit.map(own).unwrap_or_default();
     if drop_ins.is_empty() {
@@ -50,7 +49,7 @@ pub(crate) fn because(unit: Option<&UnitFact>) -> String {
     format!(" ({} {verb} its unit)", drop_ins.join(" and "))
 }
 
-/// A warning about such a unit: one line, and what to do.
+/// The summary and detail of the warning about an overridden unit.
 pub(crate) fn warning(
     what: &str,
     name: &str,
@@ -63,11 +62,11 @@ pub(crate) fn warning(
         user => format!(" as {user}"),
     };
     (
-        format!("{what}: {name} on {host} starts something else than was written"),
+        format!("{what}: a drop-in overrides {name} on {host}"),
         format!(
-            "Because of {} it starts `{}`{user}. The provider does not manage this drop-in: no apply \
-             removes it.\nHint: Remove it on {host}, then run `systemctl daemon-reload` and \
-             `systemctl restart {name}`.",
+            "Because of {}, the unit starts `{}`{user}. The provider does not manage drop-ins, so \
+             no apply will remove it.\nHint: Remove it on {host}, then run `systemctl \
+             daemon-reload` and `systemctl restart {name}`.",
             drop_ins.join(" and "),
             unit.exec_start.join("; "),
         ),
@@ -99,27 +98,31 @@ mod tests {
     }
 
     #[test]
-    fn tells_drop_ins_that_change_what_is_started() {
+    fn detects_drop_ins_that_override_the_command_or_user() {
         const OWN: &str = "/opt/bin/etcd --config-file=/etc/a.yaml";
         let found = |unit: &UnitFact| {
             overriding(unit, Some(&file(FILE)))
                 .map(|list| list.into_iter().map(str::to_owned).collect::<Vec<_>>())
         };
-        let told = Some(vec![DROP_IN.to_owned()]);
-        assert_eq!(found(&unit(&["/bin/sleep 1000"], "etcd", &[DROP_IN])), told);
-        assert_eq!(found(&unit(&[OWN, OWN], "etcd", &[DROP_IN])), told);
-        assert_eq!(found(&unit(&[OWN], "", &[DROP_IN])), told);
+        let expected = Some(vec![DROP_IN.to_owned()]);
+        assert_eq!(
+            found(&unit(&["/bin/sleep 1000"], "etcd", &[DROP_IN])),
+            expected
+        );
+        assert_eq!(found(&unit(&[OWN, OWN], "etcd", &[DROP_IN])), expected);
+        assert_eq!(found(&unit(&[OWN], "", &[DROP_IN])), expected);
         let vendors = "/usr/lib/systemd/system/service.d/10-timeout-abort.conf";
         let both = unit(&["/bin/sleep 1000"], "etcd", &[vendors, DROP_IN]);
-        assert_eq!(found(&both), told);
-        // A limit, or the unit as it was written; an older build did not tell what is started.
+        assert_eq!(found(&both), expected);
+        // A drop-in that sets only a limit, no drop-in, and facts from an older version without the
+        // command.
         assert_eq!(found(&unit(&[OWN], "etcd", &[DROP_IN])), None);
         assert_eq!(found(&unit(&[OWN], "etcd", &[])), None);
         assert_eq!(found(&unit(&[], "", &[DROP_IN])), None);
     }
 
     #[test]
-    fn a_unit_file_that_was_edited_is_mended_first() {
+    fn an_edited_unit_file_is_repaired_first() {
         let sleeps = unit(&["/bin/sleep 1000"], "etcd", &[DROP_IN]);
         let edited = FileFact {
             sha256: "other".to_owned(),

@@ -1,6 +1,7 @@
-//! Durations as Go writes them: `90s`, `1h30m`, `250ms`.
+//! Durations in Go's syntax: `90s`, `1h30m`, `250ms`.
 
-/// Milliseconds of a Go duration; `None` if it is none, is negative, or is finer than a millisecond.
+/// Parses a Go duration into milliseconds. Returns `None` if it is invalid, negative, or finer than
+/// a millisecond.
 pub fn milliseconds(text: &str) -> Option<u64> {
     let mut rest = text;
     let mut total = 0_u64;
@@ -31,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_go_writes() {
+    fn parses_go_durations() {
         assert_eq!(milliseconds("17520h"), Some(63_072_000_000));
         assert_eq!(milliseconds("1h30m"), Some(5_400_000));
         assert_eq!(milliseconds("250ms"), Some(250));

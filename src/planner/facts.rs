@@ -1,20 +1,21 @@
-//! What was seen on hosts. Facts are old the moment they are taken.
+//! Facts that were observed on hosts. A fact may be out of date as soon as it is observed.
+//! Timestamps are Unix time in milliseconds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// Something that was seen, or the reason why it was not.
+/// An observed value, or the reason why it could not be observed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Fact<T> {
-    /// It was seen.
     Known(T),
-    /// It was not; never to be read as absent, and never as healthy.
+    /// Must never be treated as absent or as healthy.
     Unknown(String),
 }
 
 impl<T> Fact<T> {
-    /// The value, if it was seen.
+    /// The value, if it was observed.
     pub fn known(&self) -> Option<&T> {
         match self {
             Self::Known(value) => Some(value),
@@ -23,10 +24,11 @@ impl<T> Fact<T> {
     }
 }
 
-/// One host, as the helper on it answers.
+/// One host, as reported by its helper.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct HostFacts {
-    /// As `uname -m` says.
+    /// The output of `uname -m`.
     pub architecture: String,
     /// Name of process 1.
     pub init: String,
@@ -36,15 +38,16 @@ pub struct HostFacts {
     pub os: String,
     /// `/etc/machine-id`.
     pub machine_id: String,
-    /// The host's clock, milliseconds since 1970.
+    /// The host's clock.
     pub now_ms: i64,
     /// IP addresses of its interfaces.
     pub addresses: Vec<String>,
-    /// Those from which it calls the other members; empty if an older build saw it.
+    /// The source addresses of its connections to the other members. Empty in facts from older
+    /// versions.
     #[serde(default)]
     pub sources: Vec<String>,
-    /// Names that its own /etc/hosts maps to a loopback address alone, with that address. Never kept: no plan
-    /// needs them.
+    /// Names that the host's `/etc/hosts` maps only to a loopback address, with that address. Not
+    /// stored.
     #[serde(skip)]
     pub loopback_names: BTreeMap<String, String>,
     /// Files and directories by path; absent ones are not listed.
@@ -53,28 +56,30 @@ pub struct HostFacts {
     pub units: BTreeMap<String, UnitFact>,
     /// Certificates by path.
     pub certificates: BTreeMap<String, CertificateFact>,
-    /// The local member, if it was asked.
+    /// The local member, if it was queried.
     pub etcd: Option<EtcdFact>,
-    /// The local CA, if it was asked.
+    /// The local CA, if it was queried.
     pub ca: Option<CaFact>,
-    /// Members on other hosts that answered it and see a quorum, by id. A refresh asks only those of an unfinished change.
+    /// IDs of members on other hosts that responded to this host and have quorum. A refresh queries
+    /// only the members of an unfinished change.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub heard: BTreeSet<u64>,
     /// Ports by number.
     pub ports: BTreeMap<u16, PortFact>,
-    /// What the ledger says of the resource on this host.
+    /// The resource's entry in this host's ledger.
     pub owner: Option<OwnerFact>,
     /// An unfinished creation of the resource on this host.
     pub journal: Option<JournalFact>,
-    /// Users that exist.
+    /// The queried users that exist.
     pub users: Vec<String>,
-    /// What is known of them. Never kept: it matters only before one is chosen.
+    /// Details of those users. Not stored, because they matter only when a user is chosen.
     #[serde(skip)]
     pub accounts: BTreeMap<String, AccountFact>,
-    /// The program that timers run is there and starts; not known of hosts that older builds saw.
+    /// Whether the helper that timers run exists and starts. `None` in facts from older versions.
     #[serde(default)]
     pub timer_helper: Option<bool>,
-    /// Ports of other hosts, as `address:port`, that it cannot reach, each with the reason. Never kept.
+    /// Ports on other hosts, as `address:port`, that this host cannot reach, with the reason. Not
+    /// stored.
     #[serde(skip)]
     pub cut_off: BTreeMap<String, String>,
     /// Dialled ports that accepted the connection. Never stored.
@@ -86,17 +91,17 @@ pub struct HostFacts {
     /// Advertised names of other members that do not resolve on this host.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unresolved: Vec<String>,
-    /// File systems by a path on them. Never kept: it changes by itself.
+    /// File systems, by a path on them. Not stored, because free space changes constantly.
     #[serde(skip)]
     pub space: BTreeMap<String, SpaceFact>,
-    /// Why a renewal could not reach the CA from here; empty if it could, or if untried. Never kept
-    /// either.
+    /// Why a renewal could not reach the CA from this host. Empty on success or if not tested. Not
+    /// stored.
     #[serde(skip)]
     pub ca_error: String,
-    /// Every etcd that runs there, ours or not. Never kept: it matters only before a member is taken over.
+    /// Every running etcd, managed or not. Not stored, because it matters only before a takeover.
     #[serde(skip)]
     pub processes: Vec<Process>,
-    /// What other tools run for etcd: lines and scripts of cron, timers, renewers.
+    /// The cron jobs, timers and renewers that other tools run for etcd.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<String>,
     /// Other services that use the addresses of the member, or will at boot.
@@ -113,24 +118,25 @@ pub struct PortConflict {
     pub held_address: Option<String>,
 }
 
-/// An etcd that runs, as the kernel knows it.
+/// A running etcd process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Process {
     /// Its unit; empty if it has none.
     pub unit: String,
-    /// Path of its program.
+    /// Path of the binary.
     pub executable: String,
-    /// With the program first.
+    /// The command line, starting with the binary.
     pub arguments: Vec<String>,
-    /// Those variables that are options of etcd.
+    /// The environment variables that are etcd options.
     pub environment: BTreeMap<String, String>,
     /// Text of its configuration file; empty if it has none.
     pub configuration: String,
-    /// It runs in a container.
+    /// Whether it runs in a container.
     pub is_contained: bool,
-    /// Files with variables that its service reads.
+    /// The environment files of its service.
     pub environment_files: Vec<String>,
-    /// Its service starts at boot.
+    /// Whether its service starts at boot.
     pub is_enabled: bool,
     /// Units that systemd stops together with its service, each with the directive that says so.
     pub dependents: BTreeMap<String, String>,
@@ -139,52 +145,50 @@ pub struct Process {
 /// A user of the host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AccountFact {
-    /// Its number; 0 is root's.
+    /// The user ID.
     pub uid: u32,
-    /// Owners in the ledger that need it.
+    /// The ledger owners that use this account.
     pub owners: Vec<String>,
 }
 
 /// The file system that a path is on, or will be on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct SpaceFact {
-    /// What a service may still write.
+    /// Bytes available to an unprivileged service.
     pub free_bytes: u64,
-    /// Programs on it cannot be run.
     pub noexec: bool,
-    /// Nothing can be written to it.
     pub read_only: bool,
 }
 
 /// A file, directory or link that exists.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct FileFact {
     /// `file`, `directory`, `link` or `other`.
     pub kind: FileKind,
-    /// Hex, of regular files.
+    /// Hex digest of a regular file.
     pub sha256: String,
     /// Permission bits.
     pub mode: u32,
-    /// Owner.
     pub user: String,
-    /// Group; empty if an older build saw it.
+    /// Empty in facts from older versions.
     #[serde(default)]
     pub group: String,
-    /// Milliseconds since 1970.
     pub modified_ms: i64,
-    /// Text, if it was asked for.
+    /// The content, if it was requested.
     pub content: Option<String>,
-    /// Hash that the ledger recorded at our last write; empty if it is not ours.
+    /// The hash that the ledger recorded at the provider's last write. Empty for an unmanaged file.
     pub recorded_sha256: String,
     /// Owner in the ledger.
     pub owner: String,
-    /// A directory with entries.
+    /// Whether it is a directory with entries.
     pub populated: bool,
-    /// It was not there before us; an older build did not tell.
+    /// Whether the provider created it. `false` in facts from older versions.
     #[serde(default)]
     pub made: bool,
-    /// First path below a data directory that does not belong to the user of the directory; empty if none,
-    /// or an older build saw it.
+    /// The first path in a data directory that has a different owner than the directory. Empty if
+    /// there is none, and in facts from older versions.
     #[serde(default)]
     pub stranger: String,
     /// Target of a link.
@@ -192,27 +196,25 @@ pub struct FileFact {
 }
 
 impl FileFact {
-    /// It has other bytes than those of our last write.
+    /// Whether the file was changed since the provider last wrote it.
     pub fn is_edited(&self) -> bool {
         self.sha256 != self.recorded_sha256
     }
 }
 
-/// What a path is.
+/// The type of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum FileKind {
-    /// A regular file.
     #[default]
     File,
-    /// A directory.
     Directory,
-    /// A symbolic link.
     Link,
     /// A device, socket or pipe.
     Other,
 }
 
-/// A unit in systemd's own words.
+/// A unit's state, in systemd's terms.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct UnitFact {
     /// `loaded`, `not-found`, `masked`.
@@ -221,22 +223,22 @@ pub struct UnitFact {
     pub active_state: String,
     /// `enabled`, `disabled`, `masked`.
     pub unit_file_state: String,
-    /// When it became active, milliseconds since 1970; 0 if it is not.
+    /// When it became active; 0 if it is inactive.
     pub active_since_ms: i64,
     /// SHA-256 of the main process's executable; empty if it does not run.
     pub executable_sha256: String,
     /// Drop-ins that systemd applies.
     pub drop_ins: Vec<String>,
-    /// What a service starts with all drop-ins, a command each; empty if an older build saw it.
+    /// The service's effective commands, including drop-ins. Empty in facts from older versions.
     #[serde(default)]
     pub exec_start: Vec<String>,
-    /// The user that it runs as, with all drop-ins; empty for root.
+    /// The effective `User=`, including drop-ins; empty for root.
     #[serde(default)]
     pub user: String,
-    /// The user of its main process; empty if it does not run, or an older build saw it.
+    /// The user of the main process. Empty if it is not running, and in facts from older versions.
     #[serde(default)]
     pub runs_as: String,
-    /// What its log says last of why it is not up. Never kept: it changes by itself.
+    /// The last journal message about why it is down. Not stored, because it changes constantly.
     #[serde(skip)]
     pub reason: String,
     /// Why systemd could not set up its process. Only observed together with `reason`, and never stored.
@@ -249,7 +251,7 @@ pub struct UnitFact {
 }
 
 impl UnitFact {
-    /// Whether it runs or is on its way up.
+    /// Whether it is running or starting.
     pub fn is_up(&self) -> bool {
         matches!(
             self.active_state.as_str(),
@@ -273,12 +275,13 @@ impl UnitFact {
 
 /// A certificate and its key.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct CertificateFact {
-    /// The file is there.
+    /// Whether the file exists.
     pub present: bool,
     /// Why it cannot be read.
     pub error: String,
-    /// SHA-256 in DER, hex; of a chain, the leaf's.
+    /// Hex SHA-256 of the DER encoding of the leaf certificate.
     #[serde(default)]
     pub fingerprint: String,
     /// Subject's common name.
@@ -287,11 +290,9 @@ pub struct CertificateFact {
     pub dns_names: Vec<String>,
     /// Addresses in the SANs.
     pub ip_addresses: Vec<String>,
-    /// Milliseconds since 1970.
     pub not_before_ms: i64,
-    /// Milliseconds since 1970.
     pub not_after_ms: i64,
-    /// The key is there and belongs to it.
+    /// Whether the key exists and matches the certificate.
     pub key_matches: bool,
     /// Permission bits of the key.
     pub key_mode: u32,
@@ -303,16 +304,16 @@ pub struct CertificateFact {
     /// Permission bits of the certificate.
     #[serde(default)]
     pub mode: u32,
-    /// Owner of the certificate; empty if an older build saw it.
+    /// Owner of the certificate file. Empty in facts from older versions.
     #[serde(default)]
     pub user: String,
-    /// Why its timer, which tries each day, could not have renewed it; empty if it could.
+    /// Why the timer's daily renewal test failed; empty if it passed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub renewal_error: String,
-    /// Since when that is so, milliseconds since 1970.
+    /// When the renewal test began to fail.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub renewal_fails_since_ms: i64,
-    /// When the first certificate ends that it was signed through, milliseconds since 1970; 0 if an older build saw it.
+    /// The earliest expiry in the certificate's chain; 0 in facts from older versions.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub chain_not_after_ms: i64,
 }
@@ -325,7 +326,7 @@ impl CertificateFact {
             && !(self.not_before_ms..self.ends_ms()).contains(&now_ms)
     }
 
-    /// When it stops being valid: it ends with the first certificate that it was signed through.
+    /// The effective expiry, which is the earliest one in the chain.
     pub fn ends_ms(&self) -> i64 {
         match self.chain_not_after_ms {
             0 => self.not_after_ms,
@@ -339,114 +340,111 @@ fn is_zero(number: &i64) -> bool {
     *number == 0
 }
 
-/// What the local member answers.
+/// The status of the local member.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct EtcdFact {
-    /// It answered.
+    /// Whether it responded.
     pub reachable: bool,
-    /// Why it did not.
     pub error: String,
-    /// Cluster id.
     pub cluster_id: u64,
-    /// Its own member id.
+    /// The member's own ID.
     pub member_id: u64,
-    /// Member id of the leader that it knows; 0 for none.
+    /// ID of the leader that it follows; 0 if there is none.
     pub leader_id: u64,
     /// Version of the running server.
     pub version: String,
-    /// It does not vote.
     pub is_learner: bool,
-    /// The member list that it knows.
+    /// Its view of the member list.
     pub members: Vec<MemberFact>,
-    /// Size of its database file; 0 if an older build saw it.
+    /// Size of its database file; 0 in facts from older versions.
     #[serde(default)]
     pub database_size_bytes: u64,
     /// How much of that is in use; the rest is free space in the file.
     #[serde(default)]
     pub database_used_bytes: u64,
-    /// Time within which nearly all writes to its log were on the disk, in milliseconds; 0 if not asked. Never kept.
+    /// An upper bound on nearly all of its WAL fsync durations; 0 if not requested. Not stored.
     #[serde(skip)]
     pub disk_ms: u32,
-    /// Revision of its store. Never kept.
+    /// Revision of its key-value store. Not stored.
     #[serde(skip)]
     pub revision: i64,
-    /// The version that the cluster works as, which follows that of its oldest member; empty in a state, because it changes
-    /// some seconds after a change.
+    /// The cluster version, which follows the oldest member. Not stored, because it changes a few
+    /// seconds after an upgrade.
     #[serde(skip)]
     pub cluster_version: String,
-    /// The version whose format its data has; empty below 3.6 and in a state.
+    /// The storage schema version; empty before 3.6. Not stored.
     #[serde(skip)]
     pub storage_version: String,
-    /// The version that the cluster is on the way down to; empty if it is on none.
+    /// The target version of a downgrade in progress; empty if there is none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub downgrade_target: String,
-    /// What tells its keys from other keys; empty unless the alarm CORRUPT stands.
+    /// Hash of its key-value data; empty unless the CORRUPT alarm is raised.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub data_hash: String,
     /// Alarms: member id and kind.
     pub alarms: Vec<(u64, String)>,
-    /// A linearizable read succeeded: it sees a quorum.
+    /// Whether a linearizable read succeeded, which proves that it has quorum.
     pub linearizable: bool,
-    /// Why etcd's authentication does not let the helper's user change members; empty if it does.
+    /// Why etcd's RBAC denies membership changes to the helper's user; empty if it allows them.
     #[serde(default)]
     pub denied: String,
 }
 
 /// One entry of the member list.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct MemberFact {
-    /// Member id.
     pub id: u64,
     /// Empty until it has started once.
     pub name: String,
-    /// Its peer URLs.
     pub peer_urls: Vec<String>,
-    /// It does not vote.
     pub is_learner: bool,
 }
 
-/// What is known of a CA on the host.
+/// A CA on the host.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a fact of its own, and all combinations occur"
+    reason = "the facts are independent, and all combinations occur"
 )]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct CaFact {
-    /// Its files are there.
+    /// Whether its files exist.
     pub present: bool,
     /// SHA-256 of the root in DER, hex.
     pub root_fingerprint: String,
-    /// The root certificate.
     pub root_pem: String,
-    /// When the root ends, milliseconds since 1970.
+    /// When the root expires.
     pub root_not_after_ms: i64,
-    /// When the intermediate ends, milliseconds since 1970.
+    /// When the intermediate expires.
     pub intermediate_not_after_ms: i64,
-    /// It answers.
+    /// Whether step-ca responds.
     pub healthy: bool,
-    /// Why it does not.
     pub error: String,
     /// Clusters and clients that have certificates from it.
     pub consumers: Vec<String>,
-    /// Paths of it that are not root's, or more open than they should be.
+    /// Its paths that have the wrong owner or too permissive a mode.
     #[serde(default)]
     pub exposed: Vec<String>,
-    /// Files without which it cannot sign, and that cannot be made again.
+    /// Missing files that it needs for signing and that cannot be recreated.
     #[serde(default)]
     pub lost: Vec<String>,
-    /// The key of its provisioner is missing; another can be made.
+    /// Whether the provisioner key is missing. It can be regenerated.
     #[serde(default)]
     pub lacks_provisioner_key: bool,
-    /// It has no name that only CAs get; an older build did not tell.
+    /// Whether it lacks the DNS name that is reserved for CAs. `false` in facts from older
+    /// versions.
     #[serde(default)]
     pub lacks_name: bool,
-    /// Paths of it that its service cannot read; an older build did not tell.
+    /// Its paths that step-ca cannot read. Empty in facts from older versions.
     #[serde(default)]
     pub closed: Vec<String>,
-    /// SHA-256 of each part of its keys, by what it is called in sentences; an older build did not tell.
+    /// SHA-256 of each key and certificate, by its name in messages. Empty in facts from older
+    /// versions.
     #[serde(default)]
     pub parts: BTreeMap<String, String>,
-    /// Why its intermediate cannot sign, by a trial; empty if it can.
+    /// Why a test signature with the intermediate failed; empty if it succeeded.
     #[serde(default)]
     pub trial_error: String,
 }
@@ -456,37 +454,37 @@ pub struct CaFact {
 pub struct PortFact {
     /// Owner in the ledger that claims it.
     pub claimed_by: String,
-    /// It is in use.
+    /// Whether a process listens on it.
     pub listening: bool,
-    /// The listener.
+    /// The listening process.
     pub process: String,
-    /// In which unit.
+    /// The unit of that process.
     pub unit: String,
 }
 
 /// The ledger's entry of the resource.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct OwnerFact {
-    /// Uid of the resource.
     pub id: String,
-    /// What we wrote down at our last change, as JSON.
+    /// The manifest that the provider wrote at its last change, as JSON.
     pub manifest: String,
 }
 
 /// An unfinished creation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct JournalFact {
-    /// Uid that it made.
+    /// The ID that it generated for the resource.
     pub id: String,
     /// SHA-256 of its configuration.
     #[serde(rename = "wish")]
     pub fingerprint: String,
-    /// Its user and place.
+    /// The user and machine that started it.
     pub by: String,
-    /// It came to its end, and whether its object stands in a state is not known yet.
+    /// Whether it has finished, although the resource is not yet known to be in a state.
     #[serde(default)]
     pub is_made: bool,
-    /// When this was written down, by the host's clock, milliseconds since 1970; 0 if an older build did.
+    /// When the entry was written, by the host's clock; 0 if an older version wrote it.
     #[serde(default)]
     pub since_ms: i64,
 }

@@ -1,5 +1,5 @@
-//! What is not as it should be on hosts, each with the step that mends it. Drift and plan are made from one list, so
-//! every sentence has a step.
+//! Differences between hosts and the configuration, each with the step that repairs it. Both the
+//! drift and the plan are derived from one list, so every drift sentence has a step.
 
 use crate::{
     access::{PUBLIC, shut},
@@ -10,22 +10,22 @@ use crate::{
     rendered::{RenderedFile, sha256},
 };
 
-/// Something on a host that is not as it should be.
+/// One difference on a host.
 pub(crate) struct Finding<S> {
-    /// Without the node in front; empty for what is no drift but work that is wanted.
+    /// The drift sentence, without the node prefix. Empty for a configured change.
     pub(crate) sentence: String,
     pub(crate) step: S,
 }
 
-/// Steps from what was seen to the configuration, in order, and what is waited on.
+/// The ordered steps from the observed state to the configuration, and the blockers.
 pub(crate) fn plan<D: OnHosts, S: PartialEq>(
     desired: &D,
-    seen: &Observed,
+    observed: &Observed,
     find: impl Fn(&NodeKey, &HostFacts) -> Vec<Finding<S>>,
 ) -> (Vec<S>, Vec<String>) {
     let (mut steps, mut blocked) = (Vec::new(), Vec::new());
     for key in desired.nodes().keys() {
-        match seen.hosts.get(key) {
+        match observed.hosts.get(key) {
             Some(Fact::Known(host)) => {
                 for finding in find(key, host) {
                     if !steps.contains(&finding.step) {
@@ -36,35 +36,36 @@ pub(crate) fn plan<D: OnHosts, S: PartialEq>(
             Some(Fact::Unknown(why)) => {
                 blocked.push(format!("{} is unreachable: {why}", desired.called(key)));
             }
-            None => blocked.push(format!("{} was not looked at", desired.called(key))),
+            None => blocked.push(format!("{} was not observed", desired.called(key))),
         }
     }
     (steps, blocked)
 }
 
-/// What a plan takes the hosts for: that of a new node was not refreshed, and has nothing yet.
+/// The facts that a plan assumes: the host of a new node has not been refreshed, and counts as
+/// empty.
 pub(crate) fn with_new_hosts<D: OnHosts>(view: &View<D>) -> Observed {
-    let mut seen = view.seen.clone();
+    let mut observed = view.seen.clone();
     for key in view
         .before
         .iter()
         .flat_map(|before| view.wanted.joining(before))
     {
         let bare = || Fact::Known(HostFacts::default());
-        seen.hosts.entry(key).or_insert_with(bare);
+        observed.hosts.entry(key).or_insert_with(bare);
     }
-    seen
+    observed
 }
 
-/// What differs on hosts that were seen, sorted, one fact each.
+/// The sorted differences on the observed hosts, one sentence each.
 pub(crate) fn drift<D: OnHosts, S>(
     desired: &D,
-    seen: &Observed,
+    observed: &Observed,
     find: impl Fn(&NodeKey, &HostFacts) -> Vec<Finding<S>>,
 ) -> Vec<String> {
     let mut sentences = Vec::new();
     for key in desired.nodes().keys() {
-        let found = seen.host(key).map(|host| find(key, host));
+        let found = observed.host(key).map(|host| find(key, host));
         let found = found.into_iter().flatten().map(|finding| finding.sentence);
         let found = found.filter(|sentence| !sentence.is_empty());
         sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
@@ -74,8 +75,8 @@ pub(crate) fn drift<D: OnHosts, S>(
     sentences
 }
 
-/// What is wrong with directories, files and timers that an apply writes, in sentences; an empty one for a file that
-/// only the configuration has changed.
+/// The drift sentences for managed directories, files and timers. A sentence is empty if only the
+/// configuration has changed.
 pub(crate) fn of_files(
     host: &HostFacts,
     directories: &[&str],
@@ -88,7 +89,7 @@ pub(crate) fn of_files(
         found.extend(fact.and_then(|fact| shut(path, fact, PUBLIC)));
     }
     if host.timer_helper == Some(false) {
-        found.push("the program that timers run is missing or does not start".to_owned());
+        found.push("the helper that the timers run is missing or does not start".to_owned());
     }
     for file in files {
         match host.files.get(&file.path) {
@@ -104,7 +105,7 @@ pub(crate) fn of_files(
             found.push(format!("{unit} {fault}"));
         } else if !fact.is_some_and(|fact| fact.is_enabled() && fact.is_up()) {
             let state = fact.map_or("missing", |fact| &fact.active_state);
-            found.push(format!("{unit} is {state}, or does not start at boot"));
+            found.push(format!("{unit} is {state}, or is not enabled"));
         }
     }
     found

@@ -1,4 +1,4 @@
-//! What the tests of all resources on hosts build their configurations and facts from.
+//! Building blocks for the configurations and facts in the tests of all resources on hosts.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(crate) fn nodes(count: usize) -> BTreeMap<String, NodeConfig> {
     (1..=count).map(entry).collect()
 }
 
-/// A public file of root's, as an apply has written it.
+/// A world-readable file owned by root, as an apply writes it.
 pub(crate) fn written(content: &str) -> FileFact {
     FileFact {
         sha256: sha256(content.as_bytes()),
@@ -39,7 +39,7 @@ pub(crate) fn written(content: &str) -> FileFact {
     }
 }
 
-/// A unit that runs, and starts at boot.
+/// A running, enabled unit.
 pub(crate) fn running() -> UnitFact {
     UnitFact {
         load_state: "loaded".to_owned(),
@@ -59,7 +59,7 @@ pub(crate) fn issuer() -> Issuer {
     }
 }
 
-/// A host on which nothing was done yet.
+/// A host before the first apply.
 pub(crate) fn bare() -> HostFacts {
     HostFacts {
         architecture: "x86_64".to_owned(),

@@ -1,10 +1,10 @@
-//! The issuer: what a cluster gets from its CA, and what is written on hosts about it.
+//! The issuer: a cluster's reference to its CA, and the files about it on the cluster's hosts.
 
 pub use formats::issuer::{IssuerFile, is_name_of_ca, name_of_ca};
 
 use crate::{facts::HostFacts, item::Item, name::Name, rendered::RenderedFile};
 
-/// A CA as its consumers know it. It does not say which node is active, so a failover touches none.
+/// A CA as its consumers see it. It omits the active node, so a failover changes no consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Issuer {
     /// Name of the CA.
@@ -13,7 +13,8 @@ pub struct Issuer {
     pub urls: Vec<String>,
     /// SHA-256 of the root in DER, hex; `None` until the CA exists.
     pub fingerprint: Option<String>,
-    /// Directory of the CA on its hosts; empty if others run it, so that it is reached by its URLs alone.
+    /// The CA's directory on its hosts. Empty for an external CA, which is reached only through its
+    /// URLs.
     pub directory: String,
     /// Port of its API.
     pub port: u16,
@@ -25,7 +26,7 @@ pub fn root_path(ca: &Name) -> String {
 }
 
 impl Issuer {
-    /// Whether others run it.
+    /// Whether the CA is external, that is, not managed by this provider.
     pub fn is_foreign(&self) -> bool {
         self.directory.is_empty()
     }
@@ -40,7 +41,8 @@ impl Issuer {
         root_path(&self.name)
     }
 
-    /// What renewal on a host needs: the root, which was checked against the fingerprint, and where the CA is.
+    /// The files that renewal needs on a host: the CA's URLs, and the root, which the caller has
+    /// verified against the fingerprint.
     pub fn items(&self, root_pem: &str) -> [Item; 2] {
         let fingerprint = self.fingerprint.clone().unwrap_or_default();
         let public = |path: String, content: String, follows: bool| {
@@ -56,8 +58,8 @@ impl Issuer {
         ]
     }
 
-    /// Whether renewal on a host looks for the CA where its nodes were before. Builds that did not store the text of the
-    /// file cannot tell.
+    /// Whether the issuer file on a host has outdated URLs. Always `false` for facts from older
+    /// versions, which lack the file's content.
     pub(crate) fn has_moved(&self, host: &HostFacts) -> bool {
         let file = host.files.get(&self.file_path());
         let text = file.and_then(|file| file.content.as_deref());
@@ -73,7 +75,8 @@ impl Issuer {
             fingerprint: fingerprint.to_owned(),
             root_pem: root_pem.to_owned(),
         };
-        let mut text = serde_json::to_string_pretty(&file).expect("texts and numbers are JSON");
+        let mut text =
+            serde_json::to_string_pretty(&file).expect("the issuer file serializes to JSON");
         text.push('\n');
         text
     }
@@ -96,7 +99,7 @@ mod tests {
         let mut host = HostFacts::default();
         assert!(
             !issuer.has_moved(&host),
-            "what is missing is told elsewhere"
+            "a missing file is reported elsewhere"
         );
         let fact = FileFact {
             content: Some(issuer.file("root", "f00d")),

@@ -1,61 +1,50 @@
-//! What a host should have, as data: the helper makes it so, in the order given.
+//! The desired contents of a host. The helper applies the items in order.
 
 use crate::rendered::RenderedFile;
 
-/// One thing on a host.
+/// One managed object on a host. Paths are absolute.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Item {
-    /// A system user in a group of its own or of others.
+    /// A system user.
     User {
-        /// Its name.
         name: String,
-        /// Its home, which is not made.
+        /// The home directory, which is not created.
         home: &'static str,
-        /// Its group, made where there is none.
+        /// The primary group, which is created if it does not exist.
         group: &'static str,
     },
-    /// A directory of root's that several owners use.
+    /// A directory that is owned by root and shared by several resources.
     SharedDirectory {
-        /// Absolute path.
         path: String,
-        /// Permission bits.
         mode: u32,
     },
-    /// A directory with data, and everything in it.
+    /// A data directory. The ownership applies recursively.
     Data {
-        /// Absolute path.
         path: String,
-        /// Owner of all of it.
         user: String,
-        /// Group of all of it.
         group: &'static str,
     },
-    /// A file.
     File(RenderedFile),
-    /// A link.
+    /// A symbolic link.
     Link {
-        /// Absolute path.
         path: String,
-        /// Where it leads.
         target: String,
-        /// A name that people look for, with several owners: a foreign one stays.
+        /// Whether it is a convenience link that several resources share. An unmanaged link at that
+        /// path is left alone.
         is_courtesy: bool,
     },
-    /// Gives a file of the owner to a user, and leaves its content.
+    /// Sets the ownership and mode of a managed file without changing its content.
     Owned {
-        /// Absolute path.
         path: String,
-        /// Owner.
         user: String,
-        /// Group.
         group: &'static str,
-        /// Permission bits.
         mode: u32,
     },
-    /// No such file.
+    /// A file that must not exist.
     Absent(String),
-    /// The program that timers run.
+    /// The copy of the helper that timers run.
     TimerHelper,
-    /// systemd reads its units anew if one of them has changed.
+    /// Reloads systemd if a unit file has changed.
     Reload,
 }

@@ -1,10 +1,8 @@
-//! Desired and observed state to a plan.
+//! Turns desired and observed state into a plan.
 //!
-//! Everything here is pure: the same input gives the same plan, on every machine, at any time. What
-//! a plan needs to know of the world comes in as facts; what it wants done goes out as data that can
-//! be printed, compared and checked.
-//!
-//! It must never do I/O, read a clock, draw randomness, log, or be async.
+//! The planner is pure: the same input gives the same plan on any machine at any time. It receives
+//! everything that it knows as facts, and returns steps as data that can be printed, compared and
+//! checked. It must never do I/O, read a clock, use randomness, log, or be async.
 
 mod access;
 pub mod address;

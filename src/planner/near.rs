@@ -1,6 +1,6 @@
-//! What the user probably meant by a misspelt word.
+//! Suggestions for misspelled words.
 
-/// The word of `known` that is three edits away or less, the nearest one.
+/// The closest word of `known` within an edit distance of three.
 pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     known
         .into_iter()
@@ -10,7 +10,7 @@ pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
         .map(|(_, known)| known)
 }
 
-/// Edits that turn one word into the other.
+/// The Levenshtein distance.
 fn distance(left: &str, right: &str) -> usize {
     let right: Vec<char> = right.chars().collect();
     let mut row: Vec<usize> = (0..=right.len()).collect();

@@ -1,4 +1,4 @@
-//! What was seen of the hosts of a resource.
+//! The observed state of a resource's hosts.
 
 use std::collections::BTreeMap;
 
@@ -10,18 +10,18 @@ use crate::{
     stored::{self, TooNew},
 };
 
-/// Facts of all nodes; `Unknown` says why a host was not seen.
+/// The facts of all nodes. `Unknown` says why a host could not be observed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Observed {
     /// Facts by node key.
     pub hosts: BTreeMap<NodeKey, Fact<HostFacts>>,
-    /// Machine ids of nodes that are not seen now, from when they were.
+    /// The last known machine IDs of nodes that could not be observed this time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     machines: BTreeMap<NodeKey, String>,
 }
 
 impl Observed {
-    /// What was seen just now.
+    /// A fresh observation.
     pub fn of(hosts: BTreeMap<NodeKey, Fact<HostFacts>>) -> Self {
         Self {
             hosts,
@@ -29,49 +29,49 @@ impl Observed {
         }
     }
 
-    /// The same, with the machines that were known before of the hosts that were not seen: a refresh
-    /// without them does not forget on which machine a member is.
+    /// Adds the last known machine IDs of unobserved hosts, so that a refresh during an outage does
+    /// not forget which machine a member is on.
     #[must_use]
     pub fn remembering(mut self, before: &Self) -> Self {
-        let unseen = self.hosts.keys().filter(|key| self.machine(key).is_none());
-        let known = unseen.filter_map(|key| Some((key.clone(), before.machine(key)?.to_owned())));
+        let unobserved = self.hosts.keys().filter(|key| self.machine(key).is_none());
+        let known =
+            unobserved.filter_map(|key| Some((key.clone(), before.machine(key)?.to_owned())));
         let known: Vec<_> = known.collect();
         self.machines.extend(known);
         self
     }
 
-    /// The machine id of a node's host, as it is or was last seen.
+    /// The current or last known machine ID of a node's host.
     pub fn machine(&self, key: &NodeKey) -> Option<&str> {
-        let seen = self.host(key).map(|host| host.machine_id.as_str());
-        seen.filter(|id| !id.is_empty())
+        let observed = self.host(key).map(|host| host.machine_id.as_str());
+        observed
+            .filter(|id| !id.is_empty())
             .or_else(|| self.machines.get(key).map(String::as_str))
     }
 
-    /// Facts of a node, if it was seen.
+    /// The facts of a node, if it was observed.
     pub fn host(&self, key: &NodeKey) -> Option<&HostFacts> {
         self.hosts.get(key).and_then(Fact::known)
     }
 
-    /// Whether all hosts were seen, and none knows the resource.
+    /// Whether all hosts were observed and none has the resource.
     pub fn is_gone(&self) -> bool {
         let mut hosts = self.hosts.values();
         hosts.all(|fact| fact.known().is_some_and(|host| host.owner.is_none()))
     }
 
-    /// Whether each node is on the machine that it was on.
+    /// Whether both remember the same machine IDs for unobserved nodes.
     pub(crate) fn on_same_machines(&self, other: &Self) -> bool {
         self.machines == other.machines
     }
 
-    /// As private bytes.
+    /// Encodes the facts as private state.
     pub fn store(&self) -> Vec<u8> {
         stored::store(self)
     }
 
-    /// From private bytes; `None` if there are none or they cannot be read.
-    ///
-    /// # Errors
-    /// [`TooNew`] if a newer provider wrote them.
+    /// Decodes private state. Returns `None` if it is empty or unreadable, and [`TooNew`] if a
+    /// newer provider wrote it.
     pub fn load(bytes: &[u8]) -> Result<Option<Self>, TooNew> {
         stored::load(bytes)
     }

@@ -1,4 +1,4 @@
-//! What all resources on hosts have in common.
+//! The interface that every resource on hosts implements, and the planning that they share.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,19 +15,19 @@ use crate::{
     problem::Problems,
 };
 
-/// The configuration of a resource that lives on hosts, and all that is decided from it.
+/// The desired state of a resource on hosts, and the decisions that are derived from it.
 pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
-    /// Its type in configurations, and the kind of its owners in the ledgers of hosts.
+    /// The resource type, which is also the kind of its owner in the hosts' ledgers.
     const KIND: &'static str;
-    /// What it is called in sentences.
+    /// Its name in messages.
     const WHAT: &'static str;
-    /// Whether a node can leave it, or move to another host, by being taken off the host that it was on.
+    /// Whether removing or moving a node uninstalls the resource from the node's previous host.
     const MAY_LEAVE: bool = false;
-    /// Whether it is taken off such a host after everything else: until then the others need what is there.
+    /// Whether that happens last, because the other nodes need the previous host until then.
     const LEAVES_LAST: bool = false;
-    /// Whether a node leaves although its host does not answer. Otherwise that takes `forget_unreachable`.
+    /// Whether a node can be removed while its host is unreachable, without `forget_unreachable`.
     const LEAVES_DEAD_HOSTS: bool = true;
-    /// Answers to questions that only this resource has.
+    /// Additional observations that only this resource needs.
     type Answers: Clone + Debug + Default + Send + Sync + 'static;
 
     /// Its name, which is unique on its hosts.
@@ -36,102 +36,108 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     /// Its nodes.
     fn nodes(&self) -> &BTreeMap<NodeKey, Node>;
 
-    /// Its uid; empty while it is planned for the first time.
+    /// Its unique ID; empty while the creation is being planned.
     fn id(&self) -> &str;
 
-    /// The same under the uid of its creation.
+    /// A copy with the ID that the creation generated.
     #[must_use]
     fn identified(&self, seen: &Observed, id: String) -> Self;
 
-    /// The same with what it must know of the configuration that it follows.
+    /// Adds what a change needs to know about the previous configuration.
     #[must_use]
     fn succeeding(self, _before: &Self) -> Self {
         self
     }
 
-    /// Nodes that this change does without: if their hosts do not answer, their locks are not waited for.
+    /// Nodes that this change can do without. If their hosts are unreachable, it does not wait for
+    /// their locks.
     fn lost(&self, _before: &Self, _seen: &Observed) -> Vec<NodeKey> {
         Vec::new()
     }
 
-    /// How many hosts it can lose, if it would not survive that these are gone too.
+    /// If it would not survive the additional loss of these hosts, the number of hosts that it can
+    /// lose.
     fn dies_without(&self, _gone: &[String], _known: &Observed) -> Option<usize> {
         None
     }
 
-    /// Nodes that go to other machines by a change. Several go one after the other.
+    /// The nodes that a change moves to other machines, one at a time.
     fn moves(&self, _wanted: &Self) -> Vec<NodeKey> {
         Vec::new()
     }
 
-    /// The same with these nodes where another configuration has them.
+    /// A copy in which these nodes are where the other configuration puts them.
     #[must_use]
     fn moved(&self, _wanted: &Self, _keys: &[NodeKey]) -> Self {
         self.clone()
     }
 
-    /// Whether a node is on the machine that it was on.
+    /// Whether a node stays on the same machine.
     fn stays(was: &Node, now: &Node) -> bool {
         was.address == now.address
     }
 
-    /// Whether it does its work without a node: a host that does not answer at once is left out then.
+    /// Whether it works without this node, so that a host that does not respond quickly can be
+    /// skipped.
     fn can_spare(&self, _key: &NodeKey) -> bool {
         false
     }
 
-    /// SHA-256 of what makes a creation the same one.
+    /// SHA-256 of the settings that identify a creation.
     fn creation_fingerprint(&self) -> String;
 
-    /// Ports that it takes on each host, each with the attribute that gives it.
+    /// The ports that it uses on each host, with the attribute that sets each.
     fn wanted_ports(&self) -> Vec<(&'static str, u16)> {
         Vec::new()
     }
 
-    /// The same without what a creation adds to it.
+    /// A copy without the values that a creation generates.
     #[must_use]
     fn settings(&self) -> Self;
 
-    /// Whether anything on hosts would be otherwise than `self` has it.
+    /// Whether the other configuration changes anything on the hosts.
     fn is_other(&self, wanted: &Self) -> bool {
         self.settings() != wanted.settings()
     }
 
-    /// What a creation is announced as, before any fact is known.
+    /// The announced steps of a creation, before any host has been observed.
     fn announce_creation(&self) -> Vec<String>;
 
-    /// What stands against it at this moment, and what a person should know.
+    /// The errors and warnings at this stage.
     fn check(stage: Stage, view: &View<Self>) -> Problems;
 
     /// What an apply would do.
     fn outlook(view: &View<Self>) -> Outlook;
 
-    /// What a change would leave as it was because of hosts that were not seen.
+    /// The parts of a change that cannot be applied because hosts could not be observed.
     fn not_applied(&self, _wanted: &Self, _seen: &Observed) -> Vec<String> {
         Vec::new()
     }
 
-    /// Whether it is on no host any more.
+    /// Whether it has disappeared from all hosts.
     fn is_gone(_seen: &Observed) -> bool {
         false
     }
 
-    /// What differs on hosts that were seen, sorted, one fact each.
+    /// The sorted differences on the observed hosts, one sentence each.
     fn drift(&self, seen: &Observed) -> Vec<String>;
 
-    /// `ready`, or what is missing.
+    /// `ready`, or what is wrong.
     fn status(&self, seen: &Observed) -> String;
 
-    /// Whether nothing is different from before that a plan or a person would see.
+    /// Whether the observations differ in nothing that a plan or a user would notice.
     fn is_same(&self, now: &Observed, before: &Observed) -> bool;
 
-    /// A node as sentences call it: `1 (10.0.1.10)`.
+    /// A node's name in messages: `node 1 (10.0.1.10)`.
     fn called(&self, key: &NodeKey) -> String {
         let node = self.nodes().get(key);
-        node.map_or_else(|| key.to_string(), |node| format!("{key} ({})", node.host))
+        node.map_or_else(
+            || format!("node {key}"),
+            |node| format!("node {key} ({})", node.host),
+        )
     }
 
-    /// Nodes that are not on the same host in another configuration, or not in it at all.
+    /// The nodes that the other configuration removes or moves to another host.
     fn leaving(&self, wanted: &Self) -> Vec<NodeKey> {
         let stays = |(key, node): &(&NodeKey, &Node)| {
             let now = wanted.nodes().get(*key);
@@ -144,7 +150,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         leaving.map(|(key, _)| key.clone()).collect()
     }
 
-    /// Nodes that another configuration does not have on the same host.
+    /// The nodes that are new, or on another host, compared with `before`.
     fn joining(&self, before: &Self) -> BTreeSet<NodeKey> {
         let was_there = |(key, node): &(&NodeKey, &Node)| {
             let was = before.nodes().get(*key);
@@ -154,42 +160,43 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         joining.map(|(key, _)| key.clone()).collect()
     }
 
-    /// Its name in the ledgers of hosts.
+    /// Its owner name in the hosts' ledgers.
     fn owner(&self) -> String {
         owner::<Self>(self.name())
     }
 }
 
-/// The name of a resource in the ledgers of hosts.
+/// The owner name of a resource in the hosts' ledgers.
 pub fn owner<D: OnHosts>(name: &Name) -> String {
     format!("{}/{name}", D::KIND)
 }
 
-/// All that is known when something is decided about a resource.
+/// The input of every decision about a resource.
 #[derive(Clone, Debug)]
 pub struct View<D: OnHosts> {
-    /// The configuration of the last apply; none before the first.
+    /// The configuration of the last apply; `None` before the first.
     pub before: Option<D>,
     /// The current configuration.
     pub wanted: D,
-    /// What was seen now, or at the last refresh.
+    /// The current facts, or those of the last refresh.
     pub seen: Observed,
-    /// What was known of the machines before.
+    /// The previously stored facts.
     pub known: Observed,
-    /// Nodes that were looked at on a host that they were not on before.
+    /// The nodes that were observed on a new host.
     pub joining: BTreeSet<NodeKey>,
-    /// Some host is reached otherwise than before.
+    /// Whether the connection settings of any host have changed.
     pub is_rerouted: bool,
-    /// Settings are stored that a deletion needs, whatever hosts answer.
+    /// Whether the change stores settings that a deletion needs, which must succeed even if hosts
+    /// are unreachable.
     pub is_forgiving: bool,
-    /// The uid of the object that a creation takes the place of.
+    /// The ID of the resource that this creation replaces.
     pub replaced: Option<String>,
-    /// Answers to questions that only this resource has.
+    /// Additional observations that only this resource needs.
     pub answers: D::Answers,
 }
 
 impl<D: OnHosts> View<D> {
-    /// A resource of which nothing was asked but what its hosts have.
+    /// A view with only a configuration and facts.
     pub fn of(wanted: D, seen: Observed) -> Self {
         Self {
             before: None,
@@ -204,20 +211,21 @@ impl<D: OnHosts> View<D> {
         }
     }
 
-    /// The uid of the object that a creation replaces or completes: what is its own does not stand in its way.
+    /// The ID of the resource that a creation replaces or resumes. That resource's files and ports
+    /// are not conflicts.
     pub(crate) fn own_id(&self) -> Option<&str> {
         let begun = || unfinished(&self.seen.hosts).map(|journal| journal.id.as_str());
         self.replaced.as_deref().or_else(begun)
     }
 }
 
-/// Warns that an unfinished creation of the same configuration is resumed.
+/// Warns that an unfinished creation with the same configuration will be resumed.
 pub(crate) fn warn_resumed<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     let (name, config) = (view.wanted.name(), view.wanted.creation_fingerprint());
     goes_on(D::WHAT, name, &view.seen.hosts, &config, problems);
 }
 
-/// Refuses hosts where another resource has the name.
+/// Rejects hosts on which a different resource has the same name.
 pub(crate) fn refuse_another<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     let desired = &view.wanted;
     for (key, node) in desired.nodes() {
@@ -227,10 +235,15 @@ pub(crate) fn refuse_another<D: OnHosts>(view: &View<D>, problems: &mut Problems
         };
         problems.error(
             &[],
-            format!("Another {} {} is on {}", D::WHAT, desired.name(), node.host),
             format!(
-                "It was made under the id {}, the one in this state under {}. Nothing was changed.\nHint: Remove this \
-                 resource from the state and import what is there.",
+                "A different {} named {} is on {}",
+                D::WHAT,
+                desired.name(),
+                node.host
+            ),
+            format!(
+                "Its ID is {}, but the ID in this state is {}. Nothing was changed.\nHint: Remove \
+                 this resource from the state, and import the one on the host.",
                 other.id,
                 desired.id()
             ),
@@ -238,7 +251,8 @@ pub(crate) fn refuse_another<D: OnHosts>(view: &View<D>, problems: &mut Problems
     }
 }
 
-/// Refuses to give up a host while a new one does not answer: a mistyped address must not cost a node that works.
+/// Refuses to remove a host while a new one is unreachable, so that a mistyped address cannot cost
+/// a working node.
 pub(crate) fn refuse_unseen_successors<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     let Some(before) = &view.before else { return };
     let leaving = before.leaving(&view.wanted);
@@ -249,10 +263,11 @@ pub(crate) fn refuse_unseen_successors<D: OnHosts>(view: &View<D>, problems: &mu
         if let Some(Fact::Unknown(why)) = view.seen.hosts.get(key) {
             problems.error(
                 &["nodes", key.as_str(), "host"],
-                format!("The new host of node {} does not answer", view.wanted.called(key)),
+                format!("The new host of {} is unreachable", view.wanted.called(key)),
                 format!(
-                    "Node {} stays until it does: {why}. Nothing was changed.\nHint: Check the address and the host key, \
-                     or wait until the machine has booted. Then apply again.",
+                    "The connection failed: {why}. Nothing was changed, and {} stays in \
+                     place.\nHint: Check the address and the host key, or wait until the machine \
+                     has booted. Then apply again.",
                     before.called(leaving)
                 ),
             );
@@ -260,7 +275,7 @@ pub(crate) fn refuse_unseen_successors<D: OnHosts>(view: &View<D>, problems: &mu
     }
 }
 
-/// Refuses to work where a file of a resource lies and the ledger does not know it.
+/// Refuses to work on a host that has the resource's file at `path` but no ledger entry for it.
 pub(crate) fn refuse_forgotten<D: OnHosts>(
     view: &View<D>,
     what: &str,
@@ -277,18 +292,19 @@ pub(crate) fn refuse_forgotten<D: OnHosts>(
     }
 }
 
-/// What a change takes off hosts, in sentences.
+/// The announced steps that remove the resource from hosts.
 pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
     let Some(before) = &view.before else {
         return Vec::new();
     };
     let leaving = before.leaving(&view.wanted).into_iter();
     leaving
-        .map(|key| format!("take it off {}", before.called(&key)))
+        .map(|key| format!("remove the {} from {}", D::WHAT, before.called(&key)))
         .collect()
 }
 
-/// Puts nodes first that are on their new machines already: a change that was cut off has moved them. Gives how many.
+/// Sorts first the nodes that an interrupted change has already put on their new machines, and
+/// returns their number.
 pub fn begun<D: OnHosts>(
     before: &D,
     moves: &mut [NodeKey],
@@ -299,12 +315,13 @@ pub fn begun<D: OnHosts>(
         let owner = seen.host(key).and_then(|host| host.owner.as_ref());
         owner.is_some_and(|owner| owner.id == before.id())
     };
-    // Then dead ones: no member can be added beside them.
+    // Dead members come next, because no member can be added while one is dead.
     moves.sort_by_key(|key| (!is_there(key), known.is_healthy(key)));
     moves.iter().filter(|key| is_there(key)).count()
 }
 
-/// What an apply would do that moves nodes one after the other: each as if it was the only one.
+/// The preview of an apply that moves nodes one at a time. Each move is planned as if it were the
+/// only one.
 pub fn outlook_of_moves<D: OnHosts>(
     view: &View<D>,
     before: &D,
@@ -316,7 +333,7 @@ pub fn outlook_of_moves<D: OnHosts>(
     let fact = |key: &NodeKey| Some((key.clone(), view.seen.hosts.get(key)?.clone()));
     known.hosts.extend(there.iter().filter_map(fact));
     let mut all = Outlook::default();
-    // What was begun is completed first.
+    // Moves that are in progress are completed first.
     let first = (begun > 0).then_some(&[][..]);
     for keys in first.into_iter().chain(rest.chunks(1)) {
         let wanted = before.moved(&view.wanted, &[there, keys].concat());
@@ -334,20 +351,20 @@ pub fn outlook_of_moves<D: OnHosts>(
     all
 }
 
-/// What an apply would do, as far as it is known.
+/// The preview of an apply.
 #[derive(Clone, Debug, Default)]
 pub struct Outlook {
-    /// The steps, in sentences.
+    /// The steps, one sentence each.
     pub steps: Vec<String>,
     /// What cannot be done now, and why.
     pub blocked: Vec<String>,
-    /// Why the apply will be refused: attribute, summary and detail. A plan only warns of it, because a destroy
-    /// plans first.
+    /// The attribute, summary and detail of the error with which the apply will fail. The plan only
+    /// warns, because a destroy also starts with a plan.
     pub refusal: Option<(&'static str, String, String)>,
 }
 
 impl Outlook {
-    /// Steps that nothing refuses.
+    /// A preview without a refusal.
     pub(crate) fn of(steps: &[impl ToString], blocked: Vec<String>) -> Self {
         Self {
             steps: steps.iter().map(ToString::to_string).collect(),

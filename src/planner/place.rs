@@ -1,14 +1,15 @@
-//! Places on hosts that a person chooses for files of root's.
+//! Validates host paths that the user chooses for files that root writes.
 
 use crate::{facts::HostFacts, problem::Problems};
 
-/// Directories that services of ours do not see, or that are gone after a start of the host.
-const OUT_OF_REACH: [&str; 7] = [
+/// Directories that the provider's sandboxed services cannot access, or that do not survive a
+/// reboot.
+const UNUSABLE: [&str; 7] = [
     "/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc",
 ];
 
-/// Refuses what is no absolute path in its shortest form, and places that `who` does not see. Gives whether the path is
-/// good.
+/// Rejects paths that are not absolute and normalized, or that `who` cannot access. Returns whether
+/// the path is valid.
 pub(crate) fn check(
     attribute: &str,
     path: &str,
@@ -24,7 +25,8 @@ pub(crate) fn check(
             .all(|part| !matches!(part, "" | "." | ".."));
     if !is_path {
         let detail = format!(
-            "\"{path}\" is not an absolute path of letters, digits, dots, hyphens and underscores."
+            "\"{path}\" must be a normalized absolute path of letters, digits, dots, hyphens and \
+             underscores."
         );
         problems.error(&[attribute], "Invalid path", detail);
         return false;
@@ -33,15 +35,16 @@ pub(crate) fn check(
         let rest = path.strip_prefix(**directory);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
-    if let Some(place) = OUT_OF_REACH.iter().find(is_below) {
-        let detail = format!("{who} cannot reach {place}. Choose a place such as {near}.");
-        problems.error(&[attribute], "A place out of reach", detail);
+    if let Some(place) = UNUSABLE.iter().find(is_below) {
+        let detail = format!("{who} cannot use {place}. Choose a path such as {near}.");
+        problems.error(&[attribute], "Unusable directory", detail);
         return false;
     }
     true
 }
 
-/// Refuses a path on a host if others than root can write above it: root writes there by name.
+/// Rejects a path with a parent directory that other users can write to, because root writes to it
+/// by name.
 pub(crate) fn is_roots(
     attribute: &str,
     path: &str,
@@ -56,16 +59,16 @@ pub(crate) fn is_roots(
     if let Some(directory) = open {
         problems.error(
             &[attribute],
-            format!("{directory} on {name} is not root's alone"),
+            format!("{directory} on {name} is writable by users other than root"),
             format!(
-                "Any user with write access there could replace {path}. Choose a place where only root can. Nothing was \
-                 changed."
+                "Any user with write access to it could replace {path}. Choose a path whose \
+                 parent directories only root can write to. Nothing was changed."
             ),
         );
     }
 }
 
-/// Directories above a path, the nearest first.
+/// The parent directories of a path, nearest first.
 pub(crate) fn parents(path: &str) -> impl Iterator<Item = &str> {
     let mut ends: Vec<usize> = path.match_indices('/').map(|(index, _)| index).collect();
     ends.retain(|end| *end > 0);

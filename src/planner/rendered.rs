@@ -1,30 +1,28 @@
-//! Files for a host, ready to be written.
+//! Files that are ready to be written to a host.
 
 pub use formats::digest::sha256;
 
-/// One file with everything that writing it needs.
+/// A file's content and metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct RenderedFile {
     /// Absolute path.
     pub path: String,
-    /// Owner.
     pub user: &'static str,
-    /// Group.
     pub group: &'static str,
     /// Permission bits.
     pub mode: u32,
-    /// Text.
     pub content: String,
-    /// Several owners write the same bytes.
+    /// Whether several resources write the same content.
     pub shared: bool,
-    /// Its other users take new bytes over.
+    /// Whether one resource may update the shared content for all of them.
     pub follows: bool,
-    /// A systemd unit.
+    /// Whether it is a systemd unit.
     pub unit: bool,
 }
 
 impl RenderedFile {
-    /// A file of root's that any user may read.
+    /// A world-readable file owned by root.
     pub(crate) fn public(path: String, content: String) -> Self {
         Self {
             path,
@@ -47,7 +45,7 @@ impl RenderedFile {
     }
 }
 
-/// Path of the file of a unit.
+/// Path of a unit file.
 pub fn unit_path(name: &str) -> String {
     format!("/etc/systemd/system/{name}")
 }

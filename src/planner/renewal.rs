@@ -1,26 +1,27 @@
-//! Renewal of certificates by timers: units, rhythm, and when one is late.
+//! Certificate renewal by systemd timers: their units, their interval, and when a renewal is
+//! overdue.
 
 use crate::{
     backup::instant, duration, facts::CertificateFact, problem::Problems, rendered::RenderedFile,
 };
 
-/// The helper as timers call it.
+/// Path of the helper that timers run.
 pub const TIMER_HELPER: &str = "/opt/etcd-node/current/etcd-node";
 
 /// A certificate that a timer renews.
 pub(crate) struct Renewal<'a> {
-    /// In sentences: `peer certificate of etcd cluster k8s`.
+    /// Its name in the units' descriptions: `peer certificate of etcd cluster k8s`.
     pub(crate) what: String,
     pub(crate) certificate: &'a str,
     pub(crate) key: &'a str,
-    /// The file that says where its CA is.
+    /// Path of the issuer file, which has the CA's URLs.
     pub(crate) issuer: &'a str,
     pub(crate) lifetime_s: u32,
 }
 
-/// Settings of a service of root's that needs little of the host. A fault in what it reads must not reach the rest: it
-/// writes to the `writable` paths, and speaks TCP alone, since over D-Bus or systemd's own socket it could start
-/// anything.
+/// Sandbox settings for a service that runs as root, to contain a vulnerability in its parsers. The
+/// service can write only to the `writable` paths. It may open only IP sockets, because over D-Bus
+/// or systemd's own socket it could start anything.
 pub(crate) fn sandbox(capabilities: &str, writable: &str) -> String {
     format!(
         "NoNewPrivileges=yes\n\
@@ -46,7 +47,7 @@ pub(crate) fn sandbox(capabilities: &str, writable: &str) -> String {
 }
 
 impl Renewal<'_> {
-    /// Service and timer of this name.
+    /// The service and the timer with this name.
     pub(crate) fn files(&self, stem: &str) -> [RenderedFile; 2] {
         [
             RenderedFile::unit(&format!("{stem}.service"), self.service()),
@@ -54,7 +55,8 @@ impl Renewal<'_> {
         ]
     }
 
-    /// Renewal needs root for files of the service's user: to read its key, and to give it the successor.
+    /// Renewal runs as root in order to read the key of the service's user and to give that user
+    /// the new certificate.
     fn service(&self) -> String {
         let Self {
             what,
@@ -109,45 +111,48 @@ impl Renewal<'_> {
     }
 }
 
-/// Lifetime in seconds from which on a quarter of an hour between two runs is nothing.
-const LONG_LIFE_S: u32 = 6 * 3600;
+/// The lifetime from which a 15-minute check interval is negligible.
+const LONG_LIFETIME_S: u32 = 6 * 3600;
 
-/// How often timers look at a certificate, in minutes. The last third of its life has to be enough for a CA
-/// that is away for a while.
+/// How often timers check a certificate. The last third of its lifetime must leave room for retries
+/// during a CA outage.
 pub(crate) fn minutes_between_looks(lifetime_s: u32) -> u32 {
-    if lifetime_s < LONG_LIFE_S { 2 } else { 15 }
+    if lifetime_s < LONG_LIFETIME_S { 2 } else { 15 }
 }
 
-/// By how much the life of a certificate may differ from the configuration: the CA dates it back for clocks that are
-/// behind (step-ca's `authority.backdate`, a minute).
-const LIFE_SLACK_MS: i64 = 5 * 60_000;
+/// How far a certificate's lifetime may differ from the configuration. step-ca backdates
+/// certificates by a minute (`authority.backdate`) to allow for clock skew.
+const LIFETIME_SLACK_MS: i64 = 5 * 60_000;
 
-/// Whether another life was asked for when it was issued. Renewal keeps it, so only a new one has the other.
+/// Whether the certificate was issued with a different lifetime. Renewal preserves the lifetime, so
+/// the certificate must be reissued.
 pub(crate) fn lives_otherwise(certificate: &CertificateFact, lifetime_s: u32) -> bool {
-    let life = certificate.not_after_ms - certificate.not_before_ms;
-    (life - i64::from(lifetime_s) * 1000).abs() > LIFE_SLACK_MS
+    let lifetime = certificate.not_after_ms - certificate.not_before_ms;
+    (lifetime - i64::from(lifetime_s) * 1000).abs() > LIFETIME_SLACK_MS
 }
 
-/// Two thirds of a life; the timers run every quarter of an hour, so a day later the user must know.
+/// Whether a renewal is overdue. It is due after two thirds of the lifetime, and overdue at most a
+/// day later.
 pub(crate) fn is_late(certificate: &CertificateFact, now_ms: i64) -> bool {
-    let life = certificate.ends_ms() - certificate.not_before_ms;
-    let due = certificate.not_before_ms + life / 3 * 2;
-    let grace = (life / 10).min(24 * 3_600_000);
+    let lifetime = certificate.ends_ms() - certificate.not_before_ms;
+    let due = certificate.not_before_ms + lifetime / 3 * 2;
+    let grace = (lifetime / 10).min(24 * 3_600_000);
     now_ms > due + grace
 }
 
-/// How long trials of a renewal may fail before it is drift: a CA or a host may be down for a moment.
-const TRIALS_MS: i64 = 3_600_000;
+/// How long renewal tests may fail before that is drift. A CA or a host may be down briefly.
+const FAILURE_GRACE_MS: i64 = 3_600_000;
 
-/// That a certificate could not be renewed if it were due. No apply mends that, and each plan says it: on the day that
-/// a person closes a port, and not when the certificate ends.
+/// The drift sentence for a certificate that fails its renewal test. No apply repairs this, but
+/// every plan reports it, so an operator learns of a closed port long before the certificate
+/// expires.
 pub(crate) fn unrenewable(
     what: &str,
     certificate: &CertificateFact,
     now_ms: i64,
 ) -> Option<String> {
     let since_ms = certificate.renewal_fails_since_ms;
-    let is_failing = !certificate.renewal_error.is_empty() && now_ms - since_ms > TRIALS_MS;
+    let is_failing = !certificate.renewal_error.is_empty() && now_ms - since_ms > FAILURE_GRACE_MS;
     is_failing.then(|| {
         format!(
             "{what} could not be renewed since {}: {}",
@@ -157,10 +162,10 @@ pub(crate) fn unrenewable(
     })
 }
 
-/// Lifetime limits of the CA's claims (E23), in seconds.
+/// The default lifetime limits in the CA's claims, in seconds.
 const LIFETIMES: (u64, u64) = (3_600, 26_280 * 3_600);
 
-/// The lifetime of certificates in seconds, from what a person gave as `certificate_lifetime`.
+/// Parses `certificate_lifetime` into seconds.
 pub(crate) fn read_lifetime(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
     let text = text.unwrap_or("17520h");
     let seconds = duration::milliseconds(text).map(|milliseconds| milliseconds / 1000);
@@ -169,7 +174,7 @@ pub(crate) fn read_lifetime(text: Option<&str>, problems: &mut Problems) -> Opti
         problems.error(
             &["certificate_lifetime"],
             "Invalid lifetime",
-            format!("\"{text}\" is not a duration from \"1h\" to \"26280h\"."),
+            format!("\"{text}\" is not a duration between \"1h\" and \"26280h\"."),
         );
     }
     u32::try_from(allowed?).ok()

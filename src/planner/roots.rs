@@ -1,29 +1,29 @@
-//! `trusted_roots`: the CAs that members or clients trust for as long as the user says so.
+//! `trusted_roots`: the root certificates that members or clients are configured to trust.
 
 use std::collections::BTreeMap;
 
 use crate::{issuer::Issuer, name::Name, problem::Problems, rendered::sha256};
 
-/// What the name of such a file on the host of a member ends with.
+/// The file name suffix of the bundle on a member's host.
 pub const FILE_END: &str = "-trusted-roots.crt";
 
-/// Root certificates in PEM by fingerprint. Without any, the root of the issuer is trusted.
+/// PEM-encoded root certificates by fingerprint. If empty, only the issuer's root is trusted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roots(pub BTreeMap<String, String>);
 
 impl Roots {
-    /// Whether the user has named any.
+    /// Whether any roots are configured.
     pub fn is_set(&self) -> bool {
         !self.0.is_empty()
     }
 
-    /// All of them as one file.
+    /// All roots in one PEM file.
     pub(crate) fn bundle(&self) -> Option<String> {
         self.is_set().then(|| self.0.values().cloned().collect())
     }
 
-    /// Where the members of a cluster have them. etcd reads the file only when it starts: under another path, other roots are
-    /// another option, and roll through the members like any other.
+    /// Path of the bundle on a cluster's hosts. etcd reads it only at startup, so the path includes
+    /// a hash: new roots then change an option and cause an ordinary rolling restart.
     pub fn path(&self, cluster: &Name) -> Option<String> {
         let hash = sha256(self.bundle()?.as_bytes());
         Some(format!(
@@ -32,14 +32,18 @@ impl Roots {
         ))
     }
 
-    /// Refuses roots with which the certificates of the issuer would be refused.
+    /// Rejects a list that lacks the issuer's root.
     pub(crate) fn check(&self, issuer: &Issuer, problems: &mut Problems) {
         let root = issuer.fingerprint.as_ref();
         if self.is_set() && root.is_some_and(|root| !self.0.contains_key(root)) {
             problems.error(
                 &["trusted_roots"],
-                format!("trusted_roots lacks the root of the CA {}", issuer.name),
-                "The certificates of the members come from that CA, and would be refused. Add its root_certificate.",
+                format!(
+                    "trusted_roots does not include the root of CA {}",
+                    issuer.name
+                ),
+                "That CA issues the members' certificates, so they would be rejected. Add its \
+                 root_certificate to trusted_roots.",
             );
         }
     }

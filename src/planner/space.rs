@@ -1,16 +1,16 @@
-//! Is there room on a host for what is to be made?
+//! Checks the free disk space on a host.
 
 use crate::{facts::HostFacts, problem::Problems};
 
-/// Where programs are laid down, and what they take: etcd of two versions, step-ca and step.
+/// Where binaries are installed, and the bytes needed for two etcd versions, step-ca and step.
 pub const PROGRAMS: (&str, u64) = ("/opt", 300 << 20);
 
-/// Where members keep their data, and what a new one takes at once: two segments of its log, a first
-/// database, and room to write on. A member whose first start meets a full disk leaves data behind
-/// that no later start can read.
+/// Where members store their data, and the bytes that a new member needs at once: two WAL segments,
+/// an initial database and some headroom. A member that runs out of space during its first start
+/// leaves a data directory that it can never open.
 pub const DATA: (&str, u64) = ("/var/lib/etcd", 200 << 20);
 
-/// Collects what is missing at the places that were looked at.
+/// Collects the problems of the observed file systems.
 pub(crate) fn check(
     name: &str,
     host: &HostFacts,
@@ -26,15 +26,15 @@ pub(crate) fn check(
             problems.error(
                 place,
                 format!("{path} on {name} is read-only"),
-                "Mount it writable. Nothing was changed.",
+                "Mount it read-write. Nothing was changed.",
             );
         } else if space.free_bytes < *bytes {
             problems.error(
                 place,
-                format!("Too little room in {path} on {name}"),
+                format!("Not enough free space in {path} on {name}"),
                 format!(
-                    "{} MiB are free there, and {} MiB are needed to begin with. Make room, or mount a \
-                     larger disk. Nothing was changed.",
+                    "{} MiB are free, but at least {} MiB are required. Free some space or mount \
+                     a larger disk. Nothing was changed.",
                     space.free_bytes >> 20,
                     bytes >> 20
                 ),
@@ -44,7 +44,8 @@ pub(crate) fn check(
             problems.error(
                 place,
                 format!("{path} on {name} is mounted noexec"),
-                "The programs are installed there. Mount it without noexec. Nothing was changed.",
+                "The provider installs its binaries there. Mount it without noexec. Nothing was \
+                 changed.",
             );
         }
     }
@@ -74,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn room_that_is_missing_is_said() {
+    fn reports_full_read_only_and_noexec_file_systems() {
         let enough = SpaceFact {
             free_bytes: 1 << 40,
             ..SpaceFact::default()
@@ -82,7 +83,7 @@ mod tests {
         assert_eq!(problems_of(enough.clone()), Vec::<String>::new());
         assert_eq!(
             problems_of(SpaceFact::default()),
-            ["Too little room in /opt on h"]
+            ["Not enough free space in /opt on h"]
         );
         assert_eq!(
             problems_of(SpaceFact {

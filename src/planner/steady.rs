@@ -1,7 +1,7 @@
-//! Facts without what changes by itself on an untouched host.
+//! Compares facts while ignoring values that change on an untouched host.
 //!
-//! Core compares private bytes too: `plan -refresh-only -detailed-exitcode` gives 2 for other ones, and
-//! says that nothing changed. Facts that mean the same are therefore not stored anew.
+//! Core also compares private state. If it differs, `plan -refresh-only -detailed-exitcode` exits
+//! with code 2 although it shows no change. So equivalent facts are not stored again.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// Whether facts of hosts differ only in what changes by itself: clocks, times of files and starts, the
-/// leader, certificates that renewed themselves.
+/// Whether the facts differ only in volatile values: clocks, timestamps, the leader and renewed
+/// certificates.
 pub(crate) fn is_same(
     now: &BTreeMap<NodeKey, Fact<HostFacts>>,
     before: &BTreeMap<NodeKey, Fact<HostFacts>>,
@@ -30,10 +30,10 @@ pub(crate) fn is_same(
 fn steady(host: &HostFacts) -> HostFacts {
     let mut host = host.clone();
     host.now_ms = 0;
-    // An upgrade of the operating system matters only if it is too old.
+    // The version of the operating system matters only if it is too old.
     host.os.clear();
     host.systemd_version = host.systemd_version.min(OLDEST_SYSTEMD);
-    // Whether the address of a node is among them shows in the plan, and so do those that a certificate lacks.
+    // A missing node address, or one that a certificate lacks, shows in the plan.
     host.addresses.clear();
     host.sources.clear();
     host.loopback_names.clear();
@@ -44,7 +44,8 @@ fn steady(host: &HostFacts) -> HostFacts {
     host.ca_error.clear();
     for file in host.files.values_mut() {
         file.modified_ms = 0;
-        // A renewed certificate or key has other bytes; what matters of it is a fact of its own.
+        // Renewal changes the bytes of certificates and keys. Their relevant properties are
+        // separate facts.
         if file.recorded_sha256.is_empty() {
             file.sha256.clear();
         }

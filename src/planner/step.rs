@@ -1,27 +1,27 @@
-//! What every step says of itself, whatever it is done to.
+//! Properties that the steps of all resources have.
 
 use crate::name::NodeKey;
 
-/// What a step asks of what runs.
+/// How a step affects the running service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
-    /// No client notices it: such steps run side by side.
+    /// Invisible to clients. Such steps run concurrently.
     Quiet,
-    /// What comes next needs facts from after it.
+    /// Later steps need facts that are observed after it.
     Waits,
-    /// A voting member stops answering for a while, or membership changes: alone, and only as announced.
+    /// Interrupts a voter or changes the membership. It runs alone, and only if the plan announced
+    /// it.
     Disrupts,
-    /// The same, but a part of a step that was announced.
+    /// Like `Disrupts`, but part of another step that was announced.
     Follows,
 }
 
-/// A step as seen by code that does not carry it out.
+/// The description of a step for code that does not perform it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct About<'a> {
-    /// The node whose steps it waits for; `None` for steps about several.
+    /// The node with whose steps it runs in sequence; `None` if it involves several nodes.
     pub(crate) node: Option<&'a NodeKey>,
-    /// What it asks of what runs.
     pub(crate) class: Class,
-    /// What a plan says.
+    /// Its sentence in the plan.
     pub(crate) sentence: String,
 }

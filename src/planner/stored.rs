@@ -1,18 +1,18 @@
-//! Facts as they lie in a state's private bytes: JSON with a format number, compressed, because the
-//! facts of nine hosts are more text than a state should carry.
+//! The encoding of facts in private state: JSON with a format number. It is compressed, because the
+//! facts of nine hosts would bloat the state.
 
 use std::io::{Read, Write};
 
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// The newest format that is read, and the one that is written.
+/// The format that is written, and the newest one that can be read.
 const FORMAT: u32 = 1;
 
-/// More than any facts are: what claims to be more is not ours.
+/// Maximum decompressed size, far above that of any real facts.
 const LIMIT: u64 = 16 << 20;
 
-/// The private bytes were written by a newer provider.
+/// The private state was written by a newer provider.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the state was written by a newer version of this provider (format {0}); use that version")]
 pub struct TooNew(pub u32);
@@ -33,24 +33,22 @@ struct Body<T> {
     observed: T,
 }
 
-/// As private bytes; the same facts give the same bytes.
+/// Encodes facts deterministically.
 pub(crate) fn store<T: Serialize>(observed: &T) -> Vec<u8> {
     let stored = Stored {
         format: FORMAT,
         observed,
     };
-    let text = serde_json::to_vec(&stored).expect("texts and numbers are JSON");
+    let text = serde_json::to_vec(&stored).expect("facts serialize to JSON");
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
     encoder
         .write_all(&text)
         .and_then(|()| encoder.finish())
-        .expect("memory takes everything")
+        .expect("writing to memory cannot fail")
 }
 
-/// From private bytes; `None` if there are none or they cannot be read.
-///
-/// # Errors
-/// [`TooNew`] if a newer provider wrote them.
+/// Decodes facts. Returns `None` if the bytes are empty or unreadable, and [`TooNew`] if a newer
+/// provider wrote them.
 pub(crate) fn load<T: DeserializeOwned>(bytes: &[u8]) -> Result<Option<T>, TooNew> {
     let mut text = Vec::new();
     let decoder = DeflateDecoder::new(bytes);
@@ -71,13 +69,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gives_back_what_was_stored() {
+    fn round_trips() {
         let facts = vec!["one".to_owned(), "two".to_owned()];
         assert_eq!(load(&store(&facts)), Ok(Some(facts)));
     }
 
     #[test]
-    fn what_is_not_ours_is_nothing_and_what_is_newer_is_refused() {
+    fn ignores_unreadable_bytes_and_rejects_a_newer_format() {
         for bytes in [&b""[..], b"{}", b"nonsense", &store(&1)[..4]] {
             assert_eq!(load::<String>(bytes), Ok(None), "{bytes:?}");
         }

@@ -1,11 +1,11 @@
-//! Versions of etcd and the CA: what is known, what is the default, what has known faults.
+//! The supported versions of etcd and step-ca, the defaults, and known vulnerabilities.
 //!
-//! The table is dated; a newer provider brings a newer one. A version that stands in a state stays
-//! until the configuration names another.
+//! Each provider release updates the table. A cluster keeps the version in its state until the
+//! configuration sets another.
 
 use semver::Version;
 
-/// Day of the table below.
+/// The date on which the table was last updated.
 pub const TABLE_DATE: &str = "2026-11-01";
 
 /// Version of step-ca that is installed.
@@ -13,18 +13,19 @@ pub const STEP_CA: Version = Version::new(0, 30, 2);
 /// Version of the step CLI that is installed.
 pub const STEP: Version = Version::new(0, 30, 2);
 
-/// One minor line of etcd.
+/// One minor release line of etcd.
 #[derive(Clone, Copy, Debug)]
 pub struct Line {
-    /// Second number of the version.
+    /// The minor version.
     pub minor: u64,
     /// Newest patch known on [`TABLE_DATE`].
     pub newest: u64,
-    /// Patches below it have known security faults.
+    /// The first patch release without known vulnerabilities.
     pub floor: u64,
-    /// What is wrong below the floor.
+    /// The vulnerabilities of earlier patch releases.
     pub advisories: &'static str,
-    /// First patch that all members must run before one runs the next line (etcd, "Upgrade guides").
+    /// The minimum patch release that all members must run before an upgrade to the next line
+    /// (etcd, "Upgrade guides").
     pub leaves: u64,
 }
 
@@ -35,8 +36,7 @@ impl Line {
     }
 }
 
-/// Lines that this provider can render a configuration for, oldest first. Sources of the floors:
-/// the CHANGELOGs of each line.
+/// The supported lines, oldest first. The floors come from each line's CHANGELOG.
 pub const LINES: [Line; 3] = [
     Line {
         minor: 5,
@@ -63,19 +63,20 @@ pub const LINES: [Line; 3] = [
     },
 ];
 
-/// What a cluster gets whose configuration names no version: the newest patch of the 3.5 line.
+/// The version of a new cluster that sets none: the latest 3.5 release.
 pub fn default_version() -> Version {
     LINES[0].newest_version()
 }
 
-/// The line of a version; `None` if no configuration can be rendered for it.
+/// The line of a version, or `None` if it is unsupported.
 pub fn line(version: &Version) -> Option<&'static Line> {
     (version.major == 3)
         .then(|| LINES.iter().find(|line| line.minor == version.minor))
         .flatten()
 }
 
-/// The release that the user means by `v3.5.35`, `3.5.35-0` or `3.5`: a line alone is its newest patch.
+/// The release that the user probably means by `v3.5.35`, `3.5.35-0` or `3.5`. A bare line means
+/// its latest patch release.
 pub fn plain(text: &str) -> Option<Version> {
     let text = text.trim().trim_start_matches(['v', 'V']);
     let numbers = text.split(['-', '+']).next()?;
@@ -86,7 +87,7 @@ pub fn plain(text: &str) -> Option<Version> {
     Version::parse(numbers).ok()
 }
 
-/// The lines in words: `3.5, 3.6 and 3.7`.
+/// The supported lines for messages: `3.5, 3.6 and 3.7`.
 pub fn lines_in_words() -> String {
     "3.5, 3.6 and 3.7".to_owned()
 }

@@ -176,7 +176,7 @@ fn a_host_that_only_uses_a_cluster_keeps_a_certificate_for_it() -> Outcome {
 
     site.run(&["state", "rm", CERTIFICATE])?.expect_ok();
     let plan = site.plan()?;
-    plan.expect_says("exists already on");
+    plan.expect_says("already exists on");
     let id = format!("metrics@{}", client.address());
     site.run(&["import", "-no-color", CERTIFICATE, &id])?
         .expect_ok();

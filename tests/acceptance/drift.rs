@@ -201,7 +201,7 @@ fn what_no_apply_mends_is_said_and_left_alone() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 0, "no apply mends it: {plan}");
     plan.expect_says("etcd-demo-2.service on");
-    plan.expect_says("starts something else than was written");
+    plan.expect_says("a drop-in overrides");
     plan.expect_says("/etc/systemd/system/etcd-demo-2.service.d/mine.conf");
     let script = format!("rm -r {directory} && systemctl daemon-reload");
     second.root_text(&["sh", "-ec", &script])?;
@@ -233,13 +233,13 @@ fn what_no_apply_mends_is_said_and_left_alone() -> Outcome {
     second.root_text(&["rm", "/var/lib/etcd-node/ledger.json"])?;
     for run in [site.plan()?, site.apply()?] {
         assert_eq!(run.code, 1, "{run}");
-        run.expect_says("does not know it any more");
-        run.expect_says("back from a backup");
+        run.expect_says("is missing from the ledger on");
+        run.expect_says("from a backup (its second copy is");
     }
     // A removal would leave the member running and let go of what others on the host need.
     let destroy = site.run(&["destroy", "-refresh=false", "-auto-approve", "-no-color"])?;
     assert_ne!(destroy.code, 0, "{destroy}");
-    destroy.expect_says("does not know it any more");
+    destroy.expect_says("is missing from the ledger on");
     assert_eq!(pid(second, "2")?, before);
     second.root_text(&["mv", "/root/kept/ledger.json", "/var/lib/etcd-node/"])?;
     // A removal takes the outputs out of the state before anything else.
@@ -271,9 +271,9 @@ fn a_ca_that_was_changed_by_hand_is_said_and_mended() -> Outcome {
             "chmod 0644 /etc/step-ca/secrets/root_ca_key && chmod 0755 /etc/step-ca/secrets && \
              chown nobody /etc/step-ca/certs",
             &[
-                "/etc/step-ca/secrets has another owner, or a mode that does not protect it",
-                "/etc/step-ca/secrets/root_ca_key has another owner",
-                "/etc/step-ca/certs has another owner",
+                "/etc/step-ca/secrets has the wrong owner or an unsafe mode",
+                "/etc/step-ca/secrets/root_ca_key has the wrong owner",
+                "/etc/step-ca/certs has the wrong owner",
             ],
         ),
         (
@@ -329,10 +329,10 @@ fn a_ca_that_was_changed_by_hand_is_said_and_mended() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says(&format!("{key} is missing"));
-    plan.expect_says("put it back from a backup");
+    plan.expect_says("and /etc/etcd-node from a backup");
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("put it back from a backup");
+    apply.expect_says("and /etc/etcd-node from a backup");
     host.root_text(&["mv", "/root/kept", key])?;
     site.apply()?.expect_ok();
     assert_eq!(site.state(CA)?["status"], "ready");

@@ -135,7 +135,7 @@ fn a_full_disk_leaves_nothing_half_done() -> Outcome {
         &site,
         &plan,
         &[
-            "Too little room in /var/lib/etcd on",
+            "Not enough free space in /var/lib/etcd on",
             &host.address().to_string(),
         ],
         || Ok(host.free_disk()?),
@@ -168,7 +168,10 @@ fn a_disk_that_fills_after_the_plan_is_told() -> Outcome {
     between_plan_and_apply(
         "late-disk",
         |host| Ok(host.fill_disk(64 << 10)?),
-        &["Too little room in /var/lib/etcd on", "Make room, or"],
+        &[
+            "Not enough free space in /var/lib/etcd on",
+            "Free some space or",
+        ],
         |host| Ok(host.free_disk()?),
     )
 }

@@ -22,9 +22,9 @@ const REPAIRS: [(&str, &str); 6] = [
     ("etcd_step_ca", ": prepare the host of "),
     (
         "etcd_step_ca",
-        ": make keys and configuration of the CA on ",
+        ": create or update the CA's keys and configuration on ",
     ),
-    ("etcd_step_ca", ": write the unit on "),
+    ("etcd_step_ca", ": write the systemd unit on "),
     ("etcd_step_ca", ": restart step-ca on "),
     ("etcd_step_ca", ": wait until step-ca on "),
 ];

@@ -33,7 +33,7 @@ const SECOND_US: i64 = 1_000_000;
 const DAY_MINUTES: i64 = 24 * 60;
 
 /// systemd's limit on the entries of one comma-separated list.
-const MOST_ENTRIES: usize = 241;
+const MAX_ENTRIES: usize = 241;
 
 /// Why systemd rejects an expression.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -54,12 +54,12 @@ pub(super) enum Error {
 #[derive(Clone, Copy, PartialEq)]
 struct Unit {
     name: &'static str,
-    least: i64,
-    most: i64,
+    min: i64,
+    max: i64,
 }
 
-const fn unit(name: &'static str, least: i64, most: i64) -> Unit {
-    Unit { name, least, most }
+const fn unit(name: &'static str, min: i64, max: i64) -> Unit {
+    Unit { name, min, max }
 }
 
 const YEAR: Unit = unit("year", 1970, 2199);
@@ -120,13 +120,13 @@ impl Entry {
     }
 
     /// A step must lead to a second value within the limits.
-    fn fits(self, unit: Unit, most: i64) -> bool {
+    fn fits(self, unit: Unit, max: i64) -> bool {
         let other = match self.end {
             Some(end) => end,
             None if unit == DAY_FROM_END => self.start - self.step,
             None => self.start + self.step,
         };
-        let limits = unit.least..=most;
+        let limits = unit.min..=max;
         limits.contains(&self.start) && limits.contains(&other)
     }
 
@@ -178,17 +178,17 @@ impl Field {
         };
         let entries = text.split(',').map(|entry| Entry::parse(entry, unit));
         let entries: Option<Vec<Entry>> = entries.collect();
-        let entries = entries.filter(|entries| entries.len() <= MOST_ENTRIES);
+        let entries = entries.filter(|entries| entries.len() <= MAX_ENTRIES);
         let mut entries = entries.ok_or_else(invalid)?;
         entries.sort_unstable();
         entries.dedup();
-        let mut most = unit.most;
+        let mut max = unit.max;
         for entry in &entries {
             // systemd lowers the limit again for each entry: "~28" is valid, and "~1,26" is not.
             if unit == DAY_FROM_END {
-                most -= 3;
+                max -= 3;
             }
-            if !entry.fits(unit, most) {
+            if !entry.fits(unit, max) {
                 return Err(invalid());
             }
         }
@@ -200,7 +200,7 @@ impl Field {
     }
 
     fn values(&self) -> impl Iterator<Item = i64> {
-        (self.0.least..=self.0.most).filter(|value| self.matches(*value))
+        (self.0.min..=self.0.max).filter(|value| self.matches(*value))
     }
 }
 
@@ -334,9 +334,9 @@ fn word(text: &str) -> (&str, &str) {
 /// The weekdays at the start of an expression, and the rest of it.
 fn weekdays(text: &str) -> Result<([bool; 7], &str), Error> {
     let weekday = |name: &str| {
-        let is_it =
+        let matches =
             |day: &&str| day.eq_ignore_ascii_case(name) || day[..3].eq_ignore_ascii_case(name);
-        WEEKDAYS.iter().position(is_it)
+        WEEKDAYS.iter().position(matches)
     };
     if !text.starts_with(|letter: char| letter.is_ascii_alphabetic()) {
         let is_word = !text.starts_with(' ');

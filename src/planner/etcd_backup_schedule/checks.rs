@@ -1,4 +1,4 @@
-//! All checks of a backup schedule, each with the moments at which it runs.
+//! The checks of a backup schedule, each with the stages at which it runs.
 
 use super::{desired::Desired, findings::record, install::time_zones, time_zone};
 use crate::{
@@ -11,17 +11,17 @@ use crate::{
     problem::Problems,
 };
 
-/// All that is known when something is decided about a backup schedule.
+/// The input of every decision about a backup schedule.
 pub type View = on_hosts::View<Desired>;
 
-/// What stands against it at this moment, and what a person should know of it.
+/// The errors and warnings for a backup schedule at this stage.
 pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
 
 const CHECKS: [Check<View>; 9] = [
     row(&[Stage::PlanChange], refuse),
-    // Not at plan: the same apply may make the new machine.
+    // Not at plan time, because the same apply may create the new machine.
     row(&[Stage::Change], on_hosts::refuse_unseen_successors),
     row(CREATIONS, admission::admit),
     row(CREATIONS, on_hosts::warn_resumed),
@@ -37,7 +37,7 @@ const CHECKS: [Check<View>; 9] = [
         on_hosts::refuse_forgotten(view, &what, &job_file(&view.wanted.name), problems);
     }),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_another),
-    // No drift: no apply makes room on a disk or grants a right.
+    // These are not drift, because no apply can free disk space or grant a permission.
     row(&[Stage::Read], |view, problems| {
         let desired = &view.wanted;
         for key in desired.nodes.keys() {
@@ -57,13 +57,15 @@ const CHECKS: [Check<View>; 9] = [
 ];
 
 /// Refuses a directory or a time zone that a host cannot use, before a working timer is replaced.
-fn check_hosts(wanted: &Desired, seen: &Observed, problems: &mut Problems) {
-    for (key, node) in &wanted.nodes {
-        let Some(host) = seen.host(key) else { continue };
-        if let Some(path) = &wanted.directory {
+fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problems) {
+    for (key, node) in &configured.nodes {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        if let Some(path) = &configured.directory {
             place::is_roots("directory", path, &node.host, host, problems);
         }
-        for (place, zone) in time_zones(wanted, key) {
+        for (place, zone) in time_zones(configured, key) {
             if time_zone::is_missing(&zone, host) {
                 problems.error(
                     place,
@@ -76,22 +78,23 @@ fn check_hosts(wanted: &Desired, seen: &Observed, problems: &mut Problems) {
     }
 }
 
-/// Changes that would leave files behind on hosts, or mix the backups of two clusters.
+/// Rejects changes that would leave files behind on the hosts, or mix the backups of two clusters.
 fn refuse(view: &View, problems: &mut Problems) {
-    let (Some(before), wanted) = (&view.before, &view.wanted) else {
+    let (Some(before), configured) = (&view.before, &view.wanted) else {
         return;
     };
     let names = [
-        ("name", &before.name, &wanted.name),
-        ("cluster", &before.cluster.name, &wanted.cluster.name),
+        ("name", &before.name, &configured.name),
+        ("cluster", &before.cluster.name, &configured.cluster.name),
     ];
-    for (attribute, is, should) in names.into_iter().filter(|(_, is, should)| is != should) {
+    for (attribute, old, new) in names.into_iter().filter(|(_, old, new)| old != new) {
         problems.error(
             &[attribute],
-            format!("{attribute} cannot change"),
+            format!("{attribute} cannot be changed"),
             format!(
-                "It is {is} and would be {should}. Nothing was changed.\nHint: Make a second schedule, and destroy this \
-                 one: the backups stay."
+                "The plan would change it from \"{old}\" to \"{new}\". Nothing was \
+                 changed.\nHint: Create a second schedule and destroy this one. Its backups are \
+                 kept."
             ),
         );
     }
@@ -106,7 +109,7 @@ mod tests {
     };
 
     #[test]
-    fn a_schedule_that_is_well_passes_at_every_moment() {
+    fn a_healthy_schedule_passes_at_every_stage() {
         for stage in [
             Stage::PlanChange,
             Stage::Change,
@@ -119,10 +122,10 @@ mod tests {
     }
 
     #[test]
-    fn backups_go_only_where_root_alone_can_write() {
-        let mut wanted = desired();
-        wanted.directory = Some("/srv/backups".to_owned());
-        let mut hosts = applied(&wanted);
+    fn rejects_a_directory_that_other_users_can_write_to() {
+        let mut configured = desired();
+        configured.directory = Some("/srv/backups".to_owned());
+        let mut hosts = applied(&configured);
         let open = FileFact {
             user: "eve".to_owned(),
             mode: 0o755,
@@ -133,24 +136,27 @@ mod tests {
             .expect("a host")
             .files
             .insert("/srv".to_owned(), open);
-        let problems = check(Stage::Change, &View::of(wanted, observe(hosts)));
+        let problems = check(Stage::Change, &View::of(configured, observe(hosts)));
         let summaries: Vec<_> = problems
             .0
             .iter()
             .map(|problem| problem.summary.as_str())
             .collect();
-        assert_eq!(summaries, ["/srv on 10.0.1.12 is not root's alone"]);
+        assert_eq!(
+            summaries,
+            ["/srv on 10.0.1.12 is writable by users other than root"]
+        );
     }
 
     #[test]
-    fn a_schedule_stays_with_its_cluster() {
-        let mut wanted = desired();
-        wanted.cluster.name = crate::name::Name::parse("events").expect("a name");
+    fn rejects_a_change_of_the_cluster() {
+        let mut configured = desired();
+        configured.cluster.name = crate::name::Name::parse("events").expect("a name");
         let view = View {
             before: Some(desired()),
-            ..View::of(wanted, observe(applied(&desired())))
+            ..View::of(configured, observe(applied(&desired())))
         };
         let problems = check(Stage::PlanChange, &view);
-        assert_eq!(problems.0[0].summary, "cluster cannot change");
+        assert_eq!(problems.0[0].summary, "cluster cannot be changed");
     }
 }

@@ -1,4 +1,4 @@
-//! Backups of a cluster as they should be.
+//! The desired state of a backup schedule.
 
 use std::collections::BTreeMap;
 
@@ -15,23 +15,23 @@ use crate::{
     problem::Problems,
 };
 
-/// The cluster that is backed up, or the CA.
+/// The cluster or CA to back up.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Cluster {
-    /// Its name.
     pub name: Name,
-    /// Its uid.
+    /// Its unique ID.
     pub id: String,
-    /// The name that its members look for in certificates of clients.
+    /// The DNS name that its members require in client certificates.
     pub client_name: String,
-    /// Its members.
     pub members: BTreeMap<NodeKey, Member>,
-    /// Of a CA, its directory.
+    /// The CA's directory, if it is a CA.
     pub ca_directory: Option<String>,
 }
 
 impl Cluster {
-    /// A CA. The backups of one that was made anew under the name are kept apart by its root.
+    /// A CA as a backup source. Its ID is a prefix of the root fingerprint, which separates the
+    /// backups of a recreated CA with the same name.
     pub fn of_ca(issuer: &Issuer, nodes: impl Iterator<Item = NodeKey>) -> Option<Self> {
         let member = || Member {
             url: String::new(),
@@ -47,7 +47,7 @@ impl Cluster {
         })
     }
 
-    /// As sentences call it.
+    /// Its name in messages and in the units' descriptions.
     pub(super) fn called(&self) -> String {
         match &self.ca_directory {
             Some(_) => format!("CA {}", self.name.as_str().trim_start_matches("ca-")),
@@ -56,23 +56,23 @@ impl Cluster {
     }
 }
 
-/// A member, as a client on its own host needs it.
+/// What a client on a member's host needs to connect to that member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     /// Its client URL.
     pub url: String,
-    /// What its host logs in to members with.
+    /// The client certificate on its host.
     pub tls: Tls,
     /// Its configuration file.
     pub configuration_file: String,
 }
 
-/// What a person writes, with the types checked already.
+/// The configuration of a backup schedule, not yet validated.
 #[derive(Clone, Debug, Default)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Config {
     /// Name, unique on its hosts.
     pub name: String,
-    /// Hosts by node key.
     pub nodes: BTreeMap<String, NodeConfig>,
     /// An interval or a calendar expression.
     pub schedule: Option<String>,
@@ -80,59 +80,56 @@ pub struct Config {
     pub enabled: Option<bool>,
     /// Encryption keys.
     pub keys: Keys,
-    /// Where copies go.
+    /// The bucket.
     pub s3: Option<S3Config>,
-    /// Where copies go on each host.
+    /// The backup directory on each host.
     pub directory: Option<String>,
     /// Days after which backups are deleted.
     pub days: Option<i64>,
-    /// How many are kept however old they are.
+    /// How many backups are kept regardless of their age.
     pub keep_last: Option<i64>,
-    /// Node whose host deletes expired ones in the bucket.
+    /// The node whose host deletes expired backups from the bucket.
     pub cleaner: Option<String>,
-    /// Node whose host restores backups to see that they can be.
+    /// The node whose host runs restore tests.
     pub rehearser: Option<String>,
-    /// When it does: an interval or a calendar expression.
+    /// When restore tests run: an interval or a calendar expression.
     pub rehearsal_schedule: Option<String>,
-    /// Changes with secrets that are given; none if there are none.
+    /// The version of the write-only attributes; `None` if there are none.
     pub secrets_version: Option<i64>,
 }
 
-/// Backups of a cluster as they should be.
+/// The validated configuration of a backup schedule, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Desired {
-    /// Its name.
     pub name: Name,
-    /// Its uid; empty while it is planned for the first time.
+    /// Unique ID; empty while the creation is being planned.
     pub id: String,
     /// Hosts that take backups.
     pub nodes: BTreeMap<NodeKey, Node>,
-    /// The cluster.
     pub cluster: Cluster,
-    /// When, as systemd says it.
+    /// The schedule as a systemd calendar expression.
     pub calendar: String,
     /// Whether timers run.
     pub is_enabled: bool,
-    /// The encryption.
     pub encryption: Encryption,
-    /// The bucket.
     pub s3: Option<S3>,
-    /// The directory on each host.
+    /// The backup directory on each host.
     pub directory: Option<String>,
-    /// What is deleted.
+    /// When backups expire.
     pub retention: Retention,
-    /// Node whose host deletes expired ones in the bucket.
+    /// The node whose host deletes expired backups from the bucket.
     pub cleaner: Option<NodeKey>,
-    /// Node whose host restores backups to see that they can be, and when, as systemd says it.
+    /// The node that runs restore tests, and their calendar expression.
     pub rehearsal: Option<(NodeKey, String)>,
-    /// Version of the secrets; none if there are none.
+    /// The version of the write-only attributes; `None` if there are none.
     pub secrets_version: Option<i64>,
-    /// What an import wants to find again on the hosts; opaque here.
+    /// The arguments that are stored on the hosts for an import. Opaque to the planner.
     pub record: String,
 }
 
 impl Desired {
-    /// Reads a configuration; problems are collected.
+    /// Validates a configuration and collects its problems.
     pub fn read(config: &Config, cluster: Cluster, problems: &mut Problems) -> Option<Self> {
         let name = Name::parse(&config.name);
         if let Err(error) = &name {
@@ -140,10 +137,11 @@ impl Desired {
         }
         if [SNAPSHOT_NAME, FINAL_NAME].contains(&&*config.name) {
             let detail = format!(
-                "Backups that are called {} are taken by hand, and no schedule deletes them.",
+                "The name \"{}\" is reserved for one-off snapshots, which no schedule may delete. \
+                 Choose a different name.",
                 config.name
             );
-            problems.error(&["name"], "This name is taken", detail);
+            problems.error(&["name"], "Reserved name", detail);
         }
         let nodes = node::resolve(&config.nodes, problems);
         for key in nodes
@@ -152,16 +150,18 @@ impl Desired {
         {
             problems.error(
                 &["nodes", key.as_str()],
-                format!("Cluster {} has no member {key}", cluster.name),
-                "Backups are taken on hosts of members, under the same node keys. Leave nodes out for all of them.",
+                format!("Cluster {} has no node \"{key}\"", cluster.name),
+                "Backups run on the members' hosts, so nodes must use the cluster's node keys. \
+                 Omit nodes to use all of them.",
             );
         }
-        // The keys of a CA are looked at often, saved when they have changed, and needed for as long as certificates last.
-        let (often, days) = match &cluster.ca_directory {
+        // A CA's keys are checked often, saved only when they change, and needed for as long as its
+        // certificates are valid.
+        let (default_schedule, days) = match &cluster.ca_directory {
             Some(_) => ("5m", 365),
             None => ("30m", 90),
         };
-        let calendar = schedule::read(config.schedule.as_deref().unwrap_or(often));
+        let calendar = schedule::read(config.schedule.as_deref().unwrap_or(default_schedule));
         let destination = Destination::read(
             config.s3.as_ref(),
             config.directory.clone(),
@@ -184,7 +184,7 @@ impl Desired {
                 problems.error(
                     &["retention", "node"],
                     "No such node",
-                    format!("\"{key}\" is no key of nodes."),
+                    format!("\"{key}\" is not a key of nodes."),
                 );
             }
             found
@@ -216,7 +216,7 @@ impl Desired {
         })
     }
 
-    /// Where the backups of the cluster lie, for people.
+    /// The location of the backups, for display.
     pub fn location(&self) -> String {
         let folder = |prefix: &str| crate::backup::folder(prefix, &self.cluster.name);
         match (&self.s3, &self.directory) {
@@ -232,28 +232,33 @@ impl Desired {
     }
 }
 
-/// The host that rehearses restores. A cluster lends a host for it only while it has one to spare.
+/// Validates the restore test. It needs a cluster that can tolerate the loss of the host that runs
+/// it.
 fn read_rehearsal(
     config: &Config,
     cluster: &Cluster,
     problems: &mut Problems,
 ) -> Option<(NodeKey, String)> {
-    let wanted = config.rehearser.as_ref()?;
-    let key = NodeKey::parse(wanted).ok();
+    let configured = config.rehearser.as_ref()?;
+    let key = NodeKey::parse(configured).ok();
     let key = key.filter(|key| config.nodes.contains_key(key.as_str()));
     if key.is_none() {
-        let detail = format!("\"{wanted}\" is no key of nodes.");
+        let detail = format!("\"{configured}\" is not a key of nodes.");
         problems.error(&["rehearsal", "node"], "No such node", detail);
     }
     let calendar = schedule::read(config.rehearsal_schedule.as_deref().unwrap_or("Sun 04:00"));
     if cluster.ca_directory.is_none() && cluster.members.len() < 3 {
-        let detail = "A rehearsal takes memory and disk of a host, and members of so small a cluster have none to spare. Restore a \
-                      backup on another machine now and then.";
-        problems.error(&["rehearsal"], "No host to spare", detail);
+        let detail = "A restore test uses memory and disk on a member's host, which is too risky in a \
+             cluster of fewer than three members. Test restores on a separate machine instead.";
+        problems.error(
+            &["rehearsal"],
+            "Cluster is too small for a restore test",
+            detail,
+        );
     }
     if config.s3.is_none() {
-        let detail = "It restores what is in the bucket. Add a block s3.";
-        problems.error(&["rehearsal"], "Nothing to rehearse", detail);
+        let detail = "The restore test restores the latest backup in the bucket. Add an s3 block.";
+        problems.error(&["rehearsal"], "The restore test needs a bucket", detail);
     }
     Some((key?, calendar))
 }
@@ -266,7 +271,7 @@ fn read_retention(config: &Config, days: i64, problems: &mut Problems) -> Option
         problems.error(
             &["retention", "days"],
             "Invalid number of days",
-            "Choose 1 to 36500.",
+            "retention.days must be between 1 and 36500.",
         );
     }
     let keep_last = usize::try_from(config.keep_last.unwrap_or(10))
@@ -276,7 +281,7 @@ fn read_retention(config: &Config, days: i64, problems: &mut Problems) -> Option
         problems.error(
             &["retention", "keep_last"],
             "Invalid number of backups",
-            "Choose 1 to 100000: the last one always stays.",
+            "retention.keep_last must be between 1 and 100000. The latest backup is never deleted.",
         );
     }
     Some(Retention {
@@ -290,7 +295,7 @@ mod tests {
     use super::*;
     use crate::etcd_backup_schedule::fixture::{config, problems};
 
-    fn told(change: impl Fn(&mut Config)) -> Vec<String> {
+    fn summaries(change: impl Fn(&mut Config)) -> Vec<String> {
         let mut config = config();
         change(&mut config);
         let problems = problems(&config).into_iter();
@@ -300,25 +305,28 @@ mod tests {
     }
 
     fn s3(change: impl Fn(&mut S3Config)) -> Vec<String> {
-        told(|config| change(config.s3.as_mut().expect("a bucket")))
+        summaries(|config| change(config.s3.as_mut().expect("a bucket")))
     }
 
     #[test]
-    fn a_backup_goes_somewhere_and_not_everybody_can_read_it() {
-        assert_eq!(told(|_| {}), Vec::<String>::new());
-        assert_eq!(told(|config| config.s3 = None), [": No backup destination"]);
-        let open = told(|config| config.keys = Keys::default());
+    fn requires_a_destination_and_encryption() {
+        assert_eq!(summaries(|_| {}), Vec::<String>::new());
+        assert_eq!(
+            summaries(|config| config.s3 = None),
+            [": No backup destination"]
+        );
+        let open = summaries(|config| config.keys = Keys::default());
         assert_eq!(open, ["recipients: Backups would not be encrypted"]);
-        let both = told(|config| config.keys.kms_key_id = Some("alias/a".to_owned()));
+        let both = summaries(|config| config.keys.kms_key_id = Some("alias/a".to_owned()));
         assert_eq!(both, ["recipients: Conflicting encryption settings"]);
-        let reserved = told(|config| config.name = "final".to_owned());
-        assert_eq!(reserved, ["name: This name is taken"]);
-        let lost = told(|config| config.directory = Some("/tmp/backups".to_owned()));
-        assert_eq!(lost, ["directory: A place out of reach"]);
+        let reserved = summaries(|config| config.name = "final".to_owned());
+        assert_eq!(reserved, ["name: Reserved name"]);
+        let lost = summaries(|config| config.directory = Some("/tmp/backups".to_owned()));
+        assert_eq!(lost, ["directory: Unusable directory"]);
     }
 
     #[test]
-    fn what_cannot_be_a_bucket_is_said_at_its_attribute() {
+    fn reports_invalid_bucket_settings_at_their_attributes() {
         assert_eq!(
             s3(|s3| s3.bucket = "Acme".to_owned()),
             ["s3.bucket: Invalid bucket"]
@@ -335,9 +343,9 @@ mod tests {
     }
 
     #[test]
-    fn only_a_host_that_can_be_spared_rehearses() {
+    fn validates_the_restore_test() {
         let rehearse = |node: &str, change: fn(&mut Config)| {
-            told(|config| {
+            summaries(|config| {
                 config.rehearser = Some(node.to_owned());
                 change(config);
             })
@@ -348,27 +356,27 @@ mod tests {
             config.s3 = None;
             config.directory = Some("/var/lib/etcd/backups".to_owned());
         });
-        assert_eq!(nowhere, ["rehearsal: Nothing to rehearse"]);
+        assert_eq!(nowhere, ["rehearsal: The restore test needs a bucket"]);
     }
 
     #[test]
     fn a_state_with_an_invalid_schedule_stays_readable() {
-        let cron = told(|config| config.schedule = Some("0 3 * * *".to_owned()));
+        let cron = summaries(|config| config.schedule = Some("0 3 * * *".to_owned()));
         assert_eq!(cron, [""; 0]);
     }
 
     #[test]
     fn the_last_backup_never_expires() {
         assert_eq!(
-            told(|config| config.keep_last = Some(0)),
+            summaries(|config| config.keep_last = Some(0)),
             ["retention.keep_last: Invalid number of backups"]
         );
         assert_eq!(
-            told(|config| config.days = Some(0)),
+            summaries(|config| config.days = Some(0)),
             ["retention.days: Invalid number of days"]
         );
         assert_eq!(
-            told(|config| config.cleaner = Some("9".to_owned())),
+            summaries(|config| config.cleaner = Some("9".to_owned())),
             ["retention.node: No such node"]
         );
     }

@@ -1,4 +1,4 @@
-//! What is not as it should be on a host, each with the step that mends it.
+//! Differences between a host and the configuration, each with the step that repairs it.
 
 use super::{
     desired::Desired,
@@ -14,18 +14,18 @@ use crate::{
     observed::Observed,
 };
 
-/// Runs that failed one after the other before it is drift: a store may be away for a moment, and another host takes
-/// over.
+/// The number of consecutive failed runs that counts as drift. A store may be down briefly, and
+/// another host then takes over.
 const FAILURES: u32 = 2;
 
-/// Backups that may be missing, and seconds beside that, before it is drift.
+/// The latest backup is overdue after this many intervals plus `SLACK_S`.
 const MISSED: i64 = 3;
 const SLACK_S: i64 = 900;
 const DAY_MS: i64 = 86_400_000;
 
 pub(super) fn findings(
     desired: &Desired,
-    seen: &Observed,
+    observed: &Observed,
     key: &NodeKey,
     host: &HostFacts,
 ) -> Vec<Finding<Step>> {
@@ -33,16 +33,17 @@ pub(super) fn findings(
     let (units, idle): (Vec<_>, Vec<_>) = timers(desired, key)
         .into_iter()
         .partition(|_| desired.is_enabled);
-    let mut wrong = finding::of_files(host, &[], &files(desired, key), &units);
+    let mut sentences = finding::of_files(host, &[], &files(desired, key), &units);
     if host.owner.is_none() {
-        wrong.push(String::new());
+        sentences.push(String::new());
     }
-    // systemd does not start the service without it. One that the configuration names anew was not looked at.
+    // systemd cannot start the service without the directory. A newly configured directory has not
+    // been observed yet.
     if let Some(path) = &desired.directory
-        && wrong.is_empty()
+        && sentences.is_empty()
         && !host.files.contains_key(path)
     {
-        wrong.push(format!("{path} is missing"));
+        sentences.push(format!("{path} is missing"));
     }
     for timer in idle {
         if host
@@ -50,25 +51,25 @@ pub(super) fn findings(
             .get(&timer)
             .is_some_and(|unit| unit.is_up() || unit.is_enabled())
         {
-            wrong.push(format!("{timer} runs, although backups are switched off"));
+            sentences.push(format!("{timer} is running, but enabled is false"));
         }
     }
-    wrong.extend(secrets(desired, host));
-    let mut found: Vec<_> = wrong
+    sentences.extend(secrets(desired, host));
+    let mut found: Vec<_> = sentences
         .into_iter()
         .map(|sentence| Finding {
             sentence,
             step: Step::Install { node: node() },
         })
         .collect();
-    // A rehearsal comes after the backup that the first node owes.
+    // The restore test waits for a pending backup on the first node.
     let first = desired.nodes.keys().next();
     let waits = first
-        .and_then(|first| backup(desired, seen, first, seen.host(first)?))
+        .and_then(|first| backup(desired, observed, first, observed.host(first)?))
         .is_some();
     let rehearsal =
         || rehearsal(desired, key, host).filter(|sentence| !waits || !sentence.is_empty());
-    if let Some(sentence) = backup(desired, seen, key, host).or_else(rehearsal) {
+    if let Some(sentence) = backup(desired, observed, key, host).or_else(rehearsal) {
         found.push(Finding {
             sentence,
             step: Step::TakeBackup { node: node() },
@@ -87,7 +88,7 @@ pub(super) fn findings(
     found
 }
 
-/// Whether secrets are on the host in the version that is wanted.
+/// Compares the secrets on a host with the configured version.
 fn secrets(desired: &Desired, host: &HostFacts) -> Option<String> {
     let path = secrets_file(&desired.name);
     let file = host.files.get(&path);
@@ -98,13 +99,13 @@ fn secrets(desired: &Desired, host: &HostFacts) -> Option<String> {
     match (desired.secrets_version, file) {
         (Some(_), None) if host.owner.is_some() => Some(format!("{path} is missing")),
         (Some(_), Some(file)) if file.is_edited() => Some(format!("{path} was edited")),
-        (wanted, _) => manifest
-            .is_some_and(|manifest| manifest.secrets_version != wanted)
+        (configured, _) => manifest
+            .is_some_and(|manifest| manifest.secrets_version != configured)
             .then(String::new),
     }
 }
 
-/// How backups went on a host; `None` before the first.
+/// The host's record of its backup runs; `None` before the first.
 pub(super) fn record(desired: &Desired, host: &HostFacts) -> Option<Record> {
     let text = host
         .files
@@ -115,31 +116,38 @@ pub(super) fn record(desired: &Desired, host: &HostFacts) -> Option<Record> {
     (record.format <= RECORD_FORMAT).then_some(record)
 }
 
-/// Why a backup is taken on this host now: it fails there, or this is the first node and none is as it should be.
-fn backup(desired: &Desired, seen: &Observed, key: &NodeKey, host: &HostFacts) -> Option<String> {
+/// Why this host must take a backup now: its backups are failing, or it is the first node and there
+/// is no recent backup with the current settings.
+fn backup(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    host: &HostFacts,
+) -> Option<String> {
     if !desired.is_enabled {
         return None;
     }
     let record = record(desired, host).unwrap_or_default();
     if record.failures >= FAILURES {
-        return Some(format!("backups fail: {}", record.error));
+        return Some(format!("backups are failing: {}", record.error));
     }
     let is_first = desired.nodes.keys().next() == Some(key);
-    match newest(desired, seen) {
+    match newest(desired, observed) {
         _ if !is_first => None,
         None => Some(String::new()),
         Some(_) if record.fingerprint != job(desired, key)?.fingerprint() => Some(
-            "no backup was taken with the present destination, keys and credentials".to_owned(),
+            "no backup has been taken with the current destination, keys and credentials"
+                .to_owned(),
         ),
         Some(newest_ms) => {
             let limit_ms = (interval_s(&desired.calendar) * MISSED + SLACK_S) * 1000;
             let is_old = host.now_ms - newest_ms > limit_ms;
-            is_old.then(|| format!("there was no backup since {}", instant(newest_ms)))
+            is_old.then(|| format!("there has been no backup since {}", instant(newest_ms)))
         }
     }
 }
 
-/// Why a backup is restored on this host now, to see that it can be: the last one could not, or it is long ago.
+/// Why this host must run a restore test now: the last one failed or is too old.
 fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<String> {
     let days = rehearsal_days(desired, key).filter(|_| desired.is_enabled)?;
     let record = record(desired, host).unwrap_or_default();
@@ -155,18 +163,18 @@ fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Strin
         _ if record.fingerprint != job(desired, key)?.fingerprint() => Some(String::new()),
         rehearsed_ms => (age_ms > i64::from(days) * MISSED * DAY_MS).then(|| {
             let since = instant(rehearsed_ms);
-            format!("no backup was restored to see that it can be since {since}")
+            format!("no restore test has passed since {since}")
         }),
     }
 }
 
-/// When the newest backup was taken that lies where they should, in milliseconds since 1970.
-pub fn newest(desired: &Desired, seen: &Observed) -> Option<i64> {
+/// When the latest backup in the configured location was taken, as Unix time in milliseconds.
+pub fn newest(desired: &Desired, observed: &Observed) -> Option<i64> {
     let location = desired.location();
     let records = desired
         .nodes
         .keys()
-        .filter_map(|key| record(desired, seen.host(key)?));
+        .filter_map(|key| record(desired, observed.host(key)?));
     let here =
         records.filter(|record| record.verified_ms > 0 && record.object.starts_with(&location));
     here.map(|record| record.verified_ms).max()

@@ -1,4 +1,4 @@
-//! A backup schedule for tests: as a person wants it, and as an apply leaves it.
+//! Test fixtures: a backup schedule's configuration, and the facts that an apply leaves.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +56,6 @@ fn read(config: &Config) -> (Option<Desired>, Problems) {
     (desired, problems)
 }
 
-/// What is wrong with a configuration.
 pub(super) fn problems(config: &Config) -> Vec<Problem> {
     read(config).1.0
 }

@@ -1,4 +1,4 @@
-//! What a host gets.
+//! The files and units of a backup schedule.
 
 use super::{
     calendar::Calendar,
@@ -19,27 +19,27 @@ use crate::{
     renewal::{TIMER_HELPER, sandbox},
 };
 
-/// What a timer has the helper do.
+/// A helper command that a timer runs.
 #[derive(Clone, Copy, PartialEq)]
-struct Duty {
+struct Task {
     noun: &'static str,
     command: &'static str,
     description: &'static str,
 }
 
-const BACKUP: Duty = Duty {
+const BACKUP: Task = Task {
     noun: "backup",
     command: "backup",
     description: "Back up",
 };
-const REHEARSAL: Duty = Duty {
+const REHEARSAL: Task = Task {
     noun: "rehearsal",
     command: "rehearse",
     description: "Rehearse a restore of",
 };
 
-impl Duty {
-    /// Name of its service and its timer, without the ending.
+impl Task {
+    /// Name of its service and timer, without the suffix.
     fn unit(self, schedule: &Name) -> String {
         format!("etcd-{}-{schedule}", self.noun)
     }
@@ -88,13 +88,13 @@ pub(super) fn job(desired: &Desired, key: &NodeKey) -> Option<Job> {
     })
 }
 
-/// When the host of a node rehearses, if it does.
+/// The calendar expression of the restore test, if this node runs it.
 fn rehearsal<'a>(desired: &'a Desired, key: &NodeKey) -> Option<&'a str> {
     let (node, calendar) = desired.rehearsal.as_ref()?;
     (node == key).then_some(calendar)
 }
 
-/// Most days between two rehearsals on the host of a node, if it has any.
+/// The maximum number of days between two restore tests, if this node runs them.
 pub(super) fn rehearsal_days(desired: &Desired, key: &NodeKey) -> Option<u32> {
     rehearsal(desired, key).map(interval_bound_days)
 }
@@ -114,7 +114,7 @@ pub(super) fn time_zones(
     zones.collect()
 }
 
-/// One backup on the host of a node, in the directory that is there for backups.
+/// The job for a single backup on a node's host, into the default backup directory.
 pub fn once(cluster: &Cluster, key: &NodeKey, encryption: Encryption) -> Option<Job> {
     let here = cluster.members.get(key)?;
     let members = cluster.members.iter().map(|(node, member)| Member {
@@ -148,14 +148,14 @@ pub fn once(cluster: &Cluster, key: &NodeKey, encryption: Encryption) -> Option<
     })
 }
 
-/// What to do, and the units. It holds no secrets.
+/// The job file and the units. They contain no secrets.
 pub(super) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     let mut files = BACKUP.files(desired, key, &desired.calendar).to_vec();
     if let Some(calendar) = rehearsal(desired, key) {
         files.extend(REHEARSAL.files(desired, key, calendar));
     }
     files.extend(job(desired, key).map(|job| {
-        let text = serde_json::to_string_pretty(&job).expect("texts and numbers are JSON");
+        let text = serde_json::to_string_pretty(&job).expect("a job serializes to JSON");
         RenderedFile {
             mode: 0o600,
             ..RenderedFile::public(job_file(&desired.name), text + "\n")
@@ -173,15 +173,16 @@ fn unwanted(desired: &Desired, key: &NodeKey) -> Vec<String> {
     vec![format!("{stem}.timer"), format!("{stem}.service")]
 }
 
-/// It reads the key of the cluster's user, so it is root, and may write where backups and their records lie alone.
-fn service_file(desired: &Desired, duty: Duty, rehearses: bool) -> String {
-    let Duty {
+/// The service runs as root in order to read the key of the cluster's user. It can write only to
+/// the directories of backups and their records.
+fn service_file(desired: &Desired, task: Task, rehearses: bool) -> String {
+    let Task {
         command,
         description,
         ..
-    } = duty;
+    } = task;
     // Both timers may elapse in the same minute.
-    let after = if duty == REHEARSAL {
+    let after = if task == REHEARSAL {
         format!(" {}", service(&desired.name))
     } else {
         String::new()
@@ -210,15 +211,16 @@ fn service_file(desired: &Desired, duty: Duty, rehearses: bool) -> String {
          IOSchedulingPriority=7\n\
          {}{}",
         cluster.called(),
-        // The member beside it needs its memory. What belongs to files can be taken back. With cgroup v1 systemd ignores
-        // this; MemoryLimit= would work there, but kills the restore test instead of slowing it.
+        // Leave memory to the member on the same host; the kernel can reclaim the page cache. With
+        // cgroup v1 systemd ignores this. MemoryLimit= would work there, but kills the restore test
+        // instead of slowing it.
         if rehearses { "MemoryHigh=1G\n" } else { "" },
         sandbox("CAP_DAC_READ_SEARCH", &writable),
     )
 }
 
-/// All hosts begin at the same moment: the store picks one of them.
-fn timer_file(desired: &Desired, Duty { description, .. }: Duty, calendar: &str) -> String {
+/// All hosts start at the same time, and the store decides which one takes the backup.
+fn timer_file(desired: &Desired, Task { description, .. }: Task, calendar: &str) -> String {
     format!(
         "# Written by terraform-provider-etcd.\n\
          [Unit]\n\
@@ -234,26 +236,27 @@ fn timer_file(desired: &Desired, Duty { description, .. }: Duty, calendar: &str)
     )
 }
 
-/// All that a host gets but its secrets, in this order.
+/// Everything to install other than the secrets, in order.
 pub fn installed(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let directories = DIRECTORIES
         .map(|(path, mode)| (path.to_owned(), mode))
         .into_iter();
-    // Backups stay where they are when the schedule goes.
+    // Backups are kept when the schedule is destroyed.
     let of_backups = desired.directory.iter().map(|path| (path.clone(), 0o700));
     let directories = directories.chain(of_backups);
     let mut items: Vec<Item> = directories
         .map(|(path, mode)| Item::SharedDirectory { path, mode })
         .collect();
     items.push(Item::TimerHelper);
-    // Before the job is written: while that is the former one, the next plan asks for all of this again.
+    // Remove these before writing the job. If the apply is interrupted, the outdated job makes the
+    // next plan repeat this step.
     items.extend(unwanted(desired, key).into_iter().map(Item::Absent));
     items.extend(files(desired, key).into_iter().map(Item::File));
     items.push(Item::Reload);
     items
 }
 
-/// Paths on a host that say how it is.
+/// The paths to observe on a host.
 pub fn observed_paths(desired: &Desired, key: &NodeKey) -> Vec<String> {
     let mut paths: Vec<String> = files(desired, key)
         .into_iter()

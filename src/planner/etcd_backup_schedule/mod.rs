@@ -1,4 +1,4 @@
-//! Backups of a cluster by timers on its hosts.
+//! Scheduled backups, taken by systemd timers on the hosts of a cluster or CA.
 
 mod calendar;
 mod checks;

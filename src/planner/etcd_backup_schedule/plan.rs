@@ -1,4 +1,4 @@
-//! From findings to the next steps, in order.
+//! The plan, drift and status of a backup schedule.
 
 use super::{
     desired::Desired,
@@ -7,14 +7,14 @@ use super::{
 };
 use crate::{finding, observed::Observed, on_hosts::OnHosts as _};
 
-/// Steps from `seen` to `desired`, in order, and what is waited on.
-pub fn plan(desired: &Desired, seen: &Observed) -> (Vec<Step>, Vec<String>) {
-    finding::plan(desired, seen, |key, host| {
-        findings(desired, seen, key, host)
+/// The ordered steps from `observed` to `desired`, and the blockers.
+pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
+    finding::plan(desired, observed, |key, host| {
+        findings(desired, observed, key, host)
     })
 }
 
-/// What a creation is announced as, before any fact is known.
+/// The announced steps of a creation, before any host has been observed.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let called: Vec<String> = desired
         .nodes
@@ -22,7 +22,7 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
         .map(|key| desired.called(key))
         .collect();
     let timers = format!(
-        "back up {} by timers on {}: {}",
+        "install timers that back up {} on {}, with the schedule {}",
         desired.cluster.called(),
         called.join(", "),
         desired.calendar
@@ -34,23 +34,23 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     steps
 }
 
-/// What differs on hosts that were seen, sorted, one fact each.
-pub(super) fn drift(desired: &Desired, seen: &Observed) -> Vec<String> {
-    finding::drift(desired, seen, |key, host| {
-        findings(desired, seen, key, host)
+/// The sorted differences on the observed hosts, one sentence each.
+pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
+    finding::drift(desired, observed, |key, host| {
+        findings(desired, observed, key, host)
     })
 }
 
-/// `ready`, or why there may be no backup.
-pub(super) fn status(desired: &Desired, seen: &Observed) -> String {
+/// `ready`, or why backups may be missing.
+pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     if !desired.is_enabled {
         return "ready".to_owned();
     }
     let fails = |key: &&_| {
-        let record = seen.host(key).and_then(|host| record(desired, host));
+        let record = observed.host(key).and_then(|host| record(desired, host));
         record.is_none_or(|record| record.failures > 0)
     };
-    if newest(desired, seen).is_none() {
+    if newest(desired, observed).is_none() {
         format!("there is no backup in {}", desired.location())
     } else if desired.nodes.keys().all(|key| fails(&key)) {
         "the last backup failed on every host".to_owned()
@@ -76,14 +76,14 @@ mod tests {
     fn check(change: impl Fn(&mut Desired), on_second: impl Fn(&mut HostFacts), expected: &Expect) {
         let mut hosts = applied(&desired());
         on_second(hosts.get_mut(&key("2")).expect("a host"));
-        let mut wanted = desired();
-        change(&mut wanted);
-        let seen = observe(hosts);
-        let (steps, blocked) = plan(&wanted, &seen);
+        let mut configured = desired();
+        change(&mut configured);
+        let observed = observe(hosts);
+        let (steps, blocked) = plan(&configured, &observed);
         assert_eq!(blocked, Vec::<String>::new());
-        let mut lines = drift(&wanted, &seen);
+        let mut lines = drift(&configured, &observed);
         lines.extend(steps.iter().map(ToString::to_string));
-        lines.push(status(&wanted, &seen));
+        lines.push(status(&configured, &observed));
         expected.assert_eq(&lines.join("\n"));
     }
 
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_where_backups_fail_again_and_again_is_drift() {
+    fn repeated_backup_failures_are_drift() {
         let failed = |failures| {
             move |host: &mut HostFacts| {
                 let record = Record {
@@ -110,57 +110,56 @@ mod tests {
             |_| {},
             failed(2),
             &expect![[r#"
-            2 (10.0.1.12): backups fail: writing s3://acme/k8s/x failed: Access Denied (AccessDenied)
-            take a backup on 2
-            ready"#]],
-        );
-    }
-
-    #[test]
-    fn a_backup_that_cannot_be_restored_is_drift() {
-        let rehearse =
-            |wanted: &mut Desired| wanted.rehearsal = Some((key("2"), "Sun 04:00".to_owned()));
-        let told = |days: i64, error: &str| {
-            let mut wanted = desired();
-            rehearse(&mut wanted);
-            let mut hosts = applied(&wanted);
-            let host = hosts.get_mut(&key("2")).expect("a host");
-            host.now_ms = 1_797_845_400_000;
-            let record = Record {
-                rehearsed_ms: host.now_ms - days * 86_400_000,
-                rehearsal_error: error.to_owned(),
-                ..record(&wanted, host).expect("a record")
-            };
-            set_record(host, &record);
-            drift(&wanted, &observe(hosts))
-        };
-        assert_eq!(told(8, ""), [""; 0]);
-        assert_eq!(
-            told(30, ""),
-            [
-                "2 (10.0.1.12): no backup was restored to see that it can be since 2026-11-21T09:30:00Z"
-            ]
-        );
-        assert_eq!(
-            told(1, "its checksum does not fit"),
-            ["2 (10.0.1.12): the newest backup cannot be restored: its checksum does not fit"]
-        );
-        // The first one is done by the apply that asks for it.
-        check(
-            rehearse,
-            |_| {},
-            &expect![[r#"
-                2 (10.0.1.12): /etc/systemd/system/etcd-rehearsal-k8s.service is missing
-                2 (10.0.1.12): /etc/systemd/system/etcd-rehearsal-k8s.timer is missing
-                2 (10.0.1.12): etcd-rehearsal-k8s.timer is missing, or does not start at boot
-                write the schedule and its timer on 2
-                take a backup on 2
+                node 2 (10.0.1.12): backups are failing: writing s3://acme/k8s/x failed: Access Denied (AccessDenied)
+                take a backup on node 2
                 ready"#]],
         );
     }
 
     #[test]
-    fn backups_that_stop_without_a_word_are_drift() {
+    fn a_backup_that_cannot_be_restored_is_drift() {
+        let rehearse = |configured: &mut Desired| {
+            configured.rehearsal = Some((key("2"), "Sun 04:00".to_owned()));
+        };
+        let drift_after = |days: i64, error: &str| {
+            let mut configured = desired();
+            rehearse(&mut configured);
+            let mut hosts = applied(&configured);
+            let host = hosts.get_mut(&key("2")).expect("a host");
+            host.now_ms = 1_797_845_400_000;
+            let record = Record {
+                rehearsed_ms: host.now_ms - days * 86_400_000,
+                rehearsal_error: error.to_owned(),
+                ..record(&configured, host).expect("a record")
+            };
+            set_record(host, &record);
+            drift(&configured, &observe(hosts))
+        };
+        assert_eq!(drift_after(8, ""), [""; 0]);
+        assert_eq!(
+            drift_after(30, ""),
+            ["node 2 (10.0.1.12): no restore test has passed since 2026-11-21T09:30:00Z"]
+        );
+        assert_eq!(
+            drift_after(1, "its checksum does not fit"),
+            ["node 2 (10.0.1.12): the newest backup cannot be restored: its checksum does not fit"]
+        );
+        // The apply that enables restore tests runs the first one.
+        check(
+            rehearse,
+            |_| {},
+            &expect![[r#"
+                node 2 (10.0.1.12): /etc/systemd/system/etcd-rehearsal-k8s.service is missing
+                node 2 (10.0.1.12): /etc/systemd/system/etcd-rehearsal-k8s.timer is missing
+                node 2 (10.0.1.12): etcd-rehearsal-k8s.timer is missing, or is not enabled
+                install the backup job and its timer on node 2
+                take a backup on node 2
+                ready"#]],
+        );
+    }
+
+    #[test]
+    fn backups_that_stop_silently_are_drift() {
         let hosts = |hours: i64| {
             let mut hosts = applied(&desired());
             let now_ms = 1_797_845_400_000 + hours * 3_600_000;
@@ -172,7 +171,7 @@ mod tests {
         assert_eq!(hosts(1), [""; 0]);
         assert_eq!(
             hosts(2),
-            ["1 (10.0.1.11): there was no backup since 2026-12-21T09:30:00Z"]
+            ["node 1 (10.0.1.11): there has been no backup since 2026-12-21T09:30:00Z"]
         );
     }
 
@@ -187,14 +186,14 @@ mod tests {
             ("0 3 * * *", 2, 4),
         ] {
             let is_drift = |days: i64| {
-                let wanted = Desired {
+                let configured = Desired {
                     calendar: calendar.to_owned(),
                     ..desired()
                 };
-                let mut hosts = applied(&wanted);
+                let mut hosts = applied(&configured);
                 hosts.get_mut(&key("1")).expect("a host").now_ms =
                     1_797_845_400_000 + days * 86_400_000;
-                let drift = drift(&wanted, &observe(hosts));
+                let drift = drift(&configured, &observe(hosts));
                 drift.iter().any(|line| line.contains("no backup since"))
             };
             assert!(!is_drift(fresh_days) && is_drift(stale_days), "{calendar}");
@@ -203,18 +202,18 @@ mod tests {
 
     #[test]
     fn another_bucket_gets_a_backup_at_once() {
-        let other = |wanted: &mut Desired| {
-            "other".clone_into(&mut wanted.s3.as_mut().expect("a bucket").bucket);
+        let other = |configured: &mut Desired| {
+            "other".clone_into(&mut configured.s3.as_mut().expect("a bucket").bucket);
         };
         check(
             other,
             |_| {},
             &expect![[r#"
-            write the schedule and its timer on 1
-            take a backup on 1
-            write the schedule and its timer on 2
-            write the schedule and its timer on 3
-            there is no backup in s3://other/k8s/"#]],
+                install the backup job and its timer on node 1
+                take a backup on node 1
+                install the backup job and its timer on node 2
+                install the backup job and its timer on node 3
+                there is no backup in s3://other/k8s/"#]],
         );
     }
 
@@ -229,34 +228,34 @@ mod tests {
             |_| {},
             stop,
             &expect![[r#"
-            2 (10.0.1.12): etcd-backup-k8s.timer is inactive, or does not start at boot
-            write the schedule and its timer on 2
-            ready"#]],
+                node 2 (10.0.1.12): etcd-backup-k8s.timer is inactive, or is not enabled
+                install the backup job and its timer on node 2
+                ready"#]],
         );
         check(
-            |wanted| wanted.is_enabled = false,
+            |configured| configured.is_enabled = false,
             stop,
             &expect![[r#"
-            1 (10.0.1.11): etcd-backup-k8s.timer runs, although backups are switched off
-            3 (10.0.1.13): etcd-backup-k8s.timer runs, although backups are switched off
-            write the schedule and its timer on 1
-            write the schedule and its timer on 3
-            ready"#]],
+                node 1 (10.0.1.11): etcd-backup-k8s.timer is running, but enabled is false
+                node 3 (10.0.1.13): etcd-backup-k8s.timer is running, but enabled is false
+                install the backup job and its timer on node 1
+                install the backup job and its timer on node 3
+                ready"#]],
         );
     }
 
     #[test]
     fn secrets_are_written_in_their_version() {
-        let next = |wanted: &mut Desired| wanted.secrets_version = Some(2);
+        let next = |configured: &mut Desired| configured.secrets_version = Some(2);
         check(
             next,
             |_| {},
             &expect![[r#"
-                1 (10.0.1.11): no backup was taken with the present destination, keys and credentials
-                write the schedule and its timer on 1
-                take a backup on 1
-                write the schedule and its timer on 2
-                write the schedule and its timer on 3
+                node 1 (10.0.1.11): no backup has been taken with the current destination, keys and credentials
+                install the backup job and its timer on node 1
+                take a backup on node 1
+                install the backup job and its timer on node 2
+                install the backup job and its timer on node 3
                 ready"#]],
         );
         let lose = |host: &mut HostFacts| {
@@ -266,9 +265,9 @@ mod tests {
             |_| {},
             lose,
             &expect![[r#"
-            2 (10.0.1.12): /etc/etcd-node/secrets/backup-k8s.json is missing
-            write the schedule and its timer on 2
-            ready"#]],
+                node 2 (10.0.1.12): /etc/etcd-node/secrets/backup-k8s.json is missing
+                install the backup job and its timer on node 2
+                ready"#]],
         );
     }
 
@@ -284,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn another_key_is_proven_by_a_backup() {
+    fn a_new_key_is_verified_by_a_backup() {
         let other = Desired {
             encryption: Encryption::Recipients(vec!["age1other".to_owned()]),
             ..desired()
@@ -297,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_rehearses_no_more_loses_its_timer() {
+    fn removes_the_timer_of_a_disabled_restore_test() {
         let before = Desired {
             rehearsal: Some((key("2"), "weekly".to_owned())),
             ..desired()
@@ -311,19 +310,19 @@ mod tests {
 
     #[test]
     fn a_directory_that_was_deleted_is_drift() {
-        let wanted = Desired {
+        let configured = Desired {
             directory: Some("/srv/backups".to_owned()),
             ..desired()
         };
-        let mut hosts = applied(&wanted);
+        let mut hosts = applied(&configured);
         hosts
             .get_mut(&key("2"))
             .expect("a host")
             .files
             .remove("/srv/backups");
         assert_eq!(
-            drift(&wanted, &observe(hosts)),
-            ["2 (10.0.1.12): /srv/backups is missing"]
+            drift(&configured, &observe(hosts)),
+            ["node 2 (10.0.1.12): /srv/backups is missing"]
         );
     }
 }

@@ -1,4 +1,4 @@
-//! A backup schedule as one of the resources on hosts.
+//! The [`OnHosts`] implementation of a backup schedule.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ impl OnHosts for Desired {
         &self.id
     }
 
-    fn identified(&self, _seen: &Observed, id: String) -> Self {
+    fn identified(&self, _observed: &Observed, id: String) -> Self {
         Self { id, ..self.clone() }
     }
 
@@ -73,23 +73,23 @@ impl OnHosts for Desired {
         Outlook::of(&steps, blocked)
     }
 
-    fn is_gone(seen: &Observed) -> bool {
-        seen.is_gone()
+    fn is_gone(observed: &Observed) -> bool {
+        observed.is_gone()
     }
 
-    fn drift(&self, seen: &Observed) -> Vec<String> {
-        drift(self, seen)
+    fn drift(&self, observed: &Observed) -> Vec<String> {
+        drift(self, observed)
     }
 
-    fn status(&self, seen: &Observed) -> String {
-        status(self, seen)
+    fn status(&self, observed: &Observed) -> String {
+        status(self, observed)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {
-        // Each backup is written down, and changes nothing that a plan shows.
+        // Every backup updates the record, which by itself changes nothing in a plan.
         let path = record_file(&self.name);
-        let without_records = |seen: &Observed| {
-            let mut hosts = seen.hosts.clone();
+        let without_records = |observed: &Observed| {
+            let mut hosts = observed.hosts.clone();
             for host in hosts.values_mut() {
                 if let crate::facts::Fact::Known(host) = host {
                     host.files.remove(&path);

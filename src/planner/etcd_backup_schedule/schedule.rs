@@ -1,4 +1,4 @@
-//! When backups are taken, as systemd says it.
+//! Converts and validates schedules as systemd calendar expressions.
 
 use super::{
     calendar::{Calendar, Error},
@@ -11,7 +11,8 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 
 const DAY_S: i64 = 24 * 3600;
 
-/// Calendar expressions by name (systemd.time(7)), each with the most seconds between two of its moments.
+/// Named calendar expressions (systemd.time(7)), each with the maximum number of seconds between
+/// two runs.
 const NAMED: [(&str, i64); 8] = [
     ("minutely", 60),
     ("hourly", 3600),
@@ -152,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn intervals_become_moments_that_all_hosts_share() {
+    fn intervals_become_calendar_expressions() {
         let of = |text| (!check(text).has_errors()).then(|| read(text));
         for (text, calendar) in [
             ("30m", "*:0/30"),

@@ -1,4 +1,4 @@
-//! What is done for backups, as data.
+//! The steps that change a backup schedule.
 
 use std::fmt;
 
@@ -6,28 +6,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::name::NodeKey;
 
-/// One step. Each is safe to repeat and to be cut off.
+/// One step. Each step can safely be repeated or interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Step {
-    /// What to do, what to log in with, and the timer.
-    Install {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// A backup, now: it proves keys, credentials and the way to the store.
-    TakeBackup {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// The creation is complete: its journal entry goes.
-    ClaimCreation {
-        /// On which node.
-        node: NodeKey,
-    },
+    /// Writes the job, the secrets and the timers.
+    Install { node: NodeKey },
+    /// Takes a backup now, which verifies the keys, the credentials and the connection to the
+    /// store.
+    TakeBackup { node: NodeKey },
+    /// Marks the creation as complete by deleting its journal entry.
+    ClaimCreation { node: NodeKey },
 }
 
 impl Step {
-    /// The node whose lane it runs in.
+    /// The node that the step runs on.
     pub fn node(&self) -> &NodeKey {
         match self {
             Self::Install { node } | Self::TakeBackup { node } | Self::ClaimCreation { node } => {
@@ -41,34 +34,37 @@ impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Install { node } => {
-                write!(formatter, "write the schedule and its timer on {node}")
+                write!(
+                    formatter,
+                    "install the backup job and its timer on node {node}"
+                )
             }
-            Self::TakeBackup { node } => write!(formatter, "take a backup on {node}"),
+            Self::TakeBackup { node } => write!(formatter, "take a backup on node {node}"),
             Self::ClaimCreation { node } => {
-                write!(formatter, "close the journal of the creation on {node}")
+                write!(formatter, "mark the creation as complete on node {node}")
             }
         }
     }
 }
 
-/// What an apply writes down on a host.
+/// The record that an apply writes to a host's ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// 1. A newer one is not read.
+    /// The format version, currently 1.
     pub format: u32,
-    /// Uid of the resource.
+    /// The resource's ID.
     pub id: String,
     /// Key of the node on this host.
     pub node: NodeKey,
-    /// Version of the secrets that were written; none if there are none.
+    /// The version of the secrets that were written; `None` if there are none.
     pub secrets_version: Option<i64>,
-    /// What an import wants to find again; opaque here.
+    /// The arguments that an import recovers. Opaque to the planner.
     pub record: String,
 }
 
 impl Manifest {
-    /// As JSON.
+    /// Serializes the manifest.
     pub fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("texts and numbers are JSON")
+        serde_json::to_string(self).expect("a manifest serializes to JSON")
     }
 }

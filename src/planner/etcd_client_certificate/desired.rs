@@ -1,4 +1,4 @@
-//! A client certificate as it should be on its hosts.
+//! The desired state of a client certificate.
 
 use std::collections::BTreeMap;
 
@@ -15,23 +15,23 @@ use crate::{
     system_user,
 };
 
-/// The cluster that lets the certificate in.
+/// The cluster that accepts the certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Cluster {
-    /// Its name.
     pub name: Name,
-    /// Its uid, under which its CA knows it.
+    /// Its ID, under which it is registered with its CA.
     pub id: String,
-    /// The name that its members look for in certificates of clients.
+    /// The DNS name that its members require in client certificates.
     pub client_name: String,
 }
 
-/// What a person writes, with the types checked already.
+/// The configuration of a client certificate, not yet validated.
 #[derive(Clone, Debug, Default)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Config {
     /// Name, unique on its hosts.
     pub name: String,
-    /// Hosts by node key.
     pub nodes: BTreeMap<String, NodeConfig>,
     /// Owner of the key.
     pub user: Option<String>,
@@ -39,34 +39,33 @@ pub struct Config {
     pub group: Option<String>,
     /// Permission bits of the key, octal.
     pub key_mode: Option<String>,
-    /// More names for the certificate.
+    /// Additional subject alternative names.
     pub sans: Vec<String>,
     /// Lifetime as a Go duration.
     pub certificate_lifetime: Option<String>,
-    /// Whether timers renew it; they do.
+    /// Whether timers renew it; `true` by default.
     pub renewal_timers: Option<bool>,
-    /// Another one has it issued anew.
+    /// A change reissues the certificate.
     pub renew_trigger: Option<String>,
-    /// The roots that are trusted, where that is not the one of the issuer alone.
+    /// The trusted roots, if they are not only the issuer's root.
     pub trusted_roots: Roots,
-    /// Where the root certificate goes.
+    /// Path of the root certificates.
     pub ca_file: String,
-    /// Where the certificate goes.
+    /// Path of the certificate.
     pub certificate_file: String,
-    /// Where the key goes.
+    /// Path of the key.
     pub key_file: String,
-    /// A unit that reads the certificate only when it is told.
+    /// The unit to reload after a renewal.
     pub reload_unit: Option<String>,
 }
 
-/// A client certificate as it should be.
+/// The validated configuration of a client certificate, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Desired {
-    /// Its name.
     pub name: Name,
-    /// Its uid; empty while it is planned for the first time.
+    /// Unique ID; empty while the creation is being planned.
     pub id: String,
-    /// Its hosts.
     pub nodes: BTreeMap<NodeKey, Node>,
     /// The cluster that accepts it.
     pub cluster: Cluster,
@@ -78,15 +77,15 @@ pub struct Desired {
     pub group: String,
     /// Permission bits of the key.
     pub key_mode: u32,
-    /// More names for the certificate.
+    /// Additional subject alternative names.
     pub sans: Vec<String>,
     /// Lifetime in seconds.
     pub lifetime_s: u32,
-    /// Timers on the hosts renew it.
+    /// Whether timers on the hosts renew it.
     pub has_timers: bool,
-    /// Another one has it issued anew.
+    /// A change reissues the certificate.
     pub renew_trigger: Option<String>,
-    /// The roots that are trusted, where that is not the one of the issuer alone.
+    /// The trusted roots, if they are not only the issuer's root.
     pub trusted_roots: Roots,
     /// Fingerprints of certificates that this change replaces.
     pub replaced: Vec<String>,
@@ -98,9 +97,9 @@ pub struct Desired {
     pub key_file: String,
     /// The unit that is reloaded after a renewal.
     pub reload_unit: Option<String>,
-    /// It differs from the configuration of the last apply.
+    /// Whether it differs from the configuration of the last apply.
     pub is_changed: bool,
-    /// What an import wants to find again on the hosts; opaque here.
+    /// The arguments that are stored on the hosts for an import. Opaque to the planner.
     pub record: String,
 }
 
@@ -112,7 +111,7 @@ pub fn default_paths(cluster: &str) -> [String; 3] {
     ["ca.crt", "client.crt", "client.key"].map(|end| format!("{DIRECTORY}/etcd-{cluster}-{end}"))
 }
 
-/// Modes that keep a key from all but its owner and group.
+/// The modes that restrict a key to its owner and group.
 const KEY_MODES: [(&str, u32); 4] = [
     ("0400", 0o400),
     ("0440", 0o440),
@@ -121,7 +120,7 @@ const KEY_MODES: [(&str, u32); 4] = [
 ];
 
 impl Desired {
-    /// Reads a configuration; problems are collected.
+    /// Validates a configuration and collects its problems.
     pub fn read(
         config: &Config,
         cluster: Cluster,
@@ -137,23 +136,24 @@ impl Desired {
             problems.error(
                 &["nodes"],
                 "No nodes",
-                "Name the hosts that need the certificate.",
+                "Add the hosts that need the certificate to nodes.",
             );
         }
         let user = config.user.clone().unwrap_or_else(|| "root".to_owned());
         let group = config.group.clone().unwrap_or_else(|| user.clone());
         for (attribute, name) in [("user", &user), ("group", &group)] {
             if !system_user::is_name(name) {
-                let detail = format!("\"{name}\" is no name of a system {attribute}.");
+                let detail = format!("\"{name}\" is not a valid system {attribute} name.");
                 problems.error(&[attribute], format!("Invalid {attribute}"), detail);
             }
         }
         if issuer.is_foreign() {
             problems.error(
                 &["cluster"],
-                "The CA of this cluster is not managed here",
+                "The cluster's CA is not managed by this provider",
                 format!(
-                    "Issue the certificate with `step ca certificate`, and give it the name {}.",
+                    "Issue the certificate with `step ca certificate`, and include the DNS name \
+                     {}.",
                     cluster.client_name
                 ),
             );
@@ -163,8 +163,11 @@ impl Desired {
         for san in config.sans.iter().filter(|san| is_reserved(san)) {
             problems.error(
                 &["sans"],
-                "A name that lets into something else",
-                format!("{san} would let this host pass for a member, a CA, or a client of another cluster."),
+                "Reserved name in sans",
+                format!(
+                    "{san} would let this host impersonate a member, a CA, or a client of another \
+                     cluster."
+                ),
             );
         }
         let lifetime_s = read_lifetime(config.certificate_lifetime.as_deref(), problems);
@@ -200,7 +203,7 @@ impl Desired {
         })
     }
 
-    /// Its files, each with the attribute that gives the place.
+    /// Its paths, each with the attribute that sets it.
     pub(super) fn paths(&self) -> [(&'static str, &str); 3] {
         [
             ("ca_file", &self.ca_file),
@@ -219,9 +222,10 @@ fn read_mode(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
         let near = near.map_or_else(String::new, |near| format!(" Did you mean {near}?"));
         problems.error(
             &["key_mode"],
-            "Invalid mode of a key",
+            "Invalid key mode",
             format!(
-                "\"{text}\" is none of {}: only the owner, and optionally the group, may read the key.{near}",
+                "\"{text}\" is not one of {}. Only the owner, and optionally the group, may read \
+                 the key.{near}",
                 modes.join(", ")
             ),
         );
@@ -243,8 +247,8 @@ fn check_paths(config: &Config, problems: &mut Problems) {
         if paths[..index].iter().any(|(_, other)| other == path) {
             problems.error(
                 &[attribute],
-                "Two files in one place",
-                format!("{path} is used twice."),
+                "Duplicate path",
+                format!("{path} is set for more than one file."),
             );
         }
     }
@@ -254,8 +258,9 @@ fn check_unit(unit: &str, problems: &mut Problems) {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b":-_.@".contains(&byte);
     let stem = unit.strip_suffix(".service").unwrap_or_default();
     if stem.is_empty() || stem.starts_with('-') || !stem.bytes().all(plain) {
-        let detail =
-            format!("\"{unit}\" is not a service of systemd, such as \"haproxy.service\".");
+        let detail = format!(
+            "\"{unit}\" is not the name of a systemd service, such as \"haproxy.service\"."
+        );
         problems.error(&["reload_unit"], "Invalid unit", detail);
     }
 }
@@ -265,7 +270,7 @@ mod tests {
     use super::*;
     use crate::etcd_client_certificate::fixture::{config, problems};
 
-    fn told(change: impl Fn(&mut Config)) -> Vec<String> {
+    fn summaries(change: impl Fn(&mut Config)) -> Vec<String> {
         let mut config = config();
         change(&mut config);
         let problems = problems(&config).into_iter();
@@ -273,39 +278,36 @@ mod tests {
     }
 
     #[test]
-    fn keys_stay_closed_and_files_where_they_are_renewed() {
-        assert_eq!(told(|_| {}), Vec::<String>::new());
+    fn rejects_unsafe_key_modes_and_unusable_paths() {
+        assert_eq!(summaries(|_| {}), Vec::<String>::new());
         for mode in ["0644", "400", "rw"] {
-            let found = told(|config| config.key_mode = Some(mode.to_owned()));
-            assert_eq!(found, ["Invalid mode of a key"]);
+            let found = summaries(|config| config.key_mode = Some(mode.to_owned()));
+            assert_eq!(found, ["Invalid key mode"]);
         }
-        for (path, said) in [
+        for (path, expected) in [
             ("etcd.crt", "Invalid path"),
             ("/etc/../etcd.crt", "Invalid path"),
             ("/etc/a b", "Invalid path"),
-            ("/root/etcd.crt", "A place out of reach"),
-            (
-                "/etc/etcd-client/ssl/etcd-k8s-ca.crt",
-                "Two files in one place",
-            ),
+            ("/root/etcd.crt", "Unusable directory"),
+            ("/etc/etcd-client/ssl/etcd-k8s-ca.crt", "Duplicate path"),
         ] {
-            let found = told(|config| path.clone_into(&mut config.certificate_file));
-            assert_eq!(found, [said], "{path}");
+            let found = summaries(|config| path.clone_into(&mut config.certificate_file));
+            assert_eq!(found, [expected], "{path}");
         }
     }
 
     #[test]
-    fn a_name_lets_into_this_cluster_alone() {
-        let with = |san: &str| told(|config| config.sans = vec![san.to_owned()]);
+    fn rejects_reserved_names_in_sans() {
+        let with = |san: &str| summaries(|config| config.sans = vec![san.to_owned()]);
         assert_eq!(with("api1.example"), Vec::<String>::new());
         for san in ["events.client.etcd.internal", "main.ca.etcd.internal"] {
-            assert_eq!(with(san), ["A name that lets into something else"], "{san}");
+            assert_eq!(with(san), ["Reserved name in sans"], "{san}");
         }
     }
 
     #[test]
-    fn a_service_is_reloaded_and_nothing_else_is_run() {
-        let with = |unit: &str| told(|config| config.reload_unit = Some(unit.to_owned()));
+    fn reload_unit_must_be_a_plain_service_name() {
+        let with = |unit: &str| summaries(|config| config.reload_unit = Some(unit.to_owned()));
         assert_eq!(with("haproxy@a.service"), Vec::<String>::new());
         for unit in ["haproxy", ".service", "a b.service", "--now.service"] {
             assert_eq!(with(unit), ["Invalid unit"], "{unit}");

@@ -1,4 +1,4 @@
-//! What is not as it should be on a host, each with the step that mends it.
+//! Differences between a host and the configuration, each with the step that repairs it.
 
 use super::{
     desired::Desired,
@@ -42,17 +42,17 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
         }
     }
     let root = host.certificates.get(&desired.ca_file);
-    let wanted = desired.issuer.fingerprint.as_ref();
+    let expected = desired.issuer.fingerprint.as_ref();
     let hash = |path: &str| host.files.get(path).map(|file| file.sha256.clone());
     if let Some(bundle) = desired.trusted_roots.bundle() {
         if hash(&desired.ca_file) != Some(sha256(bundle.as_bytes())) {
             install(String::new());
         }
-    } else if root.is_none_or(|root| Some(&root.fingerprint) != wanted) {
+    } else if root.is_none_or(|root| Some(&root.fingerprint) != expected) {
         let (path, ca) = (&desired.ca_file, &desired.issuer.name);
-        install(format!("{path} is not the root certificate of {ca}"));
+        install(format!("{path} is not the root certificate of CA {ca}"));
     } else if hash(&desired.ca_file) != hash(&desired.issuer.root_path()) {
-        // Former `trusted_roots` follow that root.
+        // The file still has roots from an earlier `trusted_roots` after the issuer's root.
         install(String::new());
     }
     if let Some(sentence) = certificate(desired, host) {
@@ -70,8 +70,9 @@ pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Ve
     found
 }
 
-/// Whether an import from this host would find the configuration. Records are compared only within a change: another
-/// version of the provider may write the same configuration in other words.
+/// Whether an import from this host would find the current configuration. Records are compared only
+/// during a change, because another provider version may serialize the same configuration
+/// differently.
 fn is_recorded(desired: &Desired, host: &HostFacts) -> bool {
     host.owner.as_ref().is_some_and(|owner| {
         let manifest = serde_json::from_str::<Manifest>(&owner.manifest);
@@ -79,7 +80,7 @@ fn is_recorded(desired: &Desired, host: &HostFacts) -> bool {
     })
 }
 
-/// Whether an etcd server lets this host in now.
+/// Whether the cluster would accept this host's certificate now.
 pub(super) fn is_valid(desired: &Desired, host: &HostFacts) -> bool {
     fact(desired, host).is_some_and(|fact| {
         fact.key_matches
@@ -94,36 +95,37 @@ fn fact<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CertificateFac
     (fact.present && fact.error.is_empty()).then_some(fact)
 }
 
-/// Why another certificate is needed; empty if only the configuration has changed.
+/// Why the certificate must be reissued. The sentence is empty if only the configuration has
+/// changed.
 fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
     let (path, key) = (&desired.certificate_file, &desired.key_file);
     let Some(fact) = fact(desired, host) else {
-        return Some(format!("{path} is no certificate"));
+        return Some(format!("{path} is missing or is not a valid certificate"));
     };
-    let wanted = subject(desired);
+    let expected = subject(desired);
     let sans = fact.dns_names.iter().chain(&fact.ip_addresses);
-    let is_other = split_sans(sans.cloned()) != (wanted.dns_names, wanted.ip_addresses)
+    let is_outdated = split_sans(sans.cloned()) != (expected.dns_names, expected.ip_addresses)
         || lives_otherwise(fact, desired.lifetime_s)
         || desired.replaced.contains(&fact.fingerprint);
     let group = host.files.get(key).map(|file| &file.group);
     let what = if !fact.chain_error.is_empty() {
-        format!("{path} was not issued by {}", desired.issuer.name)
+        format!("{path} was not issued by CA {}", desired.issuer.name)
     } else if !fact.key_matches {
-        format!("{path} and {key} do not belong together")
+        format!("{path} does not match the key {key}")
     } else if fact.key_mode != desired.key_mode || fact.key_user != desired.user {
         format!(
-            "{key} has mode {:04o} and owner {}, wanted {:04o} and {}",
+            "{key} has mode {:04o} and owner {}, expected {:04o} and {}",
             fact.key_mode, fact.key_user, desired.key_mode, desired.user
         )
     } else if let Some(group) = group.filter(|group| **group != desired.group) {
-        format!("{key} has group {group}, wanted {}", desired.group)
+        format!("{key} has group {group}, expected {}", desired.group)
     } else if fact.ends_ms() <= host.now_ms {
-        format!("{path} has expired, and the cluster refuses it")
+        format!("{path} has expired, so the cluster rejects it")
     } else if fact.not_before_ms > host.now_ms {
-        format!("{path} is not valid yet by this host's clock")
+        format!("{path} is not valid yet according to the host's clock")
     } else if is_late(fact, host.now_ms) {
         format!("renewal of {path} is overdue")
-    } else if is_other {
+    } else if is_outdated {
         String::new()
     } else {
         return None;

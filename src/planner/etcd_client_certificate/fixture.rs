@@ -1,4 +1,4 @@
-//! A client certificate for tests: as a person wants it, and as an apply leaves it.
+//! Test fixtures: a client certificate's configuration, and the facts that an apply leaves.
 
 use super::{
     Cluster, Config, Desired, Manifest, default_paths,
@@ -41,7 +41,6 @@ fn read(config: &Config) -> (Option<Desired>, Problems) {
     (desired, problems)
 }
 
-/// What is wrong with a configuration.
 pub(super) fn problems(config: &Config) -> Vec<Problem> {
     read(config).1.0
 }
@@ -75,11 +74,11 @@ pub(super) fn host(desired: &Desired) -> HostFacts {
         fingerprint: sha256(b"root"),
         ..CertificateFact::default()
     };
-    let wanted = subject(desired);
+    let expected = subject(desired);
     let certificate = CertificateFact {
         present: true,
-        dns_names: wanted.dns_names,
-        ip_addresses: wanted.ip_addresses,
+        dns_names: expected.dns_names,
+        ip_addresses: expected.ip_addresses,
         not_after_ms: i64::from(desired.lifetime_s) * 1000,
         key_matches: true,
         key_mode: desired.key_mode,

@@ -1,4 +1,4 @@
-//! What a host gets.
+//! The files and units of a client certificate.
 
 use super::desired::{DIRECTORY, Desired};
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     renewal::Renewal,
 };
 
-/// Directories of root's that exist for client certificates and their renewal.
+/// The root-owned directories for client certificates and their renewal.
 pub(super) const DIRECTORIES: [&str; 5] = [
     "/etc/etcd",
     names::TLS,
@@ -19,7 +19,8 @@ pub(super) const DIRECTORIES: [&str; 5] = [
     DIRECTORY,
 ];
 
-/// What the certificate says. The common name is a user of etcd, the same one for all clients of the cluster.
+/// The certificate's subject. The common name is an etcd user that all clients of the cluster
+/// share.
 pub fn subject(desired: &Desired) -> Subject {
     let sans = std::iter::once(&desired.cluster.client_name).chain(&desired.sans);
     let (dns_names, ip_addresses) = split_sans(sans.cloned());
@@ -30,7 +31,7 @@ pub fn subject(desired: &Desired) -> Subject {
     }
 }
 
-/// Units that are enabled and started: what renews, and what tells the unit of a person of it.
+/// The units to enable and start: the renewal timer, and the path unit that reloads `reload_unit`.
 pub fn units(desired: &Desired) -> Vec<String> {
     let mut units = Vec::new();
     if desired.has_timers {
@@ -46,12 +47,12 @@ fn renewal_stem(desired: &Desired) -> String {
     format!("etcd-client-{}-renew", desired.name)
 }
 
-/// Name of the units that reload `reload_unit`, without their ending.
+/// Name of the units that reload `reload_unit`, without the suffix.
 pub fn reload_stem(desired: &Desired) -> String {
     format!("etcd-client-{}-reload", desired.name)
 }
 
-/// Units of the certificate.
+/// The unit files.
 pub(super) fn files(desired: &Desired) -> Vec<RenderedFile> {
     let renewal = Renewal {
         what: format!(
@@ -85,7 +86,8 @@ pub(super) fn unwanted(desired: &Desired) -> Vec<String> {
     units.iter().map(|unit| unit_path(unit)).collect()
 }
 
-/// The unit that renews may start nothing, so systemd itself looks for new certificates.
+/// The sandboxed renewal service cannot start units, so a path unit watches the certificate
+/// instead.
 fn reload(desired: &Desired, unit: &str) -> [RenderedFile; 2] {
     let stem = reload_stem(desired);
     let service = format!(
@@ -115,7 +117,8 @@ fn reload(desired: &Desired, unit: &str) -> [RenderedFile; 2] {
     ]
 }
 
-/// All that a host gets but certificate and key, in this order. `root` is the certificate of the CA.
+/// Everything to install other than the certificate and key, in order. `root` is the CA's root
+/// certificate.
 pub fn installed(desired: &Desired, root: &str) -> Vec<Item> {
     let directories = DIRECTORIES.map(|path| Item::SharedDirectory {
         path: path.to_owned(),
@@ -137,7 +140,7 @@ pub fn installed(desired: &Desired, root: &str) -> Vec<Item> {
     items
 }
 
-/// Paths of files and directories on a host that say how it is.
+/// The paths to observe on a host.
 pub fn observed_paths(desired: &Desired) -> Vec<String> {
     let own = desired.paths().map(|(_, path)| path);
     let above = own.into_iter().flat_map(parents);

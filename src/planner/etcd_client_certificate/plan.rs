@@ -1,4 +1,4 @@
-//! From findings to the next steps, in order.
+//! The plan, drift and status of a client certificate.
 
 use super::{
     checks::View,
@@ -8,30 +8,32 @@ use super::{
 };
 use crate::{finding, observed::Observed, on_hosts::OnHosts as _, renewal::unrenewable};
 
-/// Steps from `seen` to `desired`, in order, and what is waited on.
-pub fn plan(desired: &Desired, seen: &Observed) -> (Vec<Step>, Vec<String>) {
-    finding::plan(desired, seen, |key, host| findings(desired, key, host))
+/// The ordered steps from `observed` to `desired`, and the blockers.
+pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
+    finding::plan(desired, observed, |key, host| findings(desired, key, host))
 }
 
-/// What is wanted, without the certificates that hosts have now if `renew_trigger` has changed.
+/// The desired state. If `renew_trigger` has changed, it marks the hosts' current certificates for
+/// replacement.
 pub fn renewing(view: &View) -> Desired {
-    let mut wanted = view.wanted.clone();
+    let mut desired = view.wanted.clone();
     let before = view.before.as_ref().map(|before| &before.renew_trigger);
-    if wanted.renew_trigger.is_some()
-        && before.is_some_and(|before| *before != wanted.renew_trigger)
+    if desired.renew_trigger.is_some()
+        && before.is_some_and(|before| *before != desired.renew_trigger)
     {
-        let present = wanted.nodes.keys().filter_map(|key| {
+        let present = desired.nodes.keys().filter_map(|key| {
             view.seen
                 .host(key)?
                 .certificates
-                .get(&wanted.certificate_file)
+                .get(&desired.certificate_file)
         });
-        wanted.replaced = present.map(|fact| fact.fingerprint.clone()).collect();
+        desired.replaced = present.map(|fact| fact.fingerprint.clone()).collect();
     }
-    wanted
+    desired
 }
 
-/// The unit that this change reloads at its end: systemd watches the certificate, and not the roots.
+/// The unit to reload at the end of this change. The path unit watches only the certificate, so new
+/// roots need an explicit reload.
 pub fn reloaded(view: &View) -> Option<&str> {
     let has_other_roots = view.before.as_ref()?.trusted_roots != view.wanted.trusted_roots;
     view.wanted
@@ -40,7 +42,7 @@ pub fn reloaded(view: &View) -> Option<&str> {
         .filter(|_| has_other_roots)
 }
 
-/// What a creation is announced as, before any fact is known.
+/// The announced steps of a creation, before any host has been observed.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let nodes = desired.nodes.keys().map(|key| {
         let (called, cluster) = (desired.called(key), &desired.cluster.name);
@@ -49,17 +51,19 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
         } else {
             "without"
         };
-        format!("issue a client certificate for cluster {cluster} on {called}, {with} a timer that renews it")
+        format!(
+            "issue a client certificate for cluster {cluster} on {called}, {with} a renewal timer"
+        )
     });
     nodes.collect()
 }
 
-/// What differs on hosts that were seen, sorted, one fact each.
-pub(super) fn drift(desired: &Desired, seen: &Observed) -> Vec<String> {
-    let mut sentences = finding::drift(desired, seen, |key, host| findings(desired, key, host));
+/// The sorted differences on the observed hosts, one sentence each.
+pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
+    let mut sentences = finding::drift(desired, observed, |key, host| findings(desired, key, host));
     let path = &desired.certificate_file;
     sentences.extend(desired.nodes.keys().filter_map(|key| {
-        let host = seen.host(key)?;
+        let host = observed.host(key)?;
         let why = unrenewable(path, host.certificates.get(path)?, host.now_ms)?;
         Some(format!("{}: {why}", desired.called(key)))
     }));
@@ -67,15 +71,19 @@ pub(super) fn drift(desired: &Desired, seen: &Observed) -> Vec<String> {
     sentences
 }
 
-/// `ready`, or which hosts the cluster refuses.
-pub(super) fn status(desired: &Desired, seen: &Observed) -> String {
+/// `ready`, or the hosts without a valid certificate.
+pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     let keys = desired.nodes.keys();
-    let refused = keys.filter(|key| !seen.host(key).is_some_and(|host| is_valid(desired, host)));
+    let refused = keys.filter(|key| {
+        !observed
+            .host(key)
+            .is_some_and(|host| is_valid(desired, host))
+    });
     let refused: Vec<String> = refused.map(|key| desired.called(key)).collect();
     if refused.is_empty() {
         "ready".to_owned()
     } else {
-        format!("no valid certificate was seen on {}", refused.join(", "))
+        format!("no valid certificate was found on {}", refused.join(", "))
     }
 }
 
@@ -95,12 +103,12 @@ mod tests {
         let desired = desired();
         let mut host = host(&desired);
         change(&mut host);
-        let seen = seen(host);
-        let (steps, blocked) = plan(&desired, &seen);
+        let observed = seen(host);
+        let (steps, blocked) = plan(&desired, &observed);
         assert_eq!(blocked, Vec::<String>::new());
-        let mut lines = drift(&desired, &seen);
+        let mut lines = drift(&desired, &observed);
         lines.extend(steps.iter().map(ToString::to_string));
-        lines.push(status(&desired, &seen));
+        lines.push(status(&desired, &observed));
         lines.join("\n")
     }
 
@@ -110,25 +118,25 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_and_mended() {
+    fn reports_and_repairs_drift() {
         let path = desired().certificate_file;
         expect![[r#"
-            1 (10.0.2.11): /etc/etcd-client/ssl/etcd-k8s-client.crt is no certificate
-            issue the client certificate of 1
-            no valid certificate was seen on 1 (10.0.2.11)"#]]
+            node 1 (10.0.2.11): /etc/etcd-client/ssl/etcd-k8s-client.crt is missing or is not a valid certificate
+            issue the client certificate on node 1
+            no valid certificate was found on node 1 (10.0.2.11)"#]]
         .assert_eq(&steps(|host| {
             host.certificates.remove(&path);
         }));
         expect![[r#"
-            1 (10.0.2.11): /etc/etcd-client/ssl/etcd-k8s-client.key has mode 0644 and owner root, wanted 0400 and root
-            issue the client certificate of 1
+            node 1 (10.0.2.11): /etc/etcd-client/ssl/etcd-k8s-client.key has mode 0644 and owner root, expected 0400 and root
+            issue the client certificate on node 1
             ready"#]]
         .assert_eq(&steps(|host| {
             host.certificates.get_mut(&path).expect("it").key_mode = 0o644;
         }));
         expect![[r#"
-            1 (10.0.2.11): etcd-client-apiserver-renew.timer is inactive, or does not start at boot
-            write root certificate and timer on 1
+            node 1 (10.0.2.11): etcd-client-apiserver-renew.timer is inactive, or is not enabled
+            write the root certificate and the renewal units on node 1
             ready"#]]
         .assert_eq(&steps(|host| {
             let timer = host
@@ -140,30 +148,30 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_was_made_anew_gets_other_names() {
+    fn reissues_the_certificate_for_a_recreated_cluster() {
         let mut desired = desired();
-        let seen = seen(host(&desired));
+        let observed = seen(host(&desired));
         "fedcba9876543210.k8s.client.etcd.internal".clone_into(&mut desired.cluster.client_name);
-        let (steps, _) = plan(&desired, &seen);
+        let (steps, _) = plan(&desired, &observed);
         assert_eq!(steps.len(), 1, "{steps:?}");
         assert!(matches!(steps[0], Step::Issue { .. }));
-        assert_ne!(status(&desired, &seen), "ready");
+        assert_ne!(status(&desired, &observed), "ready");
     }
 
     #[test]
     fn another_group_and_edited_trust_are_drift() {
-        let told = steps(|host| {
+        let report = steps(|host| {
             host.files.get_mut(&desired().key_file).expect("it").group = "users".to_owned();
         });
         assert!(
-            told.contains("has group users, wanted root\nissue"),
-            "{told}"
+            report.contains("has group users, expected root\nissue"),
+            "{report}"
         );
         for path in [desired().ca_file, desired().issuer.file_path()] {
-            let told = steps(|host| host.files.get_mut(&path).expect("it").sha256.clear());
+            let report = steps(|host| host.files.get_mut(&path).expect("it").sha256.clear());
             assert!(
-                told.contains(&format!("{path} was edited\nwrite")),
-                "{told}"
+                report.contains(&format!("{path} was edited\nwrite")),
+                "{report}"
             );
         }
     }
@@ -180,20 +188,20 @@ mod tests {
 
     #[test]
     fn an_added_node_is_announced_and_recorded_on_all_hosts() {
-        let (before, mut wanted) = (desired(), desired());
+        let (before, mut changed) = (desired(), desired());
         let node = before.nodes.values().next().expect("a node").clone();
-        wanted
+        changed
             .nodes
             .insert(NodeKey::parse("2").expect("a key"), node);
-        wanted.record = "two nodes".to_owned();
-        let mut view = View::of(wanted.succeeding(&before), seen(host(&before)));
+        changed.record = "two nodes".to_owned();
+        let mut view = View::of(changed.succeeding(&before), seen(host(&before)));
         view.before = Some(before);
         assert_eq!(
             Desired::outlook(&view).steps,
             [
-                "write root certificate and timer on 1",
-                "write root certificate and timer on 2",
-                "issue the client certificate of 2"
+                "write the root certificate and the renewal units on node 1",
+                "write the root certificate and the renewal units on node 2",
+                "issue the client certificate on node 2"
             ]
         );
     }

@@ -1,4 +1,4 @@
-//! A client certificate as one of the resources on hosts.
+//! The [`OnHosts`] implementation of a client certificate.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ impl OnHosts for Desired {
     const KIND: &'static str = "etcd_client_certificate";
     const WHAT: &'static str = "client certificate";
     const MAY_LEAVE: bool = true;
-    // A host that only reboots would keep its access to the cluster.
+    // A host that is only rebooting would keep its access to the cluster.
     const LEAVES_DEAD_HOSTS: bool = false;
     type Answers = ();
 
@@ -39,7 +39,7 @@ impl OnHosts for Desired {
         &self.id
     }
 
-    fn identified(&self, _seen: &Observed, id: String) -> Self {
+    fn identified(&self, _observed: &Observed, id: String) -> Self {
         Self { id, ..self.clone() }
     }
 
@@ -80,22 +80,22 @@ impl OnHosts for Desired {
     fn outlook(view: &View) -> Outlook {
         let (steps, blocked) = plan(&renewing(view), &with_new_hosts(view));
         let mut outlook = Outlook::of(&steps, blocked);
-        outlook.steps.extend(
-            reloaded(view).map(|unit| format!("reload {unit}, on one host after the other")),
-        );
+        outlook
+            .steps
+            .extend(reloaded(view).map(|unit| format!("reload {unit}, one host at a time")));
         outlook
     }
 
-    fn is_gone(seen: &Observed) -> bool {
-        seen.is_gone()
+    fn is_gone(observed: &Observed) -> bool {
+        observed.is_gone()
     }
 
-    fn drift(&self, seen: &Observed) -> Vec<String> {
-        drift(self, seen)
+    fn drift(&self, observed: &Observed) -> Vec<String> {
+        drift(self, observed)
     }
 
-    fn status(&self, seen: &Observed) -> String {
-        status(self, seen)
+    fn status(&self, observed: &Observed) -> String {
+        status(self, observed)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

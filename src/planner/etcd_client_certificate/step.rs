@@ -1,4 +1,4 @@
-//! What is done for a client certificate, as data.
+//! The steps that change a client certificate.
 
 use std::fmt;
 
@@ -6,28 +6,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::name::NodeKey;
 
-/// One step. Each is safe to repeat and to be cut off.
+/// One step. Each step can safely be repeated or interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Step {
-    /// The root certificate, and what renews.
-    Install {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Key and certificate.
-    Issue {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// The creation is complete: its journal entry goes.
-    ClaimCreation {
-        /// On which node.
-        node: NodeKey,
-    },
+    /// Writes the root certificates and the renewal units.
+    Install { node: NodeKey },
+    /// Generates the key if needed, and issues the certificate.
+    Issue { node: NodeKey },
+    /// Marks the creation as complete by deleting its journal entry.
+    ClaimCreation { node: NodeKey },
 }
 
 impl Step {
-    /// The node whose lane it runs in.
+    /// The node that the step runs on.
     pub fn node(&self) -> &NodeKey {
         match self {
             Self::Install { node } | Self::Issue { node } | Self::ClaimCreation { node } => node,
@@ -39,32 +31,37 @@ impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Install { node } => {
-                write!(formatter, "write root certificate and timer on {node}")
+                write!(
+                    formatter,
+                    "write the root certificate and the renewal units on node {node}"
+                )
             }
-            Self::Issue { node } => write!(formatter, "issue the client certificate of {node}"),
+            Self::Issue { node } => {
+                write!(formatter, "issue the client certificate on node {node}")
+            }
             Self::ClaimCreation { node } => {
-                write!(formatter, "close the journal of the creation on {node}")
+                write!(formatter, "mark the creation as complete on node {node}")
             }
         }
     }
 }
 
-/// What an apply writes down on a host.
+/// The record that an apply writes to a host's ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// 1. A newer one is not read.
+    /// The format version, currently 1.
     pub format: u32,
-    /// Uid of the resource.
+    /// The resource's ID.
     pub id: String,
     /// Key of the node on this host.
     pub node: NodeKey,
-    /// What an import wants to find again; opaque here.
+    /// The arguments that an import recovers. Opaque to the planner.
     pub record: String,
 }
 
 impl Manifest {
-    /// As JSON.
+    /// Serializes the manifest.
     pub fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("texts and numbers are JSON")
+        serde_json::to_string(self).expect("a manifest serializes to JSON")
     }
 }

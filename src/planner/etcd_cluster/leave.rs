@@ -504,7 +504,7 @@ mod tests {
         assert!(problems.has_errors());
         assert_eq!(
             problems.0[0].summary,
-            "The new host of node 2 (10.0.1.14) does not answer"
+            "The new host of node 2 (10.0.1.14) is unreachable"
         );
     }
 

@@ -191,10 +191,10 @@ mod tests {
         };
         check(
             sleeps,
-            &expect![[r"
-            Cluster k8s: etcd-k8s-2.service on 10.0.1.12 starts something else than was written
-            Because of /etc/systemd/system/etcd-k8s-2.service.d/limit.conf it starts `/bin/sleep 1000` as etcd. The provider does not manage this drop-in: no apply removes it.
-            Hint: Remove it on 10.0.1.12, then run `systemctl daemon-reload` and `systemctl restart etcd-k8s-2.service`."]],
+            &expect![[r#"
+                Cluster k8s: a drop-in overrides etcd-k8s-2.service on 10.0.1.12
+                Because of /etc/systemd/system/etcd-k8s-2.service.d/limit.conf, the unit starts `/bin/sleep 1000` as etcd. The provider does not manage drop-ins, so no apply will remove it.
+                Hint: Remove it on 10.0.1.12, then run `systemctl daemon-reload` and `systemctl restart etcd-k8s-2.service`."#]],
         );
     }
 

@@ -1,4 +1,5 @@
-//! May this CA be made on its hosts? Asked at plan and again before the first step.
+//! Checks whether a CA can be created on its hosts. Runs at plan time and again before the first
+//! step.
 
 use super::{desired::Desired, names, observed::Observed};
 use crate::{
@@ -7,7 +8,7 @@ use crate::{
     problem::Problems,
 };
 
-/// Collects what stands against making the CA on its hosts.
+/// Collects the problems that prevent creating the CA on its hosts.
 pub(super) fn admit(
     desired: &Desired,
     observed: &Observed,
@@ -21,8 +22,8 @@ pub(super) fn admit(
             Some(Fact::Unknown(why)) => {
                 problems.warning(
                     &place,
-                    format!("Host {} cannot be checked now", node.host),
-                    format!("{why}. If it is made in the same apply, that is expected."),
+                    format!("Host {} cannot be checked yet", node.host),
+                    format!("{why}. This is expected if the same apply creates the host."),
                 );
                 continue;
             }
@@ -41,10 +42,10 @@ pub(super) fn admit(
             if Some(owner.id.as_str()) != id {
                 problems.error(
                     &["name"],
-                    format!("CA {} exists already on {}", desired.name, node.host),
+                    format!("CA {} already exists on {}", desired.name, node.host),
                     format!(
-                        "It was made by this provider and is not in this state. Take it over with \
-                         `tofu import ADDRESS {}@{}`. Nothing was changed.",
+                        "This provider created it, but it is not in this state. Nothing was \
+                         changed.\nHint: Import it with the ID {}@{}.",
                         desired.name, node.host
                     ),
                 );
@@ -53,9 +54,9 @@ pub(super) fn admit(
         }
         let directory = names::directory(desired.instance.as_ref());
         let root = host.ca.as_ref().map(|ca| &ca.root_fingerprint);
-        let is_put_back =
+        let is_restored =
             desired.root_fingerprint.is_some() && desired.root_fingerprint.as_ref() == root;
-        if !is_put_back
+        if !is_restored
             && host
                 .files
                 .get(&directory)
@@ -64,9 +65,10 @@ pub(super) fn admit(
             problems.error(
                 &["instance"],
                 format!("{directory} on {} is not empty", node.host),
-                "Another CA lives there, or one that no ledger knows any more: then put \
-                 /var/lib/etcd-node/ledger.json back from a backup and import it. Else give this one an \
-                 instance name, such as instance = \"b\", and another port. Nothing was changed."
+                "The directory belongs to another CA, or to a CA that is missing from the host's \
+                 ledger. Nothing was changed.\nHint: To run a second CA on this host, set an \
+                 instance name, such as instance = \"b\", and a different port. If the ledger was \
+                 lost, restore /var/lib/etcd-node/ledger.json from a backup and import the CA."
                     .to_owned(),
             );
         }
@@ -79,14 +81,14 @@ pub(super) fn admit(
                 .map_or("Another process", String::as_str);
             problems.error(
                 &["port"],
-                format!("Port {} on {} is taken", desired.port, node.host),
-                format!("{who} has it. Give this CA another port. Nothing was changed."),
+                format!("Port {} on {} is in use", desired.port, node.host),
+                format!("{who} uses it. Choose a different port for this CA. Nothing was changed."),
             );
         }
     }
 }
 
-/// Refuses a name under which clusters on this host trust another CA.
+/// Rejects a name under which clusters on this host already trust a different CA.
 fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &mut Problems) {
     let path = root_path(&desired.name);
     let owner = host.files.get(&path).map_or("", |file| file.owner.as_str());
@@ -107,8 +109,9 @@ fn check_consumers(desired: &Desired, name: &str, host: &HostFacts, problems: &m
         &["name"],
         format!("{owner} on {name} trusts another CA named {}", desired.name),
         format!(
-            "{path} there is the root of a CA on other hosts. Two CAs of one name cannot serve clusters \
-             on the same host. Give this one another name. Nothing was changed."
+            "{path} on that host is the root certificate of a CA on other hosts. Clusters that \
+             share a host cannot use two CAs with the same name. Choose a different name. Nothing \
+             was changed."
         ),
     );
 }

@@ -1,12 +1,12 @@
-//! Which changes of an existing CA are refused at plan.
+//! Changes to an existing CA that the plan rejects.
 
 use super::desired::Desired;
 use crate::{on_hosts::OnHosts as _, problem::Problems};
 
-/// Changes of an existing CA that this release does not do.
-pub(super) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
-    for (attribute, is, should) in [
-        ("name", prior.name.to_string(), wanted.name.to_string()),
+/// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
+pub(super) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+    for (attribute, current, configured) in [
+        ("name", prior.name.to_string(), desired.name.to_string()),
         (
             "instance",
             prior
@@ -14,36 +14,37 @@ pub(super) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
                 .as_ref()
                 .map(ToString::to_string)
                 .unwrap_or_default(),
-            wanted
+            desired
                 .instance
                 .as_ref()
                 .map(ToString::to_string)
                 .unwrap_or_default(),
         ),
-        ("port", prior.port.to_string(), wanted.port.to_string()),
+        ("port", prior.port.to_string(), desired.port.to_string()),
         (
             "provisioner_name",
             prior.provisioner.clone(),
-            wanted.provisioner.clone(),
+            desired.provisioner.clone(),
         ),
     ] {
-        if is != should {
+        if current != configured {
             problems.error(
                 &[attribute],
-                format!("{attribute} cannot change"),
+                format!("{attribute} cannot be changed"),
                 format!(
-                    "It is \"{is}\" and would be \"{should}\". Every certificate and every renewal \
-                     depends on it. Nothing was changed."
+                    "The plan would change it from \"{current}\" to \"{configured}\", but all \
+                     certificates and renewals depend on it. Nothing was changed."
                 ),
             );
         }
     }
-    if prior.leaving(wanted).len() == prior.nodes.len() {
+    if prior.leaving(desired).len() == prior.nodes.len() {
         problems.error(
             &["nodes"],
-            "The CA cannot move in one step",
-            "No node would stay on its host, and the keys are there alone. Add the new host to nodes and apply: the \
-             keys are copied. Then name it in active_node, and leave the former ones out. Nothing was changed.",
+            "The CA cannot move in one apply",
+            "This change would remove every host that has the CA's keys. First add the new host \
+             to nodes and apply, which copies the keys. Then set active_node to it and remove the \
+             old nodes. Nothing was changed.",
         );
     }
 }
@@ -75,24 +76,24 @@ mod tests {
     #[test]
     fn refuses_what_certificates_depend_on() {
         let name = check(|config| config.name = "other".to_owned());
-        assert_eq!(name, ["name: name cannot change"]);
+        assert_eq!(name, ["name: name cannot be changed"]);
         let instance = check(|config| config.instance = Some("b".to_owned()));
-        assert_eq!(instance, ["instance: instance cannot change"]);
+        assert_eq!(instance, ["instance: instance cannot be changed"]);
         let port = check(|config| config.port = Some(9001));
-        assert_eq!(port, ["port: port cannot change"]);
+        assert_eq!(port, ["port: port cannot be changed"]);
         let provisioner = check(|config| config.provisioner = Some("p".to_owned()));
         assert_eq!(
             provisioner,
-            ["provisioner_name: provisioner_name cannot change"]
+            ["provisioner_name: provisioner_name cannot be changed"]
         );
         let moved = check(|config| {
             config.nodes.get_mut("1").expect("a node").host = "10.0.1.20".to_owned();
         });
-        assert_eq!(moved, ["nodes: The CA cannot move in one step"]);
+        assert_eq!(moved, ["nodes: The CA cannot move in one apply"]);
     }
 
     #[test]
-    fn nodes_come_and_go_while_one_has_the_keys() {
+    fn allows_node_changes_while_one_node_keeps_the_keys() {
         let two = check(|config| {
             let node = NodeConfig {
                 host: "10.0.1.20".to_owned(),
@@ -105,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn lets_lifetimes_and_names_change() {
+    fn allows_changes_of_lifetimes_and_sans() {
         let harmless = check(|config| {
             config.default_lifetime = Some("24h".to_owned());
             let node = config.nodes.get_mut("1").expect("a node");

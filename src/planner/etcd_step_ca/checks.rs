@@ -1,4 +1,4 @@
-//! All checks of a CA, each with the moments at which it runs.
+//! The checks of a CA, each with the stages at which it runs.
 
 use super::{
     admission::admit, change::refuse, desired::Desired, machine::check_machines,
@@ -10,10 +10,10 @@ use crate::{
     problem::Problems,
 };
 
-/// All that is known when something is decided about a CA.
+/// The input of every decision about a CA.
 pub type View = on_hosts::View<Desired>;
 
-/// What stands against a CA at this moment, and what a person should know of it.
+/// The errors and warnings for a CA at this stage.
 pub(super) fn check(stage: Stage, view: &View) -> Problems {
     check::run(&CHECKS, stage, view)
 }
@@ -29,18 +29,18 @@ const CHECKS: [Check<View>; 12] = [
     }),
     row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
-        earlier(&view.wanted, &view.seen, problems);
+        check_unfinished_creation(&view.wanted, &view.seen, problems);
     }),
-    // New nodes of a CA that exists.
+    // Nodes that are added to an existing CA.
     row(&[Stage::Change], |view, problems| {
         let mut new = view.wanted.clone();
         new.nodes.retain(|key, _| view.joining.contains(key));
         admit(&new, &view.seen, Some(&view.wanted.id), problems);
     }),
-    // Taken for gone, it would be made anew, and no client would trust the new one.
+    // A CA that is mistaken for deleted would be recreated, and no client would trust the new one.
     row(&[Stage::Read, Stage::Removal], forgotten),
     row(&[Stage::Read, Stage::Change], on_hosts::refuse_another),
-    // A destroy must get past it.
+    // Only a warning during a refresh, so that a destroy can proceed.
     row(&[Stage::Read], |view, problems| {
         if let Some((summary, detail)) = other_root(&view.wanted, &view.seen) {
             problems.warning(&[], summary, detail);
@@ -51,7 +51,7 @@ const CHECKS: [Check<View>; 12] = [
             problems.error(&[], summary, detail);
         }
     }),
-    // A plan looks behind those hosts alone that are reached otherwise.
+    // A plan observes a host only if its connection settings have changed.
     row(&[Stage::PlanChange], |view, problems| {
         if view.is_rerouted {
             check_machines(&view.wanted, &view.seen, &view.known, problems);
@@ -65,9 +65,9 @@ const CHECKS: [Check<View>; 12] = [
     }),
 ];
 
-/// What an earlier creation with other settings left. Nothing has certificates from a CA that is in no state, so
-/// nothing in another one is of value.
-fn earlier(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+/// Handles the remains of an unfinished creation with different settings. They can be removed
+/// unless the CA has already issued certificates.
+fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let name = &desired.name;
     for (key, fact) in &observed.hosts {
         let Some(host) = fact.known() else { continue };
@@ -81,20 +81,22 @@ fn earlier(desired: &Desired, observed: &Observed, problems: &mut Problems) {
         match consumers.filter(|consumers| !consumers.is_empty()) {
             Some(consumers) => problems.error(
                 &["name"],
-                format!("An earlier creation of CA {name} is in use"),
+                format!("An unfinished creation of CA {name} is in use"),
                 format!(
-                    "{} began it on {called} with other settings and did not finish it, and {consumers} \
-                     has certificates from it. Set those again and apply: then it is completed. Nothing \
-                     was changed.",
+                    "An apply by {} started to create it on {called} with different settings and \
+                     did not finish. It has issued certificates to {consumers}. Nothing was \
+                     changed.\nHint: Restore the previous settings and apply to complete the \
+                     creation.",
                     journal.by
                 ),
             ),
             None => problems.warning(
                 &["name"],
-                format!("What an earlier creation of CA {name} left is removed first"),
+                format!("An unfinished creation of CA {name} will be removed first"),
                 format!(
-                    "{} began it on {called} with other settings and did not finish it. No certificates \
-                     from it are in use. Its keys are kept in /etc/deleted there.",
+                    "An apply by {} started to create it on {called} with different settings and \
+                     did not finish. None of its certificates are in use. Its keys will be moved \
+                     to /etc/deleted on that host.",
                     journal.by
                 ),
             ),
@@ -102,20 +104,20 @@ fn earlier(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     }
 }
 
-/// A host with this very CA and a ledger that does not know it.
+/// Detects a host that has this CA but whose ledger has no entry for it.
 fn forgotten(view: &View, problems: &mut Problems) {
     let Some(root) = &view.wanted.root_fingerprint else {
         return;
     };
-    let is_it = |host: &crate::facts::HostFacts| {
+    let has_unrecorded_ca = |host: &crate::facts::HostFacts| {
         let ca = host.ca.as_ref();
-        let is_there = ca.is_some_and(|ca| ca.root_fingerprint == *root);
-        // Keys alone were put back from a backup.
+        let has_root = ca.is_some_and(|ca| ca.root_fingerprint == *root);
+        // Keys without a unit were restored from a backup.
         let has_unit = host.files.contains_key(&unit_file(&view.wanted).path);
-        host.owner.is_none() && host.journal.is_none() && is_there && has_unit
+        host.owner.is_none() && host.journal.is_none() && has_root && has_unit
     };
     let mut hosts = view.seen.hosts.iter();
-    if let Some((key, _)) = hosts.find(|(_, fact)| fact.known().is_some_and(is_it)) {
+    if let Some((key, _)) = hosts.find(|(_, fact)| fact.known().is_some_and(has_unrecorded_ca)) {
         let what = format!("CA {}", view.wanted.name);
         creation::forgotten(&what, &view.wanted.nodes[key].host, "", problems);
     }
@@ -126,7 +128,10 @@ mod tests {
     use super::*;
     use crate::etcd_step_ca::fixture::{config, host, read, seen};
 
-    fn told(stage: Stage, change: impl Fn(&mut View, &mut crate::facts::HostFacts)) -> Vec<String> {
+    fn summaries(
+        stage: Stage,
+        change: impl Fn(&mut View, &mut crate::facts::HostFacts),
+    ) -> Vec<String> {
         let desired = read(&config());
         let mut host = host(&desired);
         let root = host.ca.as_ref().map(|ca| ca.root_fingerprint.clone());
@@ -139,24 +144,27 @@ mod tests {
     }
 
     #[test]
-    fn only_the_very_ca_of_the_state_is_worked_on() {
+    fn changes_only_the_ca_that_is_in_the_state() {
         let stages = [Stage::Read, Stage::Change, Stage::Removal];
         for stage in stages {
-            assert_eq!(told(stage, |_, _| {}), Vec::<String>::new());
+            assert_eq!(summaries(stage, |_, _| {}), Vec::<String>::new());
         }
-        let forgotten = stages.map(|stage| told(stage, |_, host| host.owner = None).len());
+        let forgotten = stages.map(|stage| summaries(stage, |_, host| host.owner = None).len());
         assert_eq!(forgotten, [1, 0, 1]);
         let theirs = |view: &mut View, _: &mut _| view.wanted.id = "another".to_owned();
-        assert_eq!(stages.map(|stage| told(stage, theirs).len()), [1, 1, 0]);
+        assert_eq!(
+            stages.map(|stage| summaries(stage, theirs).len()),
+            [1, 1, 0]
+        );
         let new_root =
             |view: &mut View, _: &mut _| view.wanted.root_fingerprint = Some("f00d".to_owned());
         assert_eq!(
-            told(Stage::Change, new_root),
-            ["The CA on 1 (10.0.1.10) has another root"]
+            summaries(Stage::Change, new_root),
+            ["The CA on node 1 (10.0.1.10) has a different root"]
         );
         assert_eq!(
-            told(Stage::Read, new_root),
-            ["The CA on 1 (10.0.1.10) has another root"]
+            summaries(Stage::Read, new_root),
+            ["The CA on node 1 (10.0.1.10) has a different root"]
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Which node's keys count, and what is wrong with the copies on the others.
+//! Chooses the node with the authoritative keys, and compares the other nodes' copies with them.
 
 use super::{
     desired::Desired,
@@ -9,25 +9,27 @@ use crate::{
     name::NodeKey,
 };
 
-/// The node whose keys the others get. One that signs comes before one that should: it has the newest.
+/// The node that the keys are copied from. A node that currently signs is preferred to the
+/// configured active node, because it has the newest data.
 pub(super) fn source<'a>(desired: &'a Desired, observed: &Observed) -> Option<&'a NodeKey> {
-    let is_whole = |key: &&NodeKey| {
+    let is_complete = |key: &&NodeKey| {
         let host = observed.host(key);
-        // One that a person put back from a backup has no ledger.
+        // A CA that an operator restored from a backup has no ledger entry.
         let is_known =
             |host: &HostFacts| host.owner.is_some() || desired.root_fingerprint.is_some();
         host.is_some_and(|host| is_known(host) && ca(desired, host).is_some())
     };
-    let whole = desired.nodes.keys().filter(is_whole);
-    whole.min_by_key(|key| {
+    let complete = desired.nodes.keys().filter(is_complete);
+    complete.min_by_key(|key| {
         let signs = observed.host(key).is_some_and(signs);
-        // A node that died while it was active still signs when it is back, with the register of that day.
+        // A node that went down while active still signs when it returns, but its consumer list is
+        // stale.
         let was_active = desired.former_active.as_ref() == Some(*key);
         (!signs, !(signs && was_active), **key != desired.active)
     })
 }
 
-/// The CA on a host, if it could sign and has the root that clients trust.
+/// The CA on a host, if it can sign and has the root that clients trust.
 fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFact> {
     let root = desired.root_fingerprint.as_ref();
     host.ca.as_ref().filter(|ca| {
@@ -38,49 +40,54 @@ fn ca<'a>(desired: &Desired, host: &'a HostFacts) -> Option<&'a CaFact> {
     })
 }
 
-/// Whether a host is told to sign, and not to stand by.
+/// Whether the host's manifest makes it active rather than a standby.
 pub(super) fn signs(host: &HostFacts) -> bool {
     manifest(host).is_none_or(|manifest| manifest.signs)
 }
 
-/// What the last apply wrote down on a host.
+/// The manifest that the last apply wrote on a host.
 pub(super) fn manifest(host: &HostFacts) -> Option<Manifest> {
     Manifest::parse(&host.owner.as_ref()?.manifest)
 }
 
-/// Why the keys on a host are copied anew from those of `source`, in a sentence; `None` if they are the same.
+/// Why the keys on a host must be copied again from `source`, or `None` if they match.
 pub(super) fn fault(
     desired: &Desired,
     observed: &Observed,
     source: &NodeKey,
     host: &HostFacts,
 ) -> Option<String> {
-    let wanted = observed.host(source)?.ca.as_ref()?;
+    let original = observed.host(source)?.ca.as_ref()?;
     let from = desired.called(source);
     let copy = host
         .ca
         .as_ref()
         .filter(|ca| !ca.root_fingerprint.is_empty());
     let Some(copy) = copy else {
-        return Some(format!("it has no copy of the keys on {from}"));
+        return Some(format!("the keys have not been copied from {from}"));
     };
-    // The helper does not replace it.
-    if copy.root_fingerprint != wanted.root_fingerprint {
+    // The helper refuses to overwrite a different CA.
+    if copy.root_fingerprint != original.root_fingerprint {
         let root = &copy.root_fingerprint;
-        return Some(format!("it holds another CA, with the root {root}"));
+        return Some(format!(
+            "the host has a different CA, with root fingerprint {root}"
+        ));
     }
     if let Some(path) = copy.lost.first() {
         return Some(format!("{path} is missing"));
     }
     if !copy.trial_error.is_empty() {
-        return Some(format!("it could not sign: {}", copy.trial_error));
+        return Some(format!(
+            "the CA failed a test signature: {}",
+            copy.trial_error
+        ));
     }
-    let mut parts = wanted.parts.iter();
+    let mut parts = original.parts.iter();
     if let Some((part, _)) = parts.find(|(part, hash)| copy.parts.get(*part) != Some(hash)) {
-        return Some(format!("its {part} is not the one on {from}"));
+        return Some(format!("the {part} differs from the one on {from}"));
     }
-    (copy.consumers != wanted.consumers)
-        .then(|| format!("its register of clusters and clients is not the one on {from}"))
+    (copy.consumers != original.consumers)
+        .then(|| format!("the list of clusters and clients differs from the one on {from}"))
 }
 
 #[cfg(test)]

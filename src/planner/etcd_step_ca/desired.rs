@@ -1,4 +1,4 @@
-//! A CA as it should be.
+//! The desired state of a CA.
 
 use std::collections::BTreeMap;
 
@@ -16,73 +16,67 @@ use crate::{
 
 use super::names;
 
-/// A CA as the user wrote it.
+/// The configuration of a CA, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Config {
-    /// Name of the CA.
     pub name: String,
-    /// Second CA on a host.
+    /// Distinguishes a second CA on the same host.
     pub instance: Option<String>,
-    /// The nodes by key.
     pub nodes: BTreeMap<String, NodeConfig>,
     /// Key of the node that signs.
     pub active_node: String,
-    /// step-ca runs on the others too.
+    /// Whether step-ca also runs on the standbys.
     pub standbys_renew: bool,
-    /// Users and `%groups` of its hosts that get client certificates, by cluster.
+    /// Users and `%groups` on the CA's hosts that may issue client certificates, by cluster.
     pub may_issue: BTreeMap<String, Vec<String>>,
-    /// Port; 9000.
     pub port: Option<i64>,
-    /// Provisioner; `etcd-provisioner`.
     pub provisioner: Option<String>,
-    /// Shortest lifetime of leaves; `1h`.
+    /// Minimum lifetime of leaf certificates.
     pub min_lifetime: Option<String>,
-    /// Lifetime of leaves that ask for none; `17520h`.
+    /// Lifetime of leaf certificates whose request specifies none.
     pub default_lifetime: Option<String>,
-    /// Longest lifetime of leaves; `26280h`.
+    /// Maximum lifetime of leaf certificates.
     pub max_lifetime: Option<String>,
-    /// What is known of release archives.
+    /// Known checksums of release archives.
     pub archives: Archives,
 }
 
-/// A CA as it should be.
+/// The validated configuration of a CA, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Desired {
-    /// Its name.
     pub name: Name,
-    /// Its uid; empty while it is planned for the first time.
+    /// Unique ID; empty while the creation is being planned.
     pub id: String,
-    /// Second CA on a host.
+    /// Distinguishes a second CA on the same host.
     pub instance: Option<Name>,
-    /// SHA-256 of its root, hex; none while it is made.
+    /// SHA-256 of the root certificate in hex; `None` until the CA exists.
     pub root_fingerprint: Option<String>,
-    /// The node that was active at the last apply. A change that begins knows it.
+    /// The active node of the previous apply. Set only during a change.
     pub former_active: Option<NodeKey>,
-    /// Its nodes.
     pub nodes: BTreeMap<NodeKey, Node>,
     /// The node that signs.
     pub active: NodeKey,
-    /// step-ca runs on the others too, and renews what it is asked to.
+    /// Whether step-ca also runs on the standbys to serve renewals.
     pub standbys_renew: bool,
-    /// Users and `%groups` of its hosts that get client certificates, by cluster.
+    /// Users and `%groups` on the CA's hosts that may issue client certificates, by cluster.
     pub may_issue: BTreeMap<String, Vec<String>>,
-    /// Port of the API.
     pub port: u16,
-    /// Name of the provisioner.
     pub provisioner: String,
-    /// Claims: shortest, default, longest lifetime, as Go durations.
+    /// The minimum, default and maximum lifetime in step-ca's claims, as Go durations.
     pub lifetimes: [String; 3],
-    /// What the archives of its programs must hash to.
+    /// Expected checksums of the release archives.
     pub archives: Archives,
-    /// What an import wants to find again on the host; opaque here.
+    /// The arguments that are stored on the hosts for an import. Opaque to the planner.
     pub record: String,
 }
 
-/// Root and intermediate live for ten years (E20).
+/// The root and the intermediate are valid for ten years.
 pub(super) const CA_LIFETIME_HOURS: u32 = 87_600;
 
 impl Desired {
-    /// Reads a configuration; problems are collected.
+    /// Validates a configuration and collects its problems.
     pub fn read(config: &Config, problems: &mut Problems) -> Option<Self> {
         let mut name = |attribute: &str, text: &str| {
             Name::parse(text)
@@ -98,7 +92,7 @@ impl Desired {
             .map(|text| name("instance", text));
         let nodes = node::resolve(&config.nodes, problems);
         if config.nodes.is_empty() {
-            problems.error(&["nodes"], "No nodes", "A CA has at least one node.");
+            problems.error(&["nodes"], "No nodes", "A CA needs at least one node.");
         }
         if !config.nodes.contains_key(&config.active_node) {
             problems.error(
@@ -118,7 +112,7 @@ impl Desired {
             problems.error(
                 &["port"],
                 "Invalid port",
-                "A port is a number from 1 to 65535.",
+                "The port must be between 1 and 65535.",
             );
         }
         let provisioner = config
@@ -129,7 +123,7 @@ impl Desired {
             problems.error(
                 &["provisioner_name"],
                 "Invalid name",
-                "A provisioner has a name.",
+                "provisioner_name must not be empty.",
             );
         }
         let lifetimes = [
@@ -148,19 +142,17 @@ impl Desired {
             }
             text
         });
-        let [least, default, most] =
+        let [min, default, max] =
             [0, 1, 2].map(|index: usize| duration::milliseconds(&lifetimes[index]));
-        if let (Some(least), Some(default), Some(most)) = (least, default, most)
-            && (least > default
-                || default > most
-                || most > u64::from(CA_LIFETIME_HOURS) * 3_600_000)
+        if let (Some(min), Some(default), Some(max)) = (min, default, max)
+            && (min > default || default > max || max > u64::from(CA_LIFETIME_HOURS) * 3_600_000)
         {
             problems.error(
                 &["default_lifetime"],
-                "Lifetimes do not fit each other",
+                "Inconsistent lifetimes",
                 format!(
-                    "min_lifetime {}, default_lifetime {} and max_lifetime {} must grow, and none may \
-                     outlive the CA (87600h).",
+                    "min_lifetime ({}), default_lifetime ({}) and max_lifetime ({}) must be in \
+                     ascending order, and none may exceed the CA's own lifetime of 87600h.",
                     lifetimes[0], lifetimes[1], lifetimes[2]
                 ),
             );
@@ -190,7 +182,7 @@ impl Desired {
         })
     }
 
-    /// What its consumers get.
+    /// The reference that clusters and clients get.
     pub fn issuer(&self) -> Issuer {
         Issuer {
             name: self.name.clone(),
@@ -205,7 +197,7 @@ impl Desired {
         }
     }
 
-    /// Names and addresses under which it is reached, sorted.
+    /// The sorted names and addresses at which step-ca is reached.
     pub fn dns_names(&self) -> Vec<String> {
         let mut names: Vec<String> = self
             .nodes
@@ -231,7 +223,8 @@ impl Desired {
         names
     }
 
-    /// SHA-256 of what makes a creation the same one: what an update refuses to change.
+    /// SHA-256 of the settings that identify a creation, which are those that an update cannot
+    /// change.
     pub fn fingerprint(&self) -> String {
         let nodes: Vec<String> = self
             .nodes
@@ -249,11 +242,12 @@ impl Desired {
         sha256(text.as_bytes())
     }
 
-    /// A node as sentences call it.
+    /// A node's name in messages: `node 1 (10.0.1.10)`.
     pub fn called(&self, key: &NodeKey) -> String {
-        self.nodes
-            .get(key)
-            .map_or_else(|| key.to_string(), |node| format!("{key} ({})", node.host))
+        self.nodes.get(key).map_or_else(
+            || format!("node {key}"),
+            |node| format!("node {key} ({})", node.host),
+        )
     }
 
     /// Whether step-ca runs on a node.
@@ -261,7 +255,7 @@ impl Desired {
         *key == self.active || self.standbys_renew
     }
 
-    /// SHA-256 of what ca.json says: a change of it needs a restart.
+    /// SHA-256 of the settings in `ca.json`. A change requires a restart.
     pub fn configuration_hash(&self) -> String {
         let text = format!(
             "{} {} {} {}",
@@ -274,15 +268,11 @@ impl Desired {
     }
 }
 
-/// These names go into sudo's rules, where anything but a plain word could grant more.
+/// These names go into sudoers rules, where anything but a plain word could grant extra rights.
 fn check_may_issue(config: &Config, problems: &mut Problems) {
     for (cluster, users) in &config.may_issue {
         if let Err(error) = Name::parse(cluster) {
-            problems.error(
-                &["may_issue"],
-                "Invalid name of a cluster",
-                format!("{error}."),
-            );
+            problems.error(&["may_issue"], "Invalid cluster name", format!("{error}."));
         }
         for user in users {
             if !system_user::is_name(user.strip_prefix('%').unwrap_or(user)) {

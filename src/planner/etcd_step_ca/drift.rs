@@ -1,10 +1,10 @@
-//! Drift in sentences.
+//! The drift of a CA.
 
 use super::{desired::Desired, findings::findings, observed::Observed, root::other_root};
 
-/// What differs on hosts that were seen, sorted, one fact each.
+/// The sorted differences on the observed hosts, one sentence each.
 pub(super) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
-    // Nothing else of it is ours.
+    // With a different root, the rest of the CA is not ours either.
     if let Some((summary, _)) = other_root(desired, observed) {
         return vec![summary];
     }
@@ -27,14 +27,14 @@ mod tests {
     use crate::etcd_step_ca::fixture::{config, host, lost, read, seen, stop};
 
     #[test]
-    fn finds_nothing_after_an_apply_and_nothing_of_a_host_that_was_not_seen() {
+    fn reports_nothing_after_an_apply_or_for_an_unreachable_host() {
         let desired = read(&config());
         assert_eq!(drift(&desired, &seen(host(&desired))), Vec::<String>::new());
         assert_eq!(drift(&desired, &lost()), Vec::<String>::new());
     }
 
     #[test]
-    fn is_sorted_and_says_the_same_later() {
+    fn is_sorted_and_does_not_depend_on_the_time() {
         let desired = read(&config());
         let mut host = host(&desired);
         stop(&mut host);

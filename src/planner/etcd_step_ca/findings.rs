@@ -1,7 +1,6 @@
-//! What is not as it should be on the host of a CA, each with the step that mends it.
-//!
-//! Drift and plan are both made from this one list, so every sentence has a step, or a reason why
-//! there is none.
+//! Differences between a CA's host and the configuration, each with the step that repairs it. Both
+//! the drift and the plan are derived from this list, so every drift sentence has a step or a
+//! blocker.
 
 use super::{copies, desired::Desired, names, observed::Observed, render, step::Step, sudo};
 use crate::{
@@ -15,12 +14,12 @@ use crate::{
     version,
 };
 
-/// Something on a host that is not as it should be.
+/// One difference on a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Finding {
-    /// Without the node in front; empty for what is no drift but work that is wanted or owed.
+    /// The drift sentence, without the node prefix. Empty for a configured change or pending work.
     pub(super) sentence: String,
-    /// What mends it; `None` if only a person can.
+    /// The step that repairs it; `None` if an operator has to.
     pub(super) step: Option<Step>,
 }
 
@@ -31,22 +30,22 @@ fn drift(sentence: String, step: Step) -> Finding {
     }
 }
 
-fn wanted(step: Step) -> Finding {
+fn pending(step: Step) -> Finding {
     drift(String::new(), step)
 }
 
-/// What is known of the files of the CA.
+/// The state of the CA's files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Files {
-    /// As they were written.
-    Kept,
-    /// Keys are there, ca.json is not.
+    /// Unchanged since the provider wrote them.
+    Intact,
+    /// The keys exist but `ca.json` does not.
     Unconfigured,
-    /// ca.json has other bytes than those of our last write.
+    /// `ca.json` was changed outside the provider.
     Edited,
-    /// Nothing is there, and nothing was.
-    NotMade,
-    /// Nothing is there any more.
+    /// The CA has not been created yet.
+    NotCreated,
+    /// The CA existed, and its files are missing.
     Lost,
 }
 
@@ -58,13 +57,13 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     let directory = names::directory(desired.instance.as_ref());
     let files = files(desired, host);
     let source = copies::source(desired, observed);
-    // Keys are made on the active node alone, and only while there are none.
+    // Keys are generated only on the active node, and only if no node has any.
     let is_copy = source.unwrap_or(&desired.active) != key;
     if !is_copy {
         if files == Files::Lost {
-            // Holders of the old root's certificates would not trust a new one.
+            // Holders of certificates from the old root would not trust a new one.
             return vec![Finding {
-                sentence: format!("{directory} holds no CA any more"),
+                sentence: format!("the CA in {directory} is missing"),
                 step: None,
             }];
         }
@@ -79,24 +78,25 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     let changed = manifest
         .as_ref()
         .is_none_or(|manifest| manifest.started_with != desired.configuration_hash());
-    // ca.json names the public half.
+    // `ca.json` contains the provisioner's public key.
     let lacks_provisioner_key =
-        files == Files::Kept && host.ca.as_ref().is_some_and(|ca| ca.lacks_provisioner_key);
-    let lacks_name = files == Files::Kept && host.ca.as_ref().is_some_and(|ca| ca.lacks_name);
+        files == Files::Intact && host.ca.as_ref().is_some_and(|ca| ca.lacks_provisioner_key);
+    let lacks_name = files == Files::Intact && host.ca.as_ref().is_some_and(|ca| ca.lacks_name);
     let runs_as_root = runs_as_root(desired, host);
-    let is_ending = !is_copy && files == Files::Kept && is_ending(desired, host);
+    let intermediate_expires_soon =
+        !is_copy && files == Files::Intact && intermediate_expires_soon(desired, host);
     let reconfigured = changed
         || files == Files::Edited
         || lacks_provisioner_key
         || lacks_name
         || runs_as_root
-        || is_ending
+        || intermediate_expires_soon
         || fault.is_some();
     let mut found = Vec::new();
-    // Preparing writes down that a restart is owed, before anything is touched.
-    let owes = manifest.is_none_or(|manifest| !manifest.started_with.is_empty());
-    if host.owner.is_none() || (reconfigured && owes) {
-        found.push(wanted(Step::PrepareHost { node: node() }));
+    // `PrepareHost` records that a restart is pending before anything else is changed.
+    let must_record_restart = manifest.is_none_or(|manifest| !manifest.started_with.is_empty());
+    if host.owner.is_none() || (reconfigured && must_record_restart) {
+        found.push(pending(Step::PrepareHost { node: node() }));
     }
     let step_ca = format!("/opt/step-ca/{}/step-ca", version::STEP_CA);
     programs(desired, key, host, &step_ca, &mut found);
@@ -104,8 +104,9 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         let copy = Step::CopyKeys { node: node(), from };
         found.push(drift(fault.clone(), copy));
     }
-    if is_ending {
-        let sentence = "its intermediate ends before the longest certificates that it signs";
+    if intermediate_expires_soon {
+        let sentence =
+            "the intermediate expires before the longest-lived certificates that it can issue";
         let renew = Step::RenewIntermediate { node: node() };
         found.push(drift(sentence.to_owned(), renew));
     }
@@ -118,8 +119,11 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
     match files {
         // There is nothing to configure yet.
         _ if is_copy && source.is_none() => {}
-        Files::NotMade | Files::Lost if is_copy => found.push(wanted(configure.clone())),
-        Files::NotMade => found.push(drift(format!("{directory} holds no CA"), configure.clone())),
+        Files::NotCreated | Files::Lost if is_copy => found.push(pending(configure.clone())),
+        Files::NotCreated => found.push(drift(
+            format!("the CA in {directory} has not been created"),
+            configure.clone(),
+        )),
         Files::Unconfigured => {
             found.push(drift(
                 format!("{configuration} is missing"),
@@ -130,26 +134,27 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
             format!("{configuration} was edited"),
             configure.clone(),
         )),
-        Files::Kept if lacks_provisioner_key && !is_copy => found.push(drift(
+        Files::Intact if lacks_provisioner_key && !is_copy => found.push(drift(
             format!("{directory}/secrets/provisioner_key is missing"),
             configure.clone(),
         )),
-        Files::Kept if lacks_name => found.push(drift(
+        Files::Intact if lacks_name => found.push(drift(
             format!(
-                "step-ca has no name of its own ({}), and members on its host could pass for it",
+                "step-ca's certificate lacks the name {}, so members on its host could \
+                 impersonate it",
                 name_of_ca(desired.name.as_str())
             ),
             configure.clone(),
         )),
-        Files::Kept if reconfigured => found.push(wanted(configure.clone())),
-        Files::Kept | Files::Lost => {}
+        Files::Intact if reconfigured => found.push(pending(configure.clone())),
+        Files::Intact | Files::Lost => {}
     }
     let exposed = host.ca.iter().flat_map(|ca| &ca.exposed);
     found.extend(exposed.map(|path| {
-        let sentence = format!("{path} has another owner, or a mode that does not protect it");
+        let sentence = format!("{path} has the wrong owner or an unsafe mode");
         drift(sentence, configure.clone())
     }));
-    // What root alone could read is said in one sentence while step-ca is still root.
+    // While step-ca still runs as root, one sentence covers all files that only root can read.
     let closed = host.ca.iter().filter(|_| !runs_as_root);
     let closed = closed.flat_map(|ca| ca.closed.iter().filter(|path| !ca.exposed.contains(path)));
     found
@@ -161,13 +166,13 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
         unit(desired, key, host, reconfigured, &step_ca, &mut found);
     }
     role(desired, key, host, reconfigured, &mut found);
-    if is_ours(desired, host) {
-        found.push(wanted(Step::ClaimCreation { node: node() }));
+    if is_being_created(desired, host) {
+        found.push(pending(Step::ClaimCreation { node: node() }));
     }
     found
 }
 
-/// Whether a node signs or stands by.
+/// Compares a node's role, active or standby, with the configuration.
 fn role(
     desired: &Desired,
     key: &NodeKey,
@@ -178,7 +183,7 @@ fn role(
     let (node, signs) = (key.clone(), copies::signs(host));
     if *key == desired.active {
         if !signs {
-            let sentence = "it stands by, although it is the active node".to_owned();
+            let sentence = "the node is a standby, but it is configured as active_node".to_owned();
             found.push(drift(sentence, Step::Activate { node }));
         }
         return;
@@ -186,43 +191,45 @@ fn role(
     let unit = host.units.get(&names::unit(desired.instance.as_ref()));
     let runs = unit.is_some_and(|unit| unit.is_up() || unit.is_enabled());
     let active = desired.called(&desired.active);
-    // Before a host is prepared, nothing says what it is.
+    // A host has no role until it has been prepared.
     if signs && host.owner.is_some() {
-        let sentence = format!("it signs, although {active} is the active node");
+        let sentence = format!("the node still signs, but {active} is the active node");
         found.push(drift(sentence, Step::StandBy { node }));
     } else if runs && !desired.standbys_renew {
-        let sentence = "step-ca runs or starts at boot, although it should stand by".to_owned();
+        let sentence = "step-ca is running or enabled, but the node is a standby".to_owned();
         found.push(drift(sentence, Step::StandBy { node }));
     } else if reconfigured && !desired.standbys_renew {
-        found.push(wanted(Step::StandBy { node }));
+        found.push(pending(Step::StandBy { node }));
     }
 }
 
-/// By how much a root must outlive an intermediate for another one to be worth it: they are made together.
-const WORTH_MS: i64 = 30 * 24 * 3_600_000;
+/// How long the root must outlive the intermediate for a renewal to be useful. Initially they
+/// expire together.
+const MIN_EXTENSION_MS: i64 = 30 * 24 * 3_600_000;
 
-/// Whether the intermediate ends within the life of a certificate that it signs now, and the root could sign another one.
-fn is_ending(desired: &Desired, host: &HostFacts) -> bool {
+/// Whether the intermediate expires before a certificate issued now could, and the root can sign a
+/// longer-lived one.
+fn intermediate_expires_soon(desired: &Desired, host: &HostFacts) -> bool {
     let longest = duration::milliseconds(&desired.lifetimes[2]);
     let longest_ms = longest.and_then(|longest| i64::try_from(longest).ok());
     host.ca.as_ref().is_some_and(|ca| {
         let ends_ms = ca.intermediate_not_after_ms;
         let is_soon = longest_ms.is_some_and(|longest_ms| ends_ms - host.now_ms < longest_ms);
         let has_root = ca.parts.contains_key("key of the root");
-        ends_ms != 0 && is_soon && has_root && ca.root_not_after_ms - ends_ms > WORTH_MS
+        ends_ms != 0 && is_soon && has_root && ca.root_not_after_ms - ends_ms > MIN_EXTENSION_MS
     })
 }
 
-/// Whether the unit is one that an older build wrote, without a user of its own.
+/// Whether the unit was written by an older version, without a dedicated user.
 fn runs_as_root(desired: &Desired, host: &HostFacts) -> bool {
     let file = host.files.get(&render::file(desired).path);
     let text = file.and_then(|file| file.content.as_deref());
     text.is_some_and(|text| !text.lines().any(|line| line.starts_with("User=")))
 }
 
-/// What a CA that was made cannot sign without, and no step can make again.
+/// Missing files that an existing CA needs for signing and that no step can recreate.
 fn lost(desired: &Desired, host: &HostFacts) -> Vec<Finding> {
-    if host.owner.is_none() || is_ours(desired, host) {
+    if host.owner.is_none() || is_being_created(desired, host) {
         return Vec::new();
     }
     let lost = host.ca.iter().flat_map(|ca| &ca.lost);
@@ -234,7 +241,7 @@ fn lost(desired: &Desired, host: &HostFacts) -> Vec<Finding> {
 }
 
 /// Whether the journal of this creation is still open.
-fn is_ours(desired: &Desired, host: &HostFacts) -> bool {
+fn is_being_created(desired: &Desired, host: &HostFacts) -> bool {
     host.journal
         .as_ref()
         .is_some_and(|entry| entry.id == desired.id)
@@ -247,9 +254,9 @@ fn files(desired: &Desired, host: &HostFacts) -> Files {
         .ca
         .as_ref()
         .is_some_and(|ca| !ca.root_fingerprint.is_empty());
-    // A creation has an open journal until its CA stands in a state. A host that was installed anew has no
-    // ledger either, and its CA is lost all the same.
-    let was_made = !is_ours(desired, host);
+    // A creation's journal stays open until the CA is in a state. A reinstalled host has no ledger
+    // either, but its CA still counts as lost.
+    let was_created = !is_being_created(desired, host);
     match (present, has_root) {
         (true, _)
             if host
@@ -259,10 +266,10 @@ fn files(desired: &Desired, host: &HostFacts) -> Files {
         {
             Files::Edited
         }
-        (true, _) => Files::Kept,
+        (true, _) => Files::Intact,
         (false, true) => Files::Unconfigured,
-        (false, false) if was_made => Files::Lost,
-        (false, false) => Files::NotMade,
+        (false, false) if was_created => Files::Lost,
+        (false, false) => Files::NotCreated,
     }
 }
 
@@ -345,27 +352,27 @@ fn unit(
                 !unit.executable_sha256.is_empty()
                     && unit.executable_sha256 != program.recorded_sha256
             });
-    // What it runs is exchanged first.
-    let exchanged = !is_overridden
+    // The binary is replaced first.
+    let is_replaced = !is_overridden
         && other_archive(Program::StepCa, &version::STEP_CA, host, &desired.archives).is_some();
     if !fact.is_some_and(UnitFact::is_up) {
         found.push(drift(
             format!("unit {name} is stopped"),
             Step::StartUnit { node: node() },
         ));
-        found.push(wanted(Step::AwaitHealthy { node: node() }));
+        found.push(pending(Step::AwaitHealthy { node: node() }));
     } else if runs_other {
         found.push(drift(
-            format!("{name} runs another program than the one installed"),
+            format!("{name} is not running the installed binary"),
             Step::RestartUnit { node: node() },
         ));
-        found.push(wanted(Step::AwaitHealthy { node: node() }));
-    } else if reconfigured || exchanged {
-        found.push(wanted(Step::RestartUnit { node: node() }));
-        found.push(wanted(Step::AwaitHealthy { node: node() }));
+        found.push(pending(Step::AwaitHealthy { node: node() }));
+    } else if reconfigured || is_replaced {
+        found.push(pending(Step::RestartUnit { node: node() }));
+        found.push(pending(Step::AwaitHealthy { node: node() }));
     } else if !is_overridden && !host.ca.as_ref().is_some_and(|ca| ca.healthy) {
         found.push(drift(
-            format!("{name} does not answer"),
+            format!("{name} is not responding"),
             Step::AwaitHealthy { node: node() },
         ));
     }

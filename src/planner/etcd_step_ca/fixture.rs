@@ -1,4 +1,4 @@
-//! CAs for tests: as a user wants them, and as an apply leaves them.
+//! Test fixtures: CA configurations, and the facts that an apply leaves.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,6 @@ pub(crate) fn config() -> Config {
     }
 }
 
-/// What is wrong with a configuration.
 pub(super) fn problems(config: &Config) -> Vec<Problem> {
     let mut problems = Problems::default();
     let desired = Desired::read(config, &mut problems);
@@ -66,7 +65,7 @@ pub(super) fn manifest(desired: &Desired, started_with: &str) -> OwnerFact {
     }
 }
 
-/// A host on which nothing was done yet.
+/// A host before the first apply.
 pub(super) fn bare() -> HostFacts {
     HostFacts {
         ca: Some(CaFact::default()),
@@ -119,7 +118,7 @@ pub(crate) fn lost() -> Observed {
     Observed::of([(key(), fact)].into())
 }
 
-/// The service is down.
+/// Stops step-ca.
 pub(crate) fn stop(host: &mut HostFacts) {
     let unit = host.units.values_mut().next().expect("a unit");
     "inactive".clone_into(&mut unit.active_state);
@@ -127,15 +126,15 @@ pub(crate) fn stop(host: &mut HostFacts) {
     host.ca.as_mut().expect("a CA").healthy = false;
 }
 
-/// All files of the CA are gone.
+/// Deletes all files of the CA.
 pub(super) fn lose_keys(host: &mut HostFacts) {
     stop(host);
     host.ca = Some(CaFact::default());
     host.files.remove("/etc/step-ca/config/ca.json");
 }
 
-/// Drift, steps and what is blocked, a line each.
-pub(super) fn told(desired: &Desired, observed: &Observed) -> String {
+/// The drift, steps and blockers, one per line.
+pub(super) fn describe_plan(desired: &Desired, observed: &Observed) -> String {
     let mut lines: Vec<String> = super::drift::drift(desired, observed)
         .into_iter()
         .map(|sentence| format!("drift: {sentence}"))
@@ -146,14 +145,14 @@ pub(super) fn told(desired: &Desired, observed: &Observed) -> String {
     lines.join("\n")
 }
 
-/// Two nodes, of which the first signs.
+/// Two nodes, the first of them active.
 pub(super) fn two() -> Config {
     let mut two = config();
     two.nodes.insert("2".to_owned(), node("10.0.1.20"));
     two
 }
 
-/// Their hosts after an apply.
+/// The hosts of [`two`] after an apply.
 pub(super) fn pair_hosts() -> [HostFacts; 2] {
     let desired = read(&two());
     let mut first = host(&desired);

@@ -1,9 +1,10 @@
-//! Is the host the machine that the CA's keys are on? With no copy elsewhere, another one can do nothing.
+//! Checks that a node's host is still the machine with the CA's keys. If no other copy exists, a
+//! different machine cannot serve the CA.
 
 use super::{copies, desired::Desired, observed::Observed};
 use crate::problem::Problems;
 
-/// Collects, at each node, that its host is another machine than before.
+/// Reports each node whose host is now a different machine.
 pub(super) fn check_machines(
     desired: &Desired,
     observed: &Observed,
@@ -11,7 +12,7 @@ pub(super) fn check_machines(
     problems: &mut Problems,
 ) {
     for (key, node) in &desired.nodes {
-        // The keys are there: they were copied, or a person put them back.
+        // The keys are available: they were copied, or an operator restored them.
         if copies::source(desired, observed).is_some() {
             continue;
         }
@@ -24,8 +25,8 @@ pub(super) fn check_machines(
                 &["nodes", key.as_str(), "host"],
                 format!("Host {} is not the machine of node \"{key}\"", node.host),
                 format!(
-                    "Its machine id is {}, and that of the machine with the keys of CA {} is {}. Let the \
-                     node name the host that it had. Nothing was changed.",
+                    "Its machine ID is {}, but the keys of CA {} are on machine {}. Set the \
+                     node's host back to its previous value. Nothing was changed.",
                     now.machine_id, desired.name, known.machine_id
                 ),
             );

@@ -1,4 +1,5 @@
-//! CAs: from a configuration and facts to the next steps. One node signs, the others stand by with the same keys.
+//! Plans the steps for a CA from its configuration and the observed facts. The active node signs,
+//! and the standbys hold copies of its keys.
 
 mod admission;
 mod change;
@@ -29,7 +30,7 @@ pub use names::{LINK, directory, owner, program_directories, unit, user};
 pub use observed::{Manifest, Observed};
 pub use plan::{plan, wave};
 pub use render::file as unit_file;
-pub use run::{away, manifest, stops};
+pub use run::{manifest, stops, unreachable_standbys};
 pub use step::Step;
 
 #[cfg(test)]

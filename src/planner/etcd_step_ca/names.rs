@@ -5,10 +5,10 @@ pub use formats::ca::{directory, owner, user};
 
 use crate::{name::Name, version};
 
-/// The link that units start step-ca by.
+/// The symlink through which units start step-ca.
 pub const LINK: &str = "/opt/bin/step-ca";
 
-/// The directories of its programs, with those above them.
+/// The directories of the CA's binaries, and their parents.
 pub fn program_directories() -> Vec<String> {
     let own = [
         format!("/opt/step-ca/{}", version::STEP_CA),
@@ -18,12 +18,12 @@ pub fn program_directories() -> Vec<String> {
     above.into_iter().chain(own).collect()
 }
 
-/// What step-ca reads.
+/// Path of step-ca's configuration file.
 pub(super) fn configuration(instance: Option<&Name>) -> String {
     format!("{}/config/ca.json", directory(instance))
 }
 
-/// Its unit.
+/// Name of the CA's systemd unit.
 pub fn unit(instance: Option<&Name>) -> String {
     format!("{}.service", stem(instance))
 }

@@ -1,4 +1,4 @@
-//! A CA as it was seen.
+//! The observed state of a CA.
 
 pub use formats::ca::Manifest;
 
@@ -10,7 +10,7 @@ mod tests {
     use crate::etcd_step_ca::fixture::{config, host, lost, read, seen};
 
     #[test]
-    fn private_bytes_come_back() {
+    fn private_state_round_trips() {
         for observed in [seen(host(&read(&config()))), lost()] {
             let bytes = observed.store();
             assert_eq!(bytes, observed.store());

@@ -1,11 +1,11 @@
-//! From findings to the next steps, in order.
+//! Orders the steps that the findings call for.
 
 use super::{
     desired::Desired, findings::findings, names, observed::Observed, root::other_root, step::Step,
 };
 use crate::{facts::Fact, name::NodeKey, version};
 
-/// Steps from `observed` to `desired`, in order, and what is waited on.
+/// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
     if let Some((summary, _)) = other_root(desired, observed) {
         return (Vec::new(), vec![summary]);
@@ -20,40 +20,41 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
                         Some(step) if !steps.contains(&step) => steps.push(step),
                         Some(_) => {}
                         None => blocked.push(format!(
-                            "on {called} {}: put it back from a backup of {} and /etc/etcd-node, and \
-                             apply. A new CA would have another root, and no member trusts that yet. If there is \
-                             no backup, make a CA of another name and give it to the clusters as their issuer: they \
-                             learn to trust it while they serve",
+                            "{called}: {}. Restore {} and /etc/etcd-node from a backup, then \
+                             apply. The provider does not recreate the CA, because no member \
+                             would trust its new root. Without a backup, create a CA with a \
+                             different name and set it as the issuer of the clusters, which \
+                             switch to it without downtime",
                             finding.sentence,
                             names::directory(desired.instance.as_ref())
                         )),
                     }
                 }
             }
-            // The CA does its work without the others.
+            // The CA works without its standbys.
             _ if *key != desired.active => {}
             Some(Fact::Unknown(why)) => blocked.push(format!("{called} is unreachable: {why}")),
             None if observed.hosts.is_empty() => {
-                blocked.push(format!("{called} was not looked at"));
+                blocked.push(format!("{called} was not observed"));
             }
             None => {}
         }
     }
-    // What signs now is needed until the others are done.
+    // The node that signs now is needed until the other nodes are ready.
     steps.sort_by_key(|step| matches!(step, Step::StandBy { .. }));
     (steps, blocked)
 }
 
-/// Those of the steps that may be taken now. A node stops signing only when the active one does it.
+/// The steps that can run now. A node stops signing only after the active node has started to.
 pub fn wave(desired: &Desired, steps: &[Step]) -> Vec<Step> {
-    let is_left =
+    let is_pending =
         |step: &Step| *step.node() == desired.active && !matches!(step, Step::ClaimCreation { .. });
-    let is_ready = !steps.iter().any(is_left);
+    let is_ready = !steps.iter().any(is_pending);
     let may = |step: &&Step| is_ready || !matches!(step, Step::StandBy { .. });
     steps.iter().filter(may).cloned().collect()
 }
 
-/// What a creation is announced as, before any fact is known.
+/// The announced steps of a creation, before any host has been observed.
 pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
     let active = desired.called(&desired.active);
     let mut steps = vec![
@@ -63,20 +64,20 @@ pub(super) fn announce_creation(desired: &Desired) -> Vec<String> {
             version::STEP
         ),
         format!(
-            "make root, intermediate and provisioner {} there",
+            "generate the root, the intermediate and provisioner {} on {active}",
             desired.provisioner
         ),
-        format!("start it on port {}", desired.port),
+        format!("start step-ca on port {}", desired.port),
     ];
     let standbys = desired.nodes.keys().filter(|key| **key != desired.active);
     steps.extend(standbys.map(|key| announce_standby(desired, key)));
     steps
 }
 
-/// What is done on a host that was not looked at.
+/// The announced step for a standby whose host has not been observed.
 pub(super) fn announce_standby(desired: &Desired, key: &NodeKey) -> String {
     format!(
-        "install the same on {} and copy the keys there, encrypted end to end",
+        "install step-ca on {} and copy the keys to it, encrypted end to end",
         desired.called(key)
     )
 }

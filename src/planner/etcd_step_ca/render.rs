@@ -1,13 +1,14 @@
-//! The unit of step-ca.
+//! The systemd unit of step-ca.
 
 use super::{desired::Desired, names};
 use crate::rendered::RenderedFile;
 
-/// Ports below it need a privilege to bind.
+/// Binding a lower port requires a capability.
 const FIRST_FREE_PORT: u16 = 1024;
 
-/// Runs as a user of its own that can read what it signs with, and write nothing. It gets no socket but those of IP:
-/// over D-Bus a service can ask systemd, which is outside of all that is forbidden here. systemd 239 knows all options.
+/// The unit. step-ca runs as a dedicated user that can read the signing keys and write nothing. It
+/// may open only IP sockets, because over D-Bus it could ask systemd to act outside the sandbox.
+/// systemd 239 supports all of these options.
 pub fn file(desired: &Desired) -> RenderedFile {
     let instance = desired.instance.as_ref();
     let directory = names::directory(instance);
@@ -78,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_ca_has_directory_and_unit_of_its_own() {
+    fn a_second_ca_has_its_own_directory_and_unit() {
         let second = Config {
             instance: Some("b".to_owned()),
             ..config()

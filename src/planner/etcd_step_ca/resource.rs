@@ -1,4 +1,4 @@
-//! A CA as one of the resources on hosts.
+//! The [`OnHosts`] implementation of a CA.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ impl OnHosts for Desired {
         &self.id
     }
 
-    fn identified(&self, _seen: &Observed, id: String) -> Self {
+    fn identified(&self, _observed: &Observed, id: String) -> Self {
         Self { id, ..self.clone() }
     }
 
@@ -49,13 +49,13 @@ impl OnHosts for Desired {
         }
     }
 
-    /// The active node alone is needed for a change: it may be made because another one is lost.
-    fn lost(&self, _before: &Self, _seen: &Observed) -> Vec<NodeKey> {
+    /// A change needs only the active node, because it may be a failover from a lost node.
+    fn lost(&self, _before: &Self, _observed: &Observed) -> Vec<NodeKey> {
         let others = self.nodes.keys().filter(|key| **key != self.active);
         others.cloned().collect()
     }
 
-    /// Any of them, one by one: the next may be made active because this one is lost.
+    /// Any single node can be skipped, because the change may be a failover from it.
     fn can_spare(&self, _key: &NodeKey) -> bool {
         self.nodes.len() > 1
     }
@@ -89,7 +89,7 @@ impl OnHosts for Desired {
     fn outlook(view: &View) -> Outlook {
         let (steps, blocked) = plan(&view.wanted, &view.seen);
         let mut outlook = Outlook::of(&steps, blocked);
-        // The hosts of new nodes were not looked at.
+        // The hosts of new nodes have not been observed.
         let new = view.wanted.nodes.keys();
         let new = new.filter(|key| !view.seen.hosts.contains_key(*key));
         let new = new.map(|key| announce_standby(&view.wanted, key));
@@ -97,30 +97,36 @@ impl OnHosts for Desired {
         outlook
     }
 
-    fn not_applied(&self, wanted: &Self, seen: &Observed) -> Vec<String> {
-        let new = wanted.joining(self).into_iter();
-        let unseen = new.filter(|key| seen.host(key).is_none());
-        let reason = |key| format!("{} has no keys yet: it was not seen", wanted.called(&key));
-        let keeps_rules = |key: &&_| self.may_issue != wanted.may_issue && seen.host(key).is_none();
-        let staying = wanted
+    fn not_applied(&self, desired: &Self, observed: &Observed) -> Vec<String> {
+        let new = desired.joining(self).into_iter();
+        let unobserved = new.filter(|key| observed.host(key).is_none());
+        let reason = |key| {
+            format!(
+                "{} has no keys yet because it could not be observed",
+                desired.called(&key)
+            )
+        };
+        let keeps_rules =
+            |key: &&_| self.may_issue != desired.may_issue && observed.host(key).is_none();
+        let staying = desired
             .nodes
             .keys()
             .filter(|key| self.nodes.contains_key(*key));
         let rules = staying.filter(keeps_rules).map(|key| {
             format!(
-                "{} keeps the former may_issue: it was not seen",
-                wanted.called(key)
+                "{} keeps the previous may_issue because it could not be observed",
+                desired.called(key)
             )
         });
-        unseen.map(reason).chain(rules).collect()
+        unobserved.map(reason).chain(rules).collect()
     }
 
-    fn drift(&self, seen: &Observed) -> Vec<String> {
-        drift(self, seen)
+    fn drift(&self, observed: &Observed) -> Vec<String> {
+        drift(self, observed)
     }
 
-    fn status(&self, seen: &Observed) -> String {
-        status(self, seen)
+    fn status(&self, observed: &Observed) -> String {
+        status(self, observed)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

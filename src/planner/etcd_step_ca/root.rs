@@ -1,8 +1,8 @@
-//! Is the root on the host the one that clients trust?
+//! Checks that the root on the host is the one that clients trust.
 
 use super::{desired::Desired, names, observed::Observed};
 
-/// Another root in the place of ours, which no member trusts: summary and detail.
+/// The summary and detail of an error if the active node has a different root than the state.
 pub(super) fn other_root(desired: &Desired, observed: &Observed) -> Option<(String, String)> {
     let host = observed.host(&desired.active)?;
     let known = desired.root_fingerprint.as_ref()?;
@@ -10,13 +10,13 @@ pub(super) fn other_root(desired: &Desired, observed: &Observed) -> Option<(Stri
     (found != known).then(|| {
         (
             format!(
-                "The CA on {} has another root",
+                "The CA on {} has a different root",
                 desired.called(&desired.active)
             ),
             format!(
-                "Its root has the fingerprint {found}, the one in this state has {known}. Certificates \
-                 of the former are not valid under the new one. Nothing was changed.\nHint: Put the \
-                 former directory {} back from a backup.",
+                "Its root fingerprint is {found}, but the state has {known}. Existing \
+                 certificates are not valid under the new root. Nothing was changed.\nHint: \
+                 Restore {} from a backup.",
                 names::directory(desired.instance.as_ref())
             ),
         )

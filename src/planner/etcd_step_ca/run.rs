@@ -1,23 +1,24 @@
-//! What a change of a CA does without, and what its steps write down.
+//! Decisions during an apply: which nodes to skip, and what each step records.
 
 use std::collections::BTreeSet;
 
 use super::{Desired, Manifest, Observed, Step};
 use crate::name::NodeKey;
 
-/// Standbys that were not seen when a change began. It does without them.
-pub fn away(desired: &Desired, seen: &Observed) -> BTreeSet<NodeKey> {
+/// The standbys that were unreachable when the change began. The change skips them.
+pub fn unreachable_standbys(desired: &Desired, observed: &Observed) -> BTreeSet<NodeKey> {
     let standbys = desired.nodes.keys().filter(|key| **key != desired.active);
     standbys
-        .filter(|key| seen.host(key).is_none())
+        .filter(|key| observed.host(key).is_none())
         .cloned()
         .collect()
 }
 
-/// What the host of a step writes down with it. Whether it signs stays as it is until a step of its own changes that.
-pub fn manifest(desired: &Desired, seen: &Observed, step: &Step) -> Manifest {
+/// The manifest that a step writes on its host. Only `Activate` and `StandBy` change the node's
+/// role.
+pub fn manifest(desired: &Desired, observed: &Observed, step: &Step) -> Manifest {
     let key = step.node();
-    let owner = seen.host(key).and_then(|host| host.owner.as_ref());
+    let owner = observed.host(key).and_then(|host| host.owner.as_ref());
     let known = owner.and_then(|owner| Manifest::parse(&owner.manifest));
     Manifest {
         format: 1,
@@ -38,7 +39,7 @@ pub fn manifest(desired: &Desired, seen: &Observed, step: &Step) -> Manifest {
     }
 }
 
-/// Whether step-ca is stopped and disabled by a step.
+/// Whether the step stops and disables step-ca.
 pub fn stops(desired: &Desired, step: &Step) -> bool {
     matches!(step, Step::StandBy { .. }) && !desired.standbys_renew
 }
@@ -51,12 +52,12 @@ mod tests {
     #[test]
     fn a_restart_does_not_change_which_node_signs() {
         let before = read(&config());
-        let (seen, node) = (seen(host(&before)), || before.active.clone());
-        let wanted = Desired {
+        let (observed, node) = (seen(host(&before)), || before.active.clone());
+        let desired = Desired {
             active: NodeKey::parse("9").expect("a key"),
             ..before.clone()
         };
-        assert!(manifest(&wanted, &seen, &Step::RestartUnit { node: node() }).signs);
-        assert!(!manifest(&wanted, &seen, &Step::StandBy { node: node() }).signs);
+        assert!(manifest(&desired, &observed, &Step::RestartUnit { node: node() }).signs);
+        assert!(!manifest(&desired, &observed, &Step::StandBy { node: node() }).signs);
     }
 }

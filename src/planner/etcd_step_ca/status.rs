@@ -1,17 +1,17 @@
-//! The CA's state in one line.
+//! The `status` of a CA.
 
 use super::{copies, desired::Desired, names, observed::Observed, root::other_root};
 use crate::{drop_in, facts::Fact};
 
-/// `ready`, or what is missing.
+/// `ready`, or what is wrong.
 pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     if let Some((summary, _)) = other_root(desired, observed) {
         return summary;
     }
     let called = desired.called(&desired.active);
     match observed.hosts.get(&desired.active) {
-        None => format!("{called} was not looked at"),
-        // The reason differs each time, and a refresh warns of it.
+        None => format!("{called} was not observed"),
+        // The reason changes from run to run, and the refresh reports it in a warning.
         Some(Fact::Unknown(_)) => {
             format!("{called} is unreachable{}", successor(desired, observed))
         }
@@ -28,7 +28,7 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
             Some(ca) if ca.present => {
                 let unit = host.units.get(&names::unit(desired.instance.as_ref()));
                 format!(
-                    "step-ca on {called} does not answer{}",
+                    "step-ca on {called} is not responding{}",
                     drop_in::because(unit)
                 )
             }
@@ -37,7 +37,7 @@ pub(super) fn status(desired: &Desired, observed: &Observed) -> String {
     }
 }
 
-/// Which node can take the place of the active one.
+/// A hint that names the standby that can replace the active node.
 fn successor(desired: &Desired, observed: &Observed) -> String {
     let source = copies::source(desired, observed);
     source.map_or_else(String::new, |key| {
@@ -60,14 +60,17 @@ mod tests {
         torn.ca.as_mut().expect("a CA").lost = vec!["/etc/step-ca/x".to_owned()];
         stop(&mut host);
         for (observed, expected) in [
-            (seen(host), "step-ca on 1 (10.0.1.10) does not answer"),
+            (
+                seen(host),
+                "step-ca on node 1 (10.0.1.10) is not responding",
+            ),
             (
                 seen(torn),
-                "step-ca on 1 (10.0.1.10) will not start again: /etc/step-ca/x is missing",
+                "step-ca on node 1 (10.0.1.10) will not start again: /etc/step-ca/x is missing",
             ),
-            (seen(bare()), "there is no CA on 1 (10.0.1.10)"),
-            (lost(), "1 (10.0.1.10) is unreachable"),
-            (Observed::default(), "1 (10.0.1.10) was not looked at"),
+            (seen(bare()), "there is no CA on node 1 (10.0.1.10)"),
+            (lost(), "node 1 (10.0.1.10) is unreachable"),
+            (Observed::default(), "node 1 (10.0.1.10) was not observed"),
         ] {
             assert_eq!(status(&desired, &observed), expected);
         }

@@ -1,4 +1,4 @@
-//! Whether observing a CA says something new.
+//! Decides whether a new observation of a CA differs meaningfully from the stored one.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +10,17 @@ use crate::{
     steady,
 };
 
-/// Whether nothing is different from before that a plan or a person would see.
+/// Whether the observations differ in nothing that a plan or a user would notice.
 pub(super) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
-    steady::is_same(&alone(desired, now), &alone(desired, before))
-        && plan(desired, now) == plan(desired, before)
+    steady::is_same(
+        &without_consumers(desired, now),
+        &without_consumers(desired, before),
+    ) && plan(desired, now) == plan(desired, before)
         && drift(desired, now) == drift(desired, before)
 }
 
-/// Facts without what the clusters of this CA bring to its host.
-fn alone(desired: &Desired, observed: &Observed) -> BTreeMap<NodeKey, Fact<HostFacts>> {
+/// The facts without the files and entries that the CA's clusters add to its host.
+fn without_consumers(desired: &Desired, observed: &Observed) -> BTreeMap<NodeKey, Fact<HostFacts>> {
     let root = root_path(&desired.name);
     let mut hosts = observed.hosts.clone();
     for fact in hosts.values_mut() {
@@ -40,7 +42,7 @@ mod tests {
     use crate::etcd_step_ca::fixture::{config, host, lost, read, seen, stop};
 
     #[test]
-    fn what_clusters_bring_is_the_same_and_what_is_wrong_is_not() {
+    fn ignores_changes_by_clusters_but_not_faults() {
         let desired = read(&config());
         let before = seen(host(&desired));
         let with = |change: &dyn Fn(&mut HostFacts)| {

@@ -1,4 +1,4 @@
-//! What is done to a CA, as data.
+//! The steps that change a CA.
 
 use std::fmt;
 
@@ -6,127 +6,90 @@ use serde::{Deserialize, Serialize};
 
 use crate::name::NodeKey;
 
-/// One step. Each is safe to repeat and to be cut off.
+/// One step. Each step can safely be repeated or interrupted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub enum Step {
-    /// Directories and claims on the host.
-    PrepareHost {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// step-ca and the step CLI.
-    InstallPrograms {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Root, intermediate, provisioner, passwords, ca.json: where they are absent or differ.
-    Initialise {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// All keys of the CA, from another node.
-    CopyKeys {
-        /// On which node.
-        node: NodeKey,
-        /// Whose keys.
-        from: NodeKey,
-    },
-    /// A successor of the intermediate.
-    RenewIntermediate {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// ca.json for keys that came from another node.
-    Configure {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// The unit.
-    WriteFiles {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// The rules of sudo for `etcd-node issue`.
-    WriteSudoRules {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Starts at boot.
-    EnableUnit {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Starts it.
-    StartUnit {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Restarts it for a new configuration: signing pauses for a second.
-    RestartUnit {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Waits until it answers.
-    AwaitHealthy {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// It signs from now on.
-    Activate {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// It refuses to sign from now on, and step-ca stops unless standbys renew.
-    StandBy {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// The creation is complete: its journal entry goes.
-    ClaimCreation {
-        /// On which node.
-        node: NodeKey,
-    },
+    /// Creates the directories and claims the port.
+    PrepareHost { node: NodeKey },
+    /// Installs step-ca and the step CLI.
+    InstallPrograms { node: NodeKey },
+    /// Creates or corrects the root, the intermediate, the provisioner, the passwords and
+    /// `ca.json`.
+    Initialise { node: NodeKey },
+    /// Copies all keys of the CA from another node.
+    CopyKeys { node: NodeKey, from: NodeKey },
+    /// Replaces the intermediate with a new one under the same root.
+    RenewIntermediate { node: NodeKey },
+    /// Writes `ca.json` for keys that were copied from another node.
+    Configure { node: NodeKey },
+    /// Writes the systemd unit.
+    WriteFiles { node: NodeKey },
+    /// Writes the sudo rules for `etcd-node issue`.
+    WriteSudoRules { node: NodeKey },
+    /// Enables the unit at boot.
+    EnableUnit { node: NodeKey },
+    /// Starts step-ca.
+    StartUnit { node: NodeKey },
+    /// Restarts step-ca to load a new configuration. Signing pauses for about a second.
+    RestartUnit { node: NodeKey },
+    /// Waits until step-ca responds.
+    AwaitHealthy { node: NodeKey },
+    /// Makes the node the active one.
+    Activate { node: NodeKey },
+    /// Makes the node a standby. step-ca is stopped unless `standbys_renew` is set.
+    StandBy { node: NodeKey },
+    /// Marks the creation as complete by deleting its journal entry.
+    ClaimCreation { node: NodeKey },
 }
 
 impl Step {
-    /// The node whose lane it runs in, and what a plan says.
+    /// The step's node, and its sentence in the plan.
     fn about(&self) -> (&NodeKey, String) {
         match self {
-            Self::PrepareHost { node } => (node, format!("prepare the host of {node}")),
-            Self::InstallPrograms { node } => (node, format!("install step-ca and step on {node}")),
+            Self::PrepareHost { node } => (node, format!("prepare the host of node {node}")),
+            Self::InstallPrograms { node } => {
+                (node, format!("install step-ca and step on node {node}"))
+            }
             Self::Initialise { node } => (
                 node,
-                format!("make keys and configuration of the CA on {node} where they differ"),
+                format!("create or update the CA's keys and configuration on node {node}"),
             ),
             Self::CopyKeys { node, from } => (
                 node,
-                format!("copy the keys of the CA from {from} to {node}, encrypted end to end"),
+                format!("copy the CA's keys from node {from} to node {node}, encrypted end to end"),
             ),
             Self::RenewIntermediate { node } => (
                 node,
-                format!("make another intermediate on {node}, which the same root signs"),
+                format!("renew the intermediate under the same root on node {node}"),
             ),
             Self::Configure { node } => {
-                (node, format!("write the configuration of the CA on {node}"))
+                (node, format!("write the CA's configuration on node {node}"))
             }
-            Self::WriteFiles { node } => (node, format!("write the unit on {node}")),
-            Self::WriteSudoRules { node } => (node, format!("set who may issue on {node}")),
-            Self::EnableUnit { node } => (node, format!("enable the unit on {node}")),
-            Self::StartUnit { node } => (node, format!("start step-ca on {node}")),
+            Self::WriteFiles { node } => (node, format!("write the systemd unit on node {node}")),
+            Self::WriteSudoRules { node } => (
+                node,
+                format!("update the sudo rules for may_issue on node {node}"),
+            ),
+            Self::EnableUnit { node } => (node, format!("enable the systemd unit on node {node}")),
+            Self::StartUnit { node } => (node, format!("start step-ca on node {node}")),
             Self::RestartUnit { node } => (
                 node,
-                format!("restart step-ca on {node}; signing pauses for a moment"),
+                format!("restart step-ca on node {node}; signing pauses briefly"),
             ),
-            Self::AwaitHealthy { node } => (node, format!("wait until step-ca on {node} answers")),
-            Self::Activate { node } => (node, format!("let the CA on {node} sign")),
-            Self::StandBy { node } => (node, format!("let the CA on {node} stand by")),
-            Self::ClaimCreation { node } => {
-                (node, format!("close the journal of the creation on {node}"))
+            Self::AwaitHealthy { node } => {
+                (node, format!("wait until step-ca on node {node} responds"))
             }
+            Self::Activate { node } => (node, format!("make node {node} the active node")),
+            Self::StandBy { node } => (node, format!("make node {node} a standby")),
+            Self::ClaimCreation { node } => (
+                node,
+                format!("mark the creation as complete on node {node}"),
+            ),
         }
     }
 
-    /// The node whose lane it runs in.
+    /// The node that the step runs on.
     pub fn node(&self) -> &NodeKey {
         self.about().0
     }
@@ -137,7 +100,7 @@ impl fmt::Display for Step {
         match self {
             // `{:#}` is for error titles, and omits the plan's warning.
             Self::RestartUnit { node } if formatter.alternate() => {
-                write!(formatter, "restart step-ca on {node}")
+                write!(formatter, "restart step-ca on node {node}")
             }
             _ => formatter.write_str(&self.about().1),
         }

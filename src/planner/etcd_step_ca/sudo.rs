@@ -8,12 +8,13 @@ use crate::{
     renewal::TIMER_HELPER,
 };
 
-/// Path of the rules.
+/// Path of the sudoers file.
 pub fn path(ca: &Name) -> String {
     format!("/etc/sudoers.d/etcd-issue-{ca}")
 }
 
-/// The rules; none if no user may issue. sudo compares all arguments, so a user gets nothing else of the helper.
+/// The sudoers file, or `None` if no user may issue. sudo matches all arguments, so a user cannot
+/// run any other helper command.
 fn file(desired: &Desired) -> Option<RenderedFile> {
     let (ca, mut rules) = (&desired.name, String::new());
     for (cluster, users) in &desired.may_issue {
@@ -31,7 +32,7 @@ fn file(desired: &Desired) -> Option<RenderedFile> {
     })
 }
 
-/// What a host gets or loses.
+/// The items that write or remove the sudoers file.
 pub fn items(desired: &Desired) -> Vec<Item> {
     match file(desired) {
         Some(file) => vec![Item::TimerHelper, Item::File(file)],
@@ -39,20 +40,20 @@ pub fn items(desired: &Desired) -> Vec<Item> {
     }
 }
 
-/// What differs on a host, in sentences; an empty one for what only the configuration has changed.
+/// The drift sentences for a host. A sentence is empty if only the configuration has changed.
 pub(super) fn differences(desired: &Desired, host: &HostFacts) -> Vec<String> {
     let path = path(&desired.name);
     let fact = host.files.get(&path);
     let Some(file) = file(desired) else {
         let left = fact.filter(|fact| !fact.owner.is_empty());
         return left
-            .map(|_| format!("{path} still lets users issue"))
+            .map(|_| format!("{path} still allows users to issue certificates"))
             .into_iter()
             .collect();
     };
     let opened = fact.filter(|fact| fact.mode != file.mode || fact.user != file.user);
     let mut found = finding::of_files(host, &[], &[file], &[]);
-    found.extend(opened.map(|_| format!("{path} has another owner or mode")));
+    found.extend(opened.map(|_| format!("{path} has the wrong owner or mode")));
     found
 }
 
@@ -65,7 +66,7 @@ mod tests {
     };
 
     #[test]
-    fn a_rule_holds_one_user_and_one_command() {
+    fn a_rule_has_one_user_and_one_command() {
         let with = |cluster: &str, user: &str| {
             let mut config = config();
             config
@@ -93,12 +94,12 @@ mod tests {
     }
 
     #[test]
-    fn no_right_counts_as_withdrawn_while_a_node_keeps_it() {
-        let (wanted, mut before) = (read(&config()), read(&config()));
+    fn a_revoked_right_is_not_applied_while_a_node_is_unreachable() {
+        let (desired, mut before) = (read(&config()), read(&config()));
         before
             .may_issue
             .insert("k8s".to_owned(), vec!["ada".to_owned()]);
-        assert_eq!(before.not_applied(&wanted, &lost()).len(), 1);
-        assert!(wanted.not_applied(&wanted, &lost()).is_empty());
+        assert_eq!(before.not_applied(&desired, &lost()).len(), 1);
+        assert!(desired.not_applied(&desired, &lost()).is_empty());
     }
 }

@@ -1,18 +1,19 @@
-//! From what a user wrote to the options of a cluster, and on to the file of a member.
+//! Validates the options that the user configured, and renders them for a member's configuration
+//! file.
 
 use std::collections::BTreeMap;
 
 use semver::Version;
 
-use super::{EtcdOption, Given, NUMBER, OPTIONS, attributes, find, quote};
+use super::{EtcdOption, NUMBER, OPTIONS, Source, attributes, find, quote};
 use crate::{near::nearest, problem::Problems};
 
-/// The options of a cluster: what differs from the defaults, by name, as it stands in the file.
+/// A cluster's non-default options by name, as literals of the configuration file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options(BTreeMap<&'static str, String>);
 
 impl Options {
-    /// Reads attributes and `extra_options`, both by name; what is wrong is collected.
+    /// Validates the option attributes and `extra_options`, and collects their problems.
     pub(crate) fn read(
         given: &BTreeMap<&'static str, String>,
         extra: &BTreeMap<String, String>,
@@ -44,14 +45,14 @@ impl Options {
                 options.take_extra(name, name, text, version, &mut taken, problems);
             }
         }
-        // What is wrong by itself is told first.
+        // Check combinations only if each value is valid.
         if problems.0.len() == already {
-            options.check_together(given, problems);
+            options.check_combinations(given, problems);
         }
         options
     }
 
-    /// Takes an option by any of its names. `key` is where it stands in `extra_options`.
+    /// Accepts an option under any of its names. `key` is its key in `extra_options`.
     fn take_extra<'a>(
         &mut self,
         key: &'a str,
@@ -65,19 +66,20 @@ impl Options {
         let Some(option) = find(name) else {
             return problems.error(&place, "Unknown option", unknown(name, version));
         };
-        let why = match option.given {
-            Given::Attribute(attribute) => format!("use {attribute}"),
-            Given::Provider => option.about.to_owned(),
-            Given::Extra => {
+        let why = match option.source {
+            Source::Attribute(attribute) => format!("use {attribute}"),
+            Source::Provider => option.about.to_owned(),
+            Source::Extra => {
                 if option.name_in(version).is_none() {
                     let since = option.names.iter().position(Option::is_some).unwrap_or(0) + 5;
-                    let detail =
-                        format!("etcd {version} does not know {name}; it came with 3.{since}.");
-                    return problems.error(&place, "Option of a later version", detail);
+                    let detail = format!(
+                        "etcd {version} does not support {name}, which was added in 3.{since}."
+                    );
+                    return problems.error(&place, "Option requires a later etcd version", detail);
                 }
                 if let Some(other) = taken.insert(option.name, key) {
                     let detail = format!("{other} and {key} both set {}.", option.name);
-                    return problems.error(&place, "Option is given twice", detail);
+                    return problems.error(&place, "Duplicate option", detail);
                 }
                 return self.take(option, &place, text, problems);
             }
@@ -102,23 +104,24 @@ impl Options {
             );
             return problems.error(place, "Invalid value", detail);
         };
-        // Limits of the others refuse only what is new: they are younger than some clusters.
-        let limits = match option.given {
-            Given::Attribute(_) => option.value,
-            Given::Extra | Given::Provider => NUMBER,
+        // The limits of `extra_options` are checked only for new values, because existing clusters
+        // may predate them.
+        let limits = match option.source {
+            Source::Attribute(_) => option.value,
+            Source::Extra | Source::Provider => NUMBER,
         };
         if let Some(limit) = limits.exceeded(&literal) {
             let default = option.default.map_or_else(String::new, |default| {
-                format!(" Leave it out for the default, {default}.")
+                format!(" Remove it to use the default, {default}.")
             });
-            let detail = format!("{literal} is not allowed: {limit}.{default}");
+            let detail = format!("{literal} is not allowed: the value must be {limit}.{default}");
             return problems.error(place, "Value out of range", detail);
         }
         self.set(option.name, literal);
     }
 
-    /// What etcd takes or advises only together with another option.
-    fn check_together(&self, given: &BTreeMap<&'static str, String>, problems: &mut Problems) {
+    /// Checks the constraints between options, and etcd's recommendations.
+    fn check_combinations(&self, given: &BTreeMap<&'static str, String>, problems: &mut Problems) {
         let heartbeat = self.number("heartbeat-interval");
         let election = self.number("election-timeout");
         if election < 5 * heartbeat {
@@ -132,8 +135,8 @@ impl Options {
                 &[place],
                 "Election timeout too short",
                 format!(
-                    "election_timeout_ms is {election}; with a heartbeat of {heartbeat} ms etcd wants at \
-                     least {} (five heartbeats) and does not start with less.",
+                    "election_timeout_ms is {election}. With a heartbeat interval of {heartbeat} \
+                     ms, etcd does not start unless it is at least {} (five heartbeats).",
                     5 * heartbeat
                 ),
             );
@@ -144,7 +147,8 @@ impl Options {
                 &["auto_compaction_retention"],
                 "Invalid value",
                 format!(
-                    "\"{retention}\" is no number of revisions, which mode \"revision\" needs."
+                    "In mode \"revision\", the retention must be a number of revisions, not \
+                     \"{retention}\"."
                 ),
             );
         }
@@ -152,16 +156,13 @@ impl Options {
             problems.warning(
                 &["quota_backend_bytes"],
                 "Large quota",
-                "etcd advises at most 8 GiB: restarts and restores read the whole database.",
+                "etcd recommends at most 8 GiB, because restarts and restores read the whole \
+                 database.",
             );
         }
     }
 
-    /// Chooses a value as it stands in the file.
-    ///
-    /// # Panics
-    ///
-    /// If there is no such option.
+    /// Sets an option to a literal of the configuration file. Panics if there is no such option.
     pub fn set(&mut self, name: &str, literal: impl Into<String>) {
         let option = find(name).expect("an option of the table");
         let literal = literal.into();
@@ -172,26 +173,27 @@ impl Options {
         }
     }
 
-    /// What differs from the defaults.
+    /// The options that differ from the defaults.
     pub(super) fn chosen(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.0
             .iter()
             .map(|(name, literal)| (*name, literal.as_str()))
     }
 
-    /// The value of an option as it stands in the file; empty if etcd's own default holds.
+    /// An option's literal in the configuration file; empty if etcd's own default applies.
     pub(super) fn get(&self, name: &str) -> &str {
         let default = || find(name).and_then(|option| option.default);
         let chosen = self.0.get(name).map(String::as_str);
         chosen.or_else(default).unwrap_or_default()
     }
 
-    /// The same of a number.
+    /// The value of a numeric option.
     pub fn number(&self, name: &str) -> u64 {
         self.get(name).parse().unwrap_or_default()
     }
 
-    /// Names and values as the file of a version has them. `own` are those that follow from the cluster.
+    /// The names and values in a version's configuration file. `own` has those that are derived
+    /// from the cluster.
     pub(crate) fn in_file(
         &self,
         version: &Version,
@@ -209,7 +211,7 @@ impl Options {
             };
             if option.is_gate() && name == option.name {
                 gates.push(format!("{name}={value}"));
-            } else if option.given == Given::Extra && chosen.is_some() {
+            } else if option.source == Source::Extra && chosen.is_some() {
                 last.insert(name.to_owned(), value.to_owned());
             } else {
                 lines.push((name.to_owned(), value.to_owned()));
@@ -227,7 +229,5 @@ impl Options {
 fn unknown(name: &str, version: &Version) -> String {
     let near = nearest(name, OPTIONS.iter().map(|option| option.name));
     let hint = near.map_or_else(String::new, |near| format!(" Did you mean {near}?"));
-    format!(
-        "\"{name}\" is no option of etcd {version}, which would ignore it without a word.{hint}"
-    )
+    format!("\"{name}\" is not an option of etcd {version}, which would silently ignore it.{hint}")
 }

@@ -1,4 +1,4 @@
-//! Options of a member that another tool runs.
+//! The options of an unmanaged member.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +12,10 @@ pub(crate) const GATEWAY: &str = "enable-grpc-gateway";
 
 type Texts = BTreeMap<String, String>;
 
-/// Adds etcd's own defaults where this provider has others: else a takeover would begin to compact without a word.
+/// Adds etcd's own defaults where the provider's differ. Otherwise a takeover would, for example,
+/// silently enable compaction.
 pub(crate) fn with_defaults(mut options: Texts, version: &Version) -> Texts {
-    // To etcd, a quota of 0 is its default.
+    // etcd treats a quota of 0 as its default.
     options.retain(|name, value| name != "quota-backend-bytes" || value != "0");
     for (name, default) in [
         ("heartbeat-interval", "100"),
@@ -33,7 +34,7 @@ pub(crate) fn with_defaults(mut options: Texts, version: &Version) -> Texts {
     options
 }
 
-/// Whether it only switches off what is off anyway.
+/// Whether the option only disables something that is disabled by default.
 pub(crate) fn is_switched_off(name: &str, value: &str) -> bool {
     let is_off = value.eq_ignore_ascii_case("false") || value == "off";
     is_off
@@ -48,7 +49,7 @@ pub(crate) fn is_switched_off(name: &str, value: &str) -> bool {
         .contains(&name)
 }
 
-/// The attributes and the `extra_options` that keep these options, as far as a configuration can.
+/// The attributes and `extra_options` that preserve these options, as far as a configuration can.
 pub(crate) fn configured(
     options: Texts,
     version: &Version,

@@ -1,21 +1,21 @@
-//! What users read of the table.
+//! Renders the documentation page of the option table.
 
 use std::fmt::Write as _;
 
-use super::{EtcdOption, Given, OPTIONS};
+use super::{EtcdOption, OPTIONS, Source};
 
 const HEAD: &str = r#"---
-page_title: "Options of etcd"
+page_title: "etcd options"
 subcategory: ""
 description: |-
-  Every option of etcd: how it is set here, what it may be, and what each version calls it.
+  Every etcd option, with its valid values, its default and its name in each etcd version.
 ---
 
 <!-- Generated from the table of options: change src/planner/options.rs, not this page. -->
 
-# Options of etcd
+# etcd options
 
-Some options are attributes of [`etcd_cluster`](../resources/cluster.md); the others go into `extra_options`, as texts:
+Some options are attributes of [`etcd_cluster`](../resources/cluster.md). Set the others as strings in `extra_options`:
 
 ```terraform
 extra_options = {
@@ -24,31 +24,31 @@ extra_options = {
 }
 ```
 
-Any name works that an option has or had, with or without `experimental-`: the files of the members get the one that their
-version knows. A change of an option restarts the members, one at a time; the plan says so.
+You can use any current or former name of an option, with or without the `experimental-` prefix. The provider writes the
+name that each member's version expects. Changing an option triggers a rolling restart, which the plan shows.
 
 ## Programs that speak HTTP
 
-Patroni and APISIX call etcd by JSON over HTTP. etcd's gateway for that (`enable-grpc-gateway`) is a client of its own
-server, and cannot pass the check that keeps clients of other clusters under the same CA out. So it is off, and such
-programs cannot use these clusters. Kubernetes, Cilium, Calico, CoreDNS, Vault and whatever else speaks gRPC can.
-The exception is a cluster with `take_over`: it does not make that check, and keeps the gateway unless you disable it.
+Patroni and APISIX use etcd's gRPC gateway (`enable-grpc-gateway`), which serves JSON over HTTP. The gateway connects to its
+own member as a client, and fails the certificate check that isolates clusters that share a CA. It is therefore disabled, and
+these programs cannot use the cluster. Kubernetes, Cilium, Calico, CoreDNS, Vault and other gRPC clients are not affected.
+A cluster with `take_over` is the exception: it does not perform that check, and keeps the gateway unless you disable it.
 
 `/metrics` and `/health` are served over HTTP at `metrics_port`.
 
-## Options to choose
+## Configurable options
 
-| Option | May be | Default | In 3.5 | In 3.6 | In 3.7 | |
+| Option | Valid values | Default | In 3.5 | In 3.6 | In 3.7 | Description |
 |---|---|---|---|---|---|---|
 "#;
 
-/// The page of the documentation that lists all options, in markdown.
+/// The Markdown page that lists all options.
 pub fn page() -> String {
     let mut text = HEAD.to_owned();
-    let (own, chosen): (Vec<&EtcdOption>, Vec<&EtcdOption>) = OPTIONS
+    let (managed, configurable): (Vec<&EtcdOption>, Vec<&EtcdOption>) = OPTIONS
         .iter()
-        .partition(|option| option.given == Given::Provider);
-    for option in chosen {
+        .partition(|option| option.source == Source::Provider);
+    for option in configurable {
         let default = option.default.map_or_else(
             || "etcd's".to_owned(),
             |default| format!("`{}`", default.trim_matches(['"', '[', ']'])),
@@ -69,9 +69,10 @@ pub fn page() -> String {
         );
     }
     text.push_str(
-        "\n## Options that the provider sets or leaves out\n\n| Option | Why |\n|---|---|\n",
+        "\n## Options that the provider manages\n\nThese cannot be set in `extra_options`.\n\n| \
+         Option | Reason |\n|---|---|\n",
     );
-    for option in own {
+    for option in managed {
         let _ = writeln!(text, "| `{}` | {} |", option.name, option.about);
     }
     text

@@ -3,12 +3,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::*;
 use crate::problem::Problems;
 
-/// What stands in the file beside the defaults, then what is wrong.
+/// The non-default lines of the configuration file, followed by the problems.
 fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
     read(version, &[], extra)
 }
 
-/// The same of attributes, with the default version.
+/// Like [`check`], for attributes and the default version.
 fn attributes(given: &[(&'static str, &str)]) -> Vec<String> {
     read("3.5.35", given, &[])
 }
@@ -38,7 +38,7 @@ fn read(version: &str, given: &[(&'static str, &str)], extra: &[(&str, &str)]) -
 
 #[test]
 fn writes_values_as_etcd_reads_them() {
-    let said = check(
+    let lines = check(
         "3.7.3",
         &[
             ("max-request-bytes", "3145728"),
@@ -57,7 +57,7 @@ fn writes_values_as_etcd_reads_them() {
         ],
     );
     assert_eq!(
-        said,
+        lines,
         [
             "auth-token: \"jwt,sign-method=ES256,priv-key=/etc/etcd/jwt.pem,ttl=10m\"",
             "cipher-suites: [TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, TLS_AES_128_GCM_SHA256]",
@@ -83,7 +83,7 @@ fn names_follow_the_version() {
     let later = [("max-learners", "2")];
     assert_eq!(
         check("3.5.35", &later),
-        ["error extra_options.max-learners: Option of a later version"]
+        ["error extra_options.max-learners: Option requires a later etcd version"]
     );
     assert_eq!(check("3.6.16", &later), ["max-learners: 2"]);
 }
@@ -140,7 +140,7 @@ fn refuses_what_the_provider_sets_itself() {
 }
 
 #[test]
-fn an_unknown_option_is_never_passed_on_in_silence() {
+fn rejects_an_unknown_option_with_a_suggestion() {
     let version = crate::version::default_version();
     let mut problems = Problems::default();
     let options = BTreeMap::from([("max-request-byte".to_owned(), "1".to_owned())]);
@@ -200,17 +200,17 @@ const FLAGS: &str = "\
     ";
 
 #[test]
-fn every_flag_is_taken_or_refused_with_a_reason() {
+fn every_flag_is_accepted_or_rejected_with_a_reason() {
     for name in FLAGS.split_whitespace() {
         for version in ["3.5.35", "3.6.16", "3.7.3"] {
-            let said = check(version, &[(name, "nonsense")]);
-            assert!(!said.concat().contains("Unknown option"), "{name}");
+            let lines = check(version, &[(name, "nonsense")]);
+            assert!(!lines.concat().contains("Unknown option"), "{name}");
         }
     }
 }
 
 #[test]
-fn takes_the_names_of_every_version_and_writes_that_of_its_own() {
+fn accepts_any_name_and_writes_the_one_of_the_version() {
     for (given, value, in_3_5, in_3_7) in [
         (
             "experimental-corrupt-check-time",
@@ -257,7 +257,7 @@ fn takes_the_names_of_every_version_and_writes_that_of_its_own() {
         (
             "feature-gates",
             "PriorityRequest=true",
-            "Option of a later version",
+            "Option requires a later etcd version",
         ),
         ("log-outputs", "/var/log/etcd.log", "Invalid value"),
         ("enable-v2", "true", "Option is set by the provider"),
@@ -276,7 +276,7 @@ fn takes_the_names_of_every_version_and_writes_that_of_its_own() {
     ];
     assert_eq!(
         check("3.6.16", &twice)[1..],
-        ["error extra_options.experimental-corrupt-check-time: Option is given twice"]
+        ["error extra_options.experimental-corrupt-check-time: Duplicate option"]
     );
 }
 
@@ -349,9 +349,9 @@ fn checks_sizes_and_retention() {
             ("auto_compaction_mode", mode),
             ("auto_compaction_retention", text),
         ];
-        let mut said = attributes(&given);
-        said.retain(|line| line.starts_with("error"));
-        said
+        let mut lines = attributes(&given);
+        lines.retain(|line| line.starts_with("error"));
+        lines
     };
     for (mode, text) in [("periodic", "0"), ("periodic", "30m"), ("revision", "1000")] {
         assert_eq!(retention(mode, text), [""; 0], "{mode} {text}");
@@ -368,7 +368,7 @@ fn checks_sizes_and_retention() {
 }
 
 #[test]
-fn a_default_that_is_written_out_is_no_change() {
+fn an_explicit_default_is_no_change() {
     assert_eq!(attributes(&[("snapshot_count", "10000")]), [""; 0]);
     assert_eq!(
         check("3.6.16", &[("enable-grpc-gateway", "false")]),

@@ -1,10 +1,10 @@
-//! `auth-token`: how users stay logged in.
+//! Parses the `auth-token` option.
 
 use std::collections::BTreeMap;
 
 use crate::duration;
 
-/// Ways to sign a JSON web token that `golang-jwt` has.
+/// The JWT signing methods that `golang-jwt` supports.
 pub(super) const SIGN_METHODS: [&str; 12] = [
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "HS256",
     "HS384", "HS512",
@@ -15,7 +15,8 @@ pub(super) const SIGN_METHODS: [&str; 12] = [
 pub(super) struct Token<'a>(BTreeMap<&'a str, &'a str>);
 
 impl<'a> Token<'a> {
-    /// Takes it apart as etcd does (`auth.decomposeOpts`): pairs, each name once, a method that there is.
+    /// Parses the value as etcd does (`auth.decomposeOpts`): key-value pairs with unique keys and a
+    /// known signing method.
     pub(super) fn parse(text: &'a str) -> Option<Self> {
         let (kind, parameters) = text.split_once(',').unwrap_or((text, ""));
         let mut given = BTreeMap::new();
@@ -35,23 +36,23 @@ impl<'a> Token<'a> {
             .then_some(Self(given))
     }
 
-    /// Files with its keys.
+    /// The paths of its key files.
     pub(super) fn files(&self) -> Vec<&'a str> {
         let files = ["pub-key", "priv-key"].map(|name| self.0.get(name).copied());
         files.into_iter().flatten().collect()
     }
 
-    /// Why no member would start with it.
-    pub(super) fn unfit(&self) -> Option<&'static str> {
+    /// Why members would fail to start with it.
+    pub(super) fn startup_error(&self) -> Option<&'static str> {
         let method = self.0.get("sign-method")?;
         let has = |name| self.0.get(name).is_some_and(|path: &&str| !path.is_empty());
         let ttl = self.0.get("ttl").filter(|ttl| !ttl.is_empty());
         if method.starts_with("HS") && !has("priv-key") {
-            Some("it names no file with the secret: add priv-key=PATH")
+            Some("The token needs a secret. Add priv-key=PATH")
         } else if !has("priv-key") && !has("pub-key") {
-            Some("it names no file with a key: add priv-key=PATH")
+            Some("The token needs a key. Add priv-key=PATH")
         } else if ttl.is_some_and(|ttl| duration::milliseconds(ttl).is_none()) {
-            Some("its ttl is no duration such as 10m")
+            Some("The token's ttl must be a duration such as 10m")
         } else {
             None
         }

@@ -1,11 +1,11 @@
-//! Values that etcd takes, and with which a member does not start or is of no use.
+//! Well-formed option values with which a member would fail to start or be unusable.
 
 use semver::Version;
 
-use super::{Given, Options, find, token::Token};
+use super::{Options, Source, find, token::Token};
 use crate::problem::Problems;
 
-/// A suite that members need for TLS 1.2: HTTP/2 requires one with AES-128-GCM, and their keys are ECDSA.
+/// The suite that members need for TLS 1.2: HTTP/2 requires AES-128-GCM, and the keys are ECDSA.
 const NEEDED_SUITE: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
 
 impl Options {
@@ -16,7 +16,7 @@ impl Options {
             if *version < first {
                 problems.error(
                     &["extra_options", name],
-                    "Option of a later version",
+                    "Option requires a later etcd version",
                     format!(
                         "etcd {version} ignores {name} in its configuration file. Set version to {first} or later, or \
                          remove the option."
@@ -26,27 +26,31 @@ impl Options {
         }
     }
 
-    /// Collects them, each at its place.
+    /// Reports each unusable value at its key in `extra_options`.
     pub(crate) fn check_use(&self, problems: &mut Problems) {
         let mut refuse = |name: &str, summary: &str, detail: String| {
             problems.error(&["extra_options", name], summary, detail);
         };
         for (name, literal) in self.chosen() {
-            let Some(option) = find(name).filter(|option| option.given == Given::Extra) else {
+            let Some(option) = find(name).filter(|option| option.source == Source::Extra) else {
                 continue;
             };
             if let Some(limit) = option.value.exceeded(literal) {
-                let detail = format!("{literal} is not allowed: {limit}. {}", option.about);
+                let detail = format!(
+                    "{literal} is not allowed: the value must be {limit}. {}",
+                    option.about
+                );
                 refuse(name, "Value out of range", detail);
             }
         }
         if self.get("enable-grpc-gateway") == "true" {
             refuse(
                 "enable-grpc-gateway",
-                "etcd's HTTP gateway does not work here",
-                "The gateway is a client of its own server, and fails the check that keeps clients of other \
-                 clusters out: every call over it would end with an error. Programs that speak only HTTP to \
-                 etcd, such as Patroni and APISIX, cannot use this cluster; those that speak gRPC can."
+                "The gRPC gateway is not supported",
+                "The gateway connects to its own member as a client and fails the certificate \
+                 check that isolates clusters, so every request through it would fail. Programs \
+                 that use only etcd's HTTP API, such as Patroni and APISIX, cannot use this \
+                 cluster. gRPC clients are not affected."
                     .to_owned(),
             );
         }
@@ -55,43 +59,43 @@ impl Options {
             let starts = suites.contains("_WITH_AES_128_GCM_SHA256");
             let is_old = self.get("tls-max-version").contains("TLS1.2");
             // The helper offers no suite with CBC, and HTTP/2 forbids them.
-            let is_spoken = |suite: &str| suite.contains("_ECDSA_") && !suite.contains("_CBC_");
+            let is_usable = |suite: &str| suite.contains("_ECDSA_") && !suite.contains("_CBC_");
             if !starts {
                 let detail = format!(
-                    "HTTP/2 needs a suite of TLS 1.2 with AES-128-GCM, and etcd does not start without. Add \
-                     {NEEDED_SUITE}."
+                    "HTTP/2 requires a TLS 1.2 suite with AES-128-GCM, and etcd does not start \
+                     without one. Add {NEEDED_SUITE}."
                 );
                 refuse(
                     "cipher-suites",
-                    "No member would start with these suites",
+                    "Members cannot start with these cipher suites",
                     detail,
                 );
-            } else if is_old && !suites.split(',').any(is_spoken) {
+            } else if is_old && !suites.split(',').any(is_usable) {
                 let detail = format!(
-                    "The members' keys are ECDSA, these suites are for RSA or use CBC, and tls-max-version rules TLS 1.3 \
-                     out. Add {NEEDED_SUITE}."
+                    "The members have ECDSA keys, these suites use RSA or CBC, and \
+                     tls-max-version excludes TLS 1.3. Add {NEEDED_SUITE}."
                 );
                 refuse(
                     "cipher-suites",
-                    "No client could connect with these suites",
+                    "Clients cannot connect with these cipher suites",
                     detail,
                 );
             }
         }
         let token = self.token();
-        if let Some(why) = Token::parse(&token).and_then(|token| token.unfit()) {
+        if let Some(why) = Token::parse(&token).and_then(|token| token.startup_error()) {
             let detail = format!("{why}.");
             refuse(
                 "auth-token",
-                "No member would start with this token",
+                "Members cannot start with this auth-token",
                 detail,
             );
         }
         if self.get("LeaseCheckpointPersist") == "true" && self.get("LeaseCheckpoint") != "true" {
             refuse(
                 "LeaseCheckpointPersist",
-                "No member would start with this gate alone",
-                "It needs LeaseCheckpoint=true too.".to_owned(),
+                "Members cannot start with this feature gate",
+                "LeaseCheckpointPersist requires LeaseCheckpoint=true.".to_owned(),
             );
         }
     }

@@ -1,4 +1,4 @@
-//! What an option may be, and how it stands in the file.
+//! The types of option values, and their literals in the configuration file.
 
 use super::token::{SIGN_METHODS, Token};
 use crate::duration;
@@ -7,36 +7,37 @@ use crate::duration;
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Value {
     Bool,
-    /// A whole number, from one to the other.
+    /// An integer in an inclusive range.
     Number(u64, u64),
     Text,
-    /// One of these words: with another one etcd does not start, or takes its default without a word.
+    /// One of these words. With any other, etcd fails to start or silently uses its default.
     Word(&'static [&'static str]),
-    /// `periodic` or `revision`; the one word without quotes, since other bytes would restart members.
+    /// `periodic` or `revision`. It is written without quotes, because changing the file's bytes
+    /// would restart members.
     Mode,
     /// Hours, a duration, or a number of revisions.
     Retention,
     /// `simple`, or `jwt` with its parameters (`auth.NewTokenProvider`).
     Token,
-    /// Words with commas between them; a list in the file.
+    /// Comma-separated words, written as a YAML list.
     List(&'static [&'static str]),
-    /// `*`, or URLs with commas between them: etcd ends in a panic over anything else.
+    /// `*`, or comma-separated URLs. etcd panics on anything else.
     Origins,
-    /// At least so many milliseconds. An integer of nanoseconds in the file; the user writes a duration.
+    /// A duration of at least this many milliseconds, written as an integer of nanoseconds.
     Duration(u64),
 }
 
-/// What zap takes (`zapcore.Level`).
+/// The levels that zap accepts (`zapcore.Level`).
 pub(super) const LOG_LEVELS: [&str; 7] =
     ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"];
 
-/// Largest whole number that etcd can hold.
+/// The largest integer that etcd can represent.
 pub(super) const LARGEST: u64 = i64::MAX.cast_unsigned();
 
-/// Modes of compaction.
 const MODES: [&str; 2] = ["periodic", "revision"];
 
-/// Suites that Go holds for secure (`crypto/tls`, `CipherSuites`), and two older names of etcd's.
+/// The suites that Go considers secure (`crypto/tls`, `CipherSuites`), and two legacy names that
+/// etcd accepts.
 pub(super) const CIPHER_SUITES: [&str; 15] = [
     "TLS_AES_128_GCM_SHA256",
     "TLS_AES_256_GCM_SHA384",
@@ -56,21 +57,21 @@ pub(super) const CIPHER_SUITES: [&str; 15] = [
 ];
 
 impl Value {
-    /// What it may be, in words.
+    /// Describes the valid values.
     pub(super) fn describe(self) -> String {
         match self {
             Self::Bool => "\"true\" or \"false\"".to_owned(),
-            Self::Number(0, most) if most >= LARGEST => "a whole number".to_owned(),
-            Self::Number(least, most) if most >= LARGEST => {
-                format!("a whole number, at least {least}")
+            Self::Number(0, max) if max >= LARGEST => "a whole number".to_owned(),
+            Self::Number(min, max) if max >= LARGEST => {
+                format!("a whole number, at least {min}")
             }
-            Self::Number(least, most) => format!("a whole number from {least} to {most}"),
-            Self::Text => "a text on one line".to_owned(),
+            Self::Number(min, max) => format!("a whole number from {min} to {max}"),
+            Self::Text => "a single-line string".to_owned(),
             Self::Word(words) => format!("one of {}", words.join(", ")),
             Self::Mode => format!("one of {}", MODES.join(", ")),
             Self::Retention => {
-                "a number of hours or a duration such as \"30m\"; in mode \"revision\" it is a number of \
-                 revisions"
+                "a number of hours or a duration such as \"30m\", or a number of revisions in \
+                 mode \"revision\""
                     .to_owned()
             }
             Self::Token => format!(
@@ -79,16 +80,14 @@ impl Value {
                 SIGN_METHODS.join(", ")
             ),
             Self::List(words) => {
-                format!("a list with commas between its words, out of {}", words.join(", "))
+                format!("a comma-separated list of {}", words.join(", "))
             }
-            Self::Origins => {
-                "\"*\" or a list of URLs such as \"https://a.example:443\"".to_owned()
-            }
+            Self::Origins => "\"*\" or a list of URLs such as \"https://a.example:443\"".to_owned(),
             Self::Duration(_) => "a duration such as \"5s\"".to_owned(),
         }
     }
 
-    /// A value as it stands in the file; `None` if it is of another type.
+    /// The literal for the configuration file, or `None` if `text` has the wrong type.
     pub(super) fn literal(self, text: &str) -> Option<String> {
         match self {
             Self::Bool => matches!(text, "true" | "false").then(|| text.to_owned()),
@@ -116,27 +115,27 @@ impl Value {
         }
     }
 
-    /// The limit that a value is beyond, in words.
+    /// Describes the limit that a value violates, if any.
     pub(super) fn exceeded(self, literal: &str) -> Option<String> {
         let number: i128 = literal.parse().ok()?;
-        let (least, most) = match self {
-            Self::Number(least, most) => (least, most),
-            Self::Duration(least) if number < i128::from(least) * 1_000_000 => {
-                return Some(format!("at least {least}ms"));
+        let (min, max) = match self {
+            Self::Number(min, max) => (min, max),
+            Self::Duration(min) if number < i128::from(min) * 1_000_000 => {
+                return Some(format!("at least {min}ms"));
             }
             _ => return None,
         };
-        if number < least.into() {
-            Some(format!("at least {least}"))
-        } else if number > most.into() {
-            Some(format!("at most {most}"))
+        if number < min.into() {
+            Some(format!("at least {min}"))
+        } else if number > max.into() {
+            Some(format!("at most {max}"))
         } else {
             None
         }
     }
 }
 
-/// Whether `types.NewURLs` takes it: it wants a port and no path.
+/// Whether `types.NewURLs` accepts it, which requires a port and no path.
 fn is_origin(text: &str) -> bool {
     let rest = ["http://", "https://"]
         .iter()
@@ -148,7 +147,7 @@ fn is_origin(text: &str) -> bool {
         })
 }
 
-/// A YAML text that no reader takes for anything else.
+/// Quotes a string so that YAML cannot interpret it as another type.
 pub(crate) fn quote(text: &str) -> String {
-    serde_json::to_string(text).expect("a text is JSON, and JSON texts are YAML")
+    serde_json::to_string(text).expect("a string serializes to JSON, which is valid YAML")
 }

@@ -1,4 +1,4 @@
-//! From a configuration or state to what the planner knows.
+//! Converts a configuration or a state to the planner's types.
 
 use planner::{
     archives::Archives,
@@ -16,7 +16,7 @@ use crate::{
 
 use super::schema;
 
-/// Attributes that must be known for anything to be said.
+/// Attributes that must be known before anything can be planned.
 const DECISIVE: [&str; 10] = [
     "name",
     "active_node",
@@ -30,7 +30,7 @@ const DECISIVE: [&str; 10] = [
     "max_lifetime",
 ];
 
-/// Attributes that decide what is done and are known only after apply.
+/// The attributes that affect the plan and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
     std::iter::once("nodes")
         .chain(DECISIVE)
@@ -107,25 +107,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_that_is_not_whole_is_told_and_not_taken_for_unset() {
+    fn rejects_a_fractional_port_instead_of_using_the_default() {
         let node = Value::object([("host", Value::string("10.0.1.10"))]);
         let mut config = Value::object([
             ("name", Value::string("main")),
             ("nodes", Value::object([("1", node)])),
             ("active_node", Value::string("1")),
         ]);
-        let told = |config: &Value| {
+        let parse = |config: &Value| {
             let mut diagnostics = Diagnostics::new();
             let port = read(config, &Archives::default(), &mut diagnostics)
                 .desired
                 .map(|desired| desired.port);
             (port, diagnostics.iter().count())
         };
-        assert_eq!(told(&config), (Some(9000), 0));
+        assert_eq!(parse(&config), (Some(9000), 0));
         for text in ["9000.7", "99999999999999999999"] {
             let number = Number::parse(text).expect("a number");
             config.set("port", Value::Number(number));
-            assert_eq!(told(&config), (None, 1), "{text}");
+            assert_eq!(parse(&config), (None, 1), "{text}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The consumers of a CA, which keep it from being removed.
+//! The clusters and clients of a CA, which prevent its removal.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -13,7 +13,7 @@ use crate::{
     on_hosts::Target,
 };
 
-/// Refuses the plan of a removal while others need the CA that stay.
+/// Rejects a plan that destroys the CA but keeps some of its consumers.
 pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> Diagnostics {
     let consumers = registered(target).await;
     let ids = consumers.iter().map(|consumer| consumer.id.clone());
@@ -34,11 +34,8 @@ pub(super) async fn check(context: &Arc<Context>, target: &Target<Desired>) -> D
     still_serves(&target.desired, &served).into()
 }
 
-/// Takes away what only failed creations left under the CA.
-///
-/// # Errors
-/// It still has consumers.
-pub(super) async fn let_go(
+/// Removes the remains of failed creations that used the CA. Fails if real consumers remain.
+pub(super) async fn release(
     context: &Arc<Context>,
     target: &Target<Desired>,
 ) -> Result<Diagnostics, Diagnostics> {
@@ -47,11 +44,11 @@ pub(super) async fn let_go(
         if has_left(context, &consumer).await {
             continue;
         }
-        let taken = take_away(context, &target.hosts, &consumer).await;
-        if taken.as_ref().is_none_or(Diagnostics::has_errors) {
+        let removed = take_away(context, &target.hosts, &consumer).await;
+        if removed.as_ref().is_none_or(Diagnostics::has_errors) {
             served.push(consumer.name);
         }
-        diagnostics.extend(taken.unwrap_or_default());
+        diagnostics.extend(removed.unwrap_or_default());
     }
     if served.is_empty() {
         return Ok(diagnostics);
@@ -60,7 +57,7 @@ pub(super) async fn let_go(
     Err(diagnostics)
 }
 
-/// Clusters and clients in the register of the CA, which all of its nodes have.
+/// The clusters and clients in the CA's consumer list, merged from all of its nodes.
 async fn registered(target: &Target<Desired>) -> Vec<Consumer> {
     let Target { hosts, desired, .. } = target;
     let (mut consumers, mut known) = (Vec::new(), BTreeSet::new());
@@ -78,10 +75,10 @@ fn still_serves(desired: &Desired, served: &[String]) -> Diagnostic {
     Diagnostic::error(
         format!("CA {} still serves {}", desired.name, served.join(", ")),
         format!(
-            "Without it their certificates cannot be renewed, and they stop when the last one \
-             ends. Nothing was changed.\nHint: Destroy them first. One that is in no state is taken over \
-             with `tofu import etcd_cluster.ADDRESS NAME@HOST,HOST`. If they are long gone, take their \
-             names out of {}/consumers.json on the CA host.",
+            "Without the CA, their certificates cannot be renewed, and they stop working when the \
+             certificates expire. Nothing was changed.\nHint: Destroy them first. Import a \
+             cluster that is not in any state with the ID NAME@HOST,HOST. If they no longer \
+             exist, remove their names from {}/consumers.json on the CA's host.",
             planner_ca::directory(desired.instance.as_ref())
         ),
     )

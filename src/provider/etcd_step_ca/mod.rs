@@ -1,4 +1,4 @@
-//! `etcd_step_ca`: a certificate authority, with nodes that stand by.
+//! The `etcd_step_ca` resource: a certificate authority with optional standby nodes.
 
 mod config;
 mod consumers;
@@ -22,7 +22,6 @@ use crate::{
     on_hosts::{Job, Kind, Ran, Read, Target},
 };
 
-/// The resource.
 pub(crate) struct EtcdStepCa;
 
 #[async_trait]
@@ -33,8 +32,8 @@ impl Kind for EtcdStepCa {
 
     const MAY: &'static str = "restart step-ca";
 
-    const KEPT: &'static str = " The key of the root is in it: anyone with that key can access everything that still trusts \
-                                this CA.";
+    const KEPT: &'static str = " It contains the root's private key, which gives access to everything that still trusts \
+         this CA.";
 
     fn schema() -> Schema {
         schema::schema()
@@ -52,8 +51,8 @@ impl Kind for EtcdStepCa {
         state::set_derived(state, desired);
     }
 
-    fn set_seen(state: &mut Value, desired: &Desired, seen: &Observed) {
-        state::set_seen(state, desired, seen);
+    fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed) {
+        state::set_observed(state, desired, observed);
     }
 
     fn request(desired: &Desired, _key: &NodeKey, _stage: Stage) -> ObserveRequest {
@@ -73,6 +72,6 @@ impl Kind for EtcdStepCa {
         target: &Target<Desired>,
         _state: &Value,
     ) -> Result<Diagnostics, Diagnostics> {
-        consumers::let_go(context, target).await
+        consumers::release(context, target).await
     }
 }

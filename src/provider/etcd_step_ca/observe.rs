@@ -1,4 +1,4 @@
-//! What is looked at on the host of a CA.
+//! What to observe on a CA's host.
 
 use host::proto::{CaQuery, CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
@@ -7,7 +7,7 @@ use planner::{
     space, version,
 };
 
-/// Everything that drift, plan and status are made of.
+/// Requests every fact that the drift, the plan and the status depend on.
 pub(super) fn request(desired: &Desired) -> ObserveRequest {
     let directory = planner_ca::directory(desired.instance.as_ref());
     let file = |path: String, content| FileQuery { path, content };

@@ -1,4 +1,4 @@
-//! From facts to the state of a CA.
+//! Writes a CA's computed attributes to the state.
 
 use planner::{
     etcd_step_ca::{Desired, Observed},
@@ -8,7 +8,8 @@ use tf_plugin::{Diagnostics, Value};
 
 use crate::{common, issuer, nodes};
 
-/// Sets what follows from the configuration alone. The fingerprint of a root that is not there yet is unknown.
+/// Sets the attributes that follow from the configuration. The fingerprint is unknown until the
+/// root exists.
 pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
     let handle = desired.issuer();
     let nodes = nodes::read(state.get("nodes"), &mut Diagnostics::new());
@@ -22,9 +23,10 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
     );
 }
 
-/// Sets what was seen. What was not seen stays as it was, and another root is not taken over.
-pub(super) fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed) {
-    // Before the active node has its keys, another one may have them.
+/// Sets the observed attributes. Values that were not observed are kept, and a different root is
+/// never adopted.
+pub(super) fn set_observed(state: &mut Value, desired: &Desired, observed: &Observed) {
+    // The active node may not have received the keys from another node yet.
     let keys = std::iter::once(&desired.active).chain(desired.nodes.keys());
     let hosts = keys.filter_map(|key| observed.host(key)?.ca.as_ref());
     let found = hosts.into_iter().find(|ca| {

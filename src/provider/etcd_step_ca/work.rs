@@ -1,4 +1,4 @@
-//! The steps of a CA, carried out by the helper on its host.
+//! Performs a CA's steps through the helper on each host.
 
 use std::{collections::BTreeSet, sync::Mutex, time::Duration};
 
@@ -30,36 +30,35 @@ use crate::{
     session::{self, Locked},
 };
 
-/// step-ca answers within a second; after this much something is wrong.
-const STARTING: Duration = Duration::from_secs(30);
+/// step-ca normally responds within a second of starting.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Root and intermediate live for ten years.
+/// The root and the intermediate are valid for ten years.
 const LIFETIME_HOURS: u32 = 87_600;
 
-/// Limit for observing the hosts.
-const LOOK: Duration = Duration::from_secs(30);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 struct CaWork<'a> {
     hosts: &'a Hosts,
     locked: &'a Locked<'a>,
     desired: &'a Desired,
-    /// Whether the journal of the creation may be closed: the CA stands in a state.
+    /// Whether the CA is in a state, so that the creation's journal may be closed.
     claims: bool,
-    /// Nodes that could not be seen when the change began. It does without them, and does not ask again: each answer
-    /// that does not come takes seconds.
-    away: BTreeSet<NodeKey>,
+    /// Standbys that were unreachable when the change began. They are skipped without another
+    /// attempt, because each attempt takes seconds to time out.
+    unreachable: BTreeSet<NodeKey>,
     last: Mutex<Observed>,
     waiting: Mutex<Option<Instant>>,
 }
 
-/// Takes the steps of a CA on its host until none is left.
+/// Runs the CA's steps until none is left.
 pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
     let work = CaWork {
         hosts: &job.target.hosts,
         locked: job.locked,
         desired: job.desired,
         claims: job.announced.is_some(),
-        away: planner_ca::away(job.desired, &job.view.seen),
+        unreachable: planner_ca::unreachable_standbys(job.desired, &job.view.seen),
         last: Mutex::new(job.view.seen),
         waiting: Mutex::new(None),
     };
@@ -74,27 +73,30 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
 }
 
 impl CaWork<'_> {
-    /// Looks at all nodes that are there.
-    ///
-    /// # Errors
-    /// [`HostError`] of the first that was not seen.
-    async fn look(&self) -> Result<Observed, HostError> {
+    /// Observes all reachable nodes, and fails with the first error.
+    async fn observe_all(&self) -> Result<Observed, HostError> {
         self.locked.keep().await?;
-        let here = self.hosts.keys().filter(|key| !self.away.contains(*key));
-        let looks = here.map(|key| async move {
-            let look = self.hosts.observe(key, observe::request(self.desired));
-            (key, timeout(LOOK, look).await)
+        let reachable = self
+            .hosts
+            .keys()
+            .filter(|key| !self.unreachable.contains(*key));
+        let observations = reachable.map(|key| async move {
+            let observation = self.hosts.observe(key, observe::request(self.desired));
+            (key, timeout(OBSERVE_TIMEOUT, observation).await)
         });
         let mut facts = Facts::new();
-        for (key, look) in join_all(looks).await {
-            let response = look.map_err(|_| {
+        for (key, observation) in join_all(observations).await {
+            let response = observation.map_err(|_| {
                 let host = &self.hosts.target(key).host;
-                HostError::NotYet(format!("{host} did not answer within {} s", LOOK.as_secs()))
+                HostError::NotYet(format!(
+                    "{host} did not respond within {} s",
+                    OBSERVE_TIMEOUT.as_secs()
+                ))
             })??;
             let fact = Fact::Known(facts::from_response(response, &self.owner()));
             facts.insert(key.clone(), fact);
         }
-        for key in &self.away {
+        for key in &self.unreachable {
             facts.insert(
                 key.clone(),
                 Fact::Unknown("it was unreachable when the change began".to_owned()),
@@ -150,7 +152,7 @@ impl CaWork<'_> {
         Ok(installed.ensure)
     }
 
-    /// Carries the keys of the CA from one helper to another, sealed for that one.
+    /// Copies the CA's keys between two helpers, encrypted to the receiving one.
     async fn copy(&self, key: &NodeKey, from: &NodeKey) -> Result<Ensure, HostError> {
         let offered = self.hosts.call(key, "OfferKey", |mut client| async move {
             client.offer_key(OfferKeyRequest {}).await
@@ -176,8 +178,8 @@ impl CaWork<'_> {
         Ok(ensured(placed.await?.outcome()))
     }
 
-    /// Has a node sign, or stand by.
-    async fn appoint(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
+    /// Makes a node active or a standby.
+    async fn set_role(&self, key: &NodeKey, step: &Step) -> Result<Ensure, HostError> {
         let manifest = self.manifest(step);
         ensure(self.hosts, key, self.request(Some(manifest))).await?;
         if planner_ca::stops(self.desired, step) {
@@ -188,7 +190,7 @@ impl CaWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    /// Makes what is missing, and `renews` the intermediate.
+    /// Creates whatever is missing. With `renews`, it also renews the intermediate.
     async fn initialise(
         &self,
         key: &NodeKey,
@@ -248,17 +250,17 @@ impl CaWork<'_> {
             return Ok(Ensure::NotNeeded);
         }
         let since = *held(&self.waiting).get_or_insert_with(Instant::now);
-        if since.elapsed() < STARTING {
+        if since.elapsed() < START_TIMEOUT {
             return Err(HostError::NotYet(format!(
-                "step-ca does not answer yet: {}",
+                "step-ca is not responding yet: {}",
                 fact.error
             )));
         }
         Err(HostError::Refused {
             why: format!(
-                "step-ca on {} does not answer {} s after its start: {}",
+                "step-ca on {} is not responding {} s after it was started: {}",
                 self.desired.called(key),
-                STARTING.as_secs(),
+                START_TIMEOUT.as_secs(),
                 fact.error
             ),
             hint: common::journal(&self.unit(), &self.hosts.target(key).host),
@@ -272,7 +274,7 @@ impl Work for CaWork<'_> {
     type Error = HostError;
 
     async fn next(&self) -> Result<Next<Step>, HostError> {
-        let observed = self.look().await?;
+        let observed = self.observe_all().await?;
         let (mut steps, blocked) = planner_ca::plan(self.desired, &observed);
         steps.retain(|step| self.claims || !matches!(step, Step::ClaimCreation { .. }));
         *held(&self.last) = observed;
@@ -311,7 +313,7 @@ impl Work for CaWork<'_> {
             Step::StartUnit { node } => self.start(node, step, Verb::Start).await,
             Step::RestartUnit { node } => self.start(node, step, Verb::Restart).await,
             Step::AwaitHealthy { node } => self.healthy(node).await,
-            Step::Activate { node } | Step::StandBy { node } => self.appoint(node, step).await,
+            Step::Activate { node } | Step::StandBy { node } => self.set_role(node, step).await,
             Step::ClaimCreation { node } => {
                 session::clear(self.hosts, node, &self.owner(), &self.desired.id).await
             }

@@ -55,7 +55,7 @@ fn refuses_hosts_that_cannot_run_a_member() {
     let machine = check(|host| host.architecture = "ppc64le".to_owned());
     assert_eq!(
         machine,
-        ["error nodes.2.host: No programs for host 10.0.1.12"]
+        ["error nodes.2.host: Host 10.0.1.12 has an unsupported architecture"]
     );
     assert_eq!(
         check(|host| host.architecture = "aarch64".to_owned()),

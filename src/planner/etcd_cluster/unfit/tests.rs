@@ -53,8 +53,8 @@ fn refuses_versions_that_let_clients_of_other_clusters_in() {
 #[test]
 fn refuses_options_with_which_a_cluster_is_of_no_use() {
     const RANGE: &str = "Value out of range";
-    const SUITES: &str = "No member would start with these suites";
-    const TOKEN: &str = "No member would start with this token";
+    const SUITES: &str = "Members cannot start with these cipher suites";
+    const TOKEN: &str = "Members cannot start with this auth-token";
     for (name, value, wrong) in [
         ("max-request-bytes", "0", RANGE),
         ("max-request-bytes", "9223372036854775807", RANGE),
@@ -68,7 +68,7 @@ fn refuses_options_with_which_a_cluster_is_of_no_use() {
         (
             "enable-grpc-gateway",
             "true",
-            "etcd's HTTP gateway does not work here",
+            "The gRPC gateway is not supported",
         ),
         (
             "cipher-suites",
@@ -86,7 +86,7 @@ fn refuses_options_with_which_a_cluster_is_of_no_use() {
         (
             "LeaseCheckpointPersist",
             "true",
-            "No member would start with this gate alone",
+            "Members cannot start with this feature gate",
         ),
     ] {
         let wrong = format!("error extra_options.{name}: {wrong}");
@@ -117,7 +117,7 @@ fn refuses_suites_for_rsa_alone_where_tls_1_3_is_ruled_out() {
     assert_eq!(check("3.5.35", &[rsa]), [""; 0]);
     assert_eq!(
         check("3.5.35", &[rsa, ("tls-max-version", "TLS1.2")]),
-        ["error extra_options.cipher-suites: No client could connect with these suites"]
+        ["error extra_options.cipher-suites: Clients cannot connect with these cipher suites"]
     );
 }
 
@@ -185,7 +185,7 @@ fn refuses_an_option_that_the_patch_release_ignores() {
     let option = [("compaction-sleep-interval", "20ms")];
     assert_eq!(
         check("3.5.15", &option),
-        ["error extra_options.compaction-sleep-interval: Option of a later version"]
+        ["error extra_options.compaction-sleep-interval: Option requires a later etcd version"]
     );
     for version in ["3.5.16", "3.6.0"] {
         assert_eq!(check(version, &option), [""; 0]);

@@ -22,9 +22,9 @@ fn check(change: impl Fn(&mut HostFacts)) -> Vec<String> {
 }
 
 #[test]
-fn admits_a_bare_host_and_warns_of_one_that_was_not_seen() {
+fn admits_a_bare_host_and_warns_of_an_unreachable_one() {
     assert_eq!(check(|_| {}), Vec::<String>::new());
-    let unseen = ["warning nodes.1.host: Host 10.0.1.10 cannot be checked now"];
+    let unseen = ["warning nodes.1.host: Host 10.0.1.10 cannot be checked yet"];
     assert_eq!(admitted(&lost(), None), unseen);
     assert_eq!(admitted(&Observed::default(), None), Vec::<String>::new());
 }
@@ -41,12 +41,12 @@ fn refuses_hosts_that_cannot_run_it() {
     let machine = check(|host| host.architecture = "riscv64".to_owned());
     assert_eq!(
         machine,
-        ["error nodes.1.host: No programs for host 10.0.1.10"]
+        ["error nodes.1.host: Host 10.0.1.10 has an unsupported architecture"]
     );
 }
 
 #[test]
-fn refuses_what_is_anothers() {
+fn rejects_a_directory_or_port_in_use() {
     let filled = check(|host| {
         let directory = FileFact {
             kind: FileKind::Directory,
@@ -72,7 +72,7 @@ fn refuses_what_is_anothers() {
         let taken = check(|host| {
             host.ports.insert(9000, port.clone());
         });
-        assert_eq!(taken, ["error port: Port 9000 on 10.0.1.10 is taken"]);
+        assert_eq!(taken, ["error port: Port 9000 on 10.0.1.10 is in use"]);
     }
 }
 
@@ -94,7 +94,7 @@ fn refuses_a_name_under_which_others_trust_another_ca() {
     };
     let error = ["error name: etcd_cluster/k8s on 10.0.1.10 trusts another CA named main"];
     assert_eq!(check(|host| trusting(host, "f0f0")), error);
-    // A creation that goes on has the root already.
+    // A resumed creation already has its root.
     let desired = read(&config());
     let mut host = host(&desired);
     let own = host.ca.as_ref().map(|ca| ca.root_fingerprint.clone());
@@ -103,10 +103,10 @@ fn refuses_a_name_under_which_others_trust_another_ca() {
 }
 
 #[test]
-fn a_finished_ca_is_imported_and_an_unfinished_one_goes_on() {
+fn a_finished_ca_must_be_imported_and_an_unfinished_one_resumes() {
     let desired = read(&config());
     let observed = seen(host(&desired));
-    let exists = ["error name: CA main exists already on 10.0.1.10"];
+    let exists = ["error name: CA main already exists on 10.0.1.10"];
     assert_eq!(admitted(&observed, None), exists);
     assert_eq!(admitted(&observed, Some("another")), exists);
     assert_eq!(admitted(&observed, Some(&desired.id)), Vec::<String>::new());

@@ -6,7 +6,7 @@ use super::super::{
 };
 use super::*;
 use crate::{
-    etcd_step_ca::fixture::{key, read, told},
+    etcd_step_ca::fixture::{describe_plan, key, read},
     facts::Fact,
 };
 
@@ -14,7 +14,8 @@ fn second() -> NodeKey {
     NodeKey::parse("2").expect("a key")
 }
 
-/// Drift, steps and what is blocked when `active` is wanted, after a change of facts.
+/// Checks the drift, steps and blockers with `active` as the active node, after `change` has edited
+/// the facts.
 fn check(
     active: &str,
     change: impl Fn(&mut HostFacts, &mut HostFacts),
@@ -24,35 +25,35 @@ fn check(
     active.clone_into(&mut config.active_node);
     let [mut first, mut second] = pair_hosts();
     change(&mut first, &mut second);
-    expected.assert_eq(&told(&read(&config), &pair(first, second)));
+    expected.assert_eq(&describe_plan(&read(&config), &pair(first, second)));
 }
 
 #[test]
-fn a_standby_like_the_active_node_needs_nothing() {
+fn a_standby_in_sync_needs_no_steps() {
     check("1", |_, _| {}, &expect![[""]]);
 }
 
 #[test]
-fn a_new_standby_gets_the_keys_after_the_programs() {
+fn a_new_standby_gets_the_keys_after_the_binaries() {
     check(
         "1",
         |_, second| *second = bare(),
         &expect![[r#"
-        drift: 2 (10.0.1.20): /etc/systemd/system/step-ca.service is missing
-        drift: 2 (10.0.1.20): /opt/step-ca/0.30.2/step-ca is missing
-        drift: 2 (10.0.1.20): /opt/step/0.30.2/step is missing
-        drift: 2 (10.0.1.20): it has no copy of the keys on 1 (10.0.1.10)
-        prepare the host of 2
-        install step-ca and step on 2
-        copy the keys of the CA from 1 to 2, encrypted end to end
-        write the configuration of the CA on 2
-        write the unit on 2
-        let the CA on 2 stand by"#]],
+            drift: node 2 (10.0.1.20): /etc/systemd/system/step-ca.service is missing
+            drift: node 2 (10.0.1.20): /opt/step-ca/0.30.2/step-ca is missing
+            drift: node 2 (10.0.1.20): /opt/step/0.30.2/step is missing
+            drift: node 2 (10.0.1.20): the keys have not been copied from node 1 (10.0.1.10)
+            prepare the host of node 2
+            install step-ca and step on node 2
+            copy the CA's keys from node 1 to node 2, encrypted end to end
+            write the CA's configuration on node 2
+            write the systemd unit on node 2
+            make node 2 a standby"#]],
     );
 }
 
 #[test]
-fn keys_that_are_not_those_of_the_active_node_are_copied_again() {
+fn keys_that_differ_from_the_active_node_are_copied_again() {
     let change = |_: &mut HostFacts, second: &mut HostFacts| {
         let ca = second.ca.as_mut().expect("a CA");
         ca.parts
@@ -62,11 +63,11 @@ fn keys_that_are_not_those_of_the_active_node_are_copied_again() {
         "1",
         change,
         &expect![[r#"
-        drift: 2 (10.0.1.20): its intermediate is not the one on 1 (10.0.1.10)
-        prepare the host of 2
-        copy the keys of the CA from 1 to 2, encrypted end to end
-        write the configuration of the CA on 2
-        let the CA on 2 stand by"#]],
+            drift: node 2 (10.0.1.20): the intermediate differs from the one on node 1 (10.0.1.10)
+            prepare the host of node 2
+            copy the CA's keys from node 1 to node 2, encrypted end to end
+            write the CA's configuration on node 2
+            make node 2 a standby"#]],
     );
     let torn = |_: &mut HostFacts, second: &mut HostFacts| {
         let ca = second.ca.as_mut().expect("a CA");
@@ -76,11 +77,11 @@ fn keys_that_are_not_those_of_the_active_node_are_copied_again() {
         "1",
         torn,
         &expect![[r#"
-        drift: 2 (10.0.1.20): it could not sign: the password does not open the key
-        prepare the host of 2
-        copy the keys of the CA from 1 to 2, encrypted end to end
-        write the configuration of the CA on 2
-        let the CA on 2 stand by"#]],
+            drift: node 2 (10.0.1.20): the CA failed a test signature: the password does not open the key
+            prepare the host of node 2
+            copy the CA's keys from node 1 to node 2, encrypted end to end
+            write the CA's configuration on node 2
+            make node 2 a standby"#]],
     );
     let forgetful = |first: &mut HostFacts, _: &mut HostFacts| {
         let ca = first.ca.as_mut().expect("a CA");
@@ -90,29 +91,29 @@ fn keys_that_are_not_those_of_the_active_node_are_copied_again() {
         "1",
         forgetful,
         &expect![[r#"
-        drift: 2 (10.0.1.20): its register of clusters and clients is not the one on 1 (10.0.1.10)
-        prepare the host of 2
-        copy the keys of the CA from 1 to 2, encrypted end to end
-        write the configuration of the CA on 2
-        let the CA on 2 stand by"#]],
+            drift: node 2 (10.0.1.20): the list of clusters and clients differs from the one on node 1 (10.0.1.10)
+            prepare the host of node 2
+            copy the CA's keys from node 1 to node 2, encrypted end to end
+            write the CA's configuration on node 2
+            make node 2 a standby"#]],
     );
 }
 
 #[test]
-fn another_node_signs_before_the_first_stops() {
+fn the_new_active_node_signs_before_the_old_one_stops() {
     check(
         "2",
         |_, _| {},
         &expect![[r#"
-        drift: 1 (10.0.1.10): it signs, although 2 (10.0.1.20) is the active node
-        drift: 2 (10.0.1.20): it stands by, although it is the active node
-        drift: 2 (10.0.1.20): unit step-ca.service is not enabled
-        drift: 2 (10.0.1.20): unit step-ca.service is stopped
-        enable the unit on 2
-        start step-ca on 2
-        wait until step-ca on 2 answers
-        let the CA on 2 sign
-        let the CA on 1 stand by"#]],
+            drift: node 1 (10.0.1.10): the node still signs, but node 2 (10.0.1.20) is the active node
+            drift: node 2 (10.0.1.20): the node is a standby, but it is configured as active_node
+            drift: node 2 (10.0.1.20): unit step-ca.service is not enabled
+            drift: node 2 (10.0.1.20): unit step-ca.service is stopped
+            enable the systemd unit on node 2
+            start step-ca on node 2
+            wait until step-ca on node 2 responds
+            make node 2 the active node
+            make node 1 a standby"#]],
     );
     let mut config = two();
     "2".clone_into(&mut config.active_node);
@@ -129,7 +130,7 @@ fn another_node_signs_before_the_first_stops() {
 }
 
 #[test]
-fn a_lost_node_is_not_waited_for_and_stands_by_when_it_is_back() {
+fn fails_over_without_a_lost_node_and_demotes_it_on_return() {
     let mut config = two();
     let [_, second_host] = pair_hosts();
     let lost = Fact::Unknown("connection timed out".to_owned());
@@ -137,19 +138,19 @@ fn a_lost_node_is_not_waited_for_and_stands_by_when_it_is_back() {
     observed.hosts.insert(key(), lost);
     assert_eq!(
         status::status(&read(&config), &observed),
-        "1 (10.0.1.10) is unreachable; 2 (10.0.1.20) has its keys: set active_node = \"2\" and apply"
+        "node 1 (10.0.1.10) is unreachable; node 2 (10.0.1.20) has its keys: set active_node = \"2\" and apply"
     );
     "2".clone_into(&mut config.active_node);
     expect![[r#"
-        drift: 2 (10.0.1.20): it stands by, although it is the active node
-        drift: 2 (10.0.1.20): unit step-ca.service is not enabled
-        drift: 2 (10.0.1.20): unit step-ca.service is stopped
-        enable the unit on 2
-        start step-ca on 2
-        wait until step-ca on 2 answers
-        let the CA on 2 sign"#]]
-    .assert_eq(&told(&read(&config), &observed));
-    // Both think that they are the active one.
+        drift: node 2 (10.0.1.20): the node is a standby, but it is configured as active_node
+        drift: node 2 (10.0.1.20): unit step-ca.service is not enabled
+        drift: node 2 (10.0.1.20): unit step-ca.service is stopped
+        enable the systemd unit on node 2
+        start step-ca on node 2
+        wait until step-ca on node 2 responds
+        make node 2 the active node"#]]
+    .assert_eq(&describe_plan(&read(&config), &observed));
+    // Both nodes consider themselves active.
     let both = |_: &mut HostFacts, second: &mut HostFacts| {
         *second = pair_hosts()[0].clone();
     };
@@ -157,8 +158,8 @@ fn a_lost_node_is_not_waited_for_and_stands_by_when_it_is_back() {
         "2",
         both,
         &expect![[r#"
-        drift: 1 (10.0.1.10): it signs, although 2 (10.0.1.20) is the active node
-        let the CA on 1 stand by"#]],
+            drift: node 1 (10.0.1.10): the node still signs, but node 2 (10.0.1.20) is the active node
+            make node 1 a standby"#]],
     );
 }
 
@@ -172,20 +173,20 @@ fn an_active_node_without_keys_gets_them_from_a_standby() {
         "1",
         lose,
         &expect![[r#"
-        drift: 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
-        drift: 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
-        drift: 1 (10.0.1.10): /opt/step/0.30.2/step is missing
-        drift: 1 (10.0.1.10): it has no copy of the keys on 2 (10.0.1.20)
-        drift: 1 (10.0.1.10): unit step-ca.service is not enabled
-        drift: 1 (10.0.1.10): unit step-ca.service is stopped
-        prepare the host of 1
-        install step-ca and step on 1
-        copy the keys of the CA from 2 to 1, encrypted end to end
-        write the configuration of the CA on 1
-        write the unit on 1
-        enable the unit on 1
-        start step-ca on 1
-        wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
+            drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
+            drift: node 1 (10.0.1.10): /opt/step/0.30.2/step is missing
+            drift: node 1 (10.0.1.10): the keys have not been copied from node 2 (10.0.1.20)
+            drift: node 1 (10.0.1.10): unit step-ca.service is not enabled
+            drift: node 1 (10.0.1.10): unit step-ca.service is stopped
+            prepare the host of node 1
+            install step-ca and step on node 1
+            copy the CA's keys from node 2 to node 1, encrypted end to end
+            write the CA's configuration on node 1
+            write the systemd unit on node 1
+            enable the systemd unit on node 1
+            start step-ca on node 1
+            wait until step-ca on node 1 responds"#]],
     );
     let key_lost = |first: &mut HostFacts, _: &mut HostFacts| {
         let ca = first.ca.as_mut().expect("a CA");
@@ -196,13 +197,13 @@ fn an_active_node_without_keys_gets_them_from_a_standby() {
         "1",
         key_lost,
         &expect![[r#"
-        drift: 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing
-        drift: 1 (10.0.1.10): unit step-ca.service is stopped
-        prepare the host of 1
-        copy the keys of the CA from 2 to 1, encrypted end to end
-        write the configuration of the CA on 1
-        start step-ca on 1
-        wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing
+            drift: node 1 (10.0.1.10): unit step-ca.service is stopped
+            prepare the host of node 1
+            copy the CA's keys from node 2 to node 1, encrypted end to end
+            write the CA's configuration on node 1
+            start step-ca on node 1
+            wait until step-ca on node 1 responds"#]],
     );
 }
 
@@ -216,15 +217,15 @@ fn a_ca_without_any_copy_is_lost() {
         "1",
         lose,
         &expect![[r#"
-            drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-            drift: 2 (10.0.1.20): /etc/systemd/system/step-ca.service is missing
-            drift: 2 (10.0.1.20): /opt/step-ca/0.30.2/step-ca is missing
-            drift: 2 (10.0.1.20): /opt/step/0.30.2/step is missing
-            prepare the host of 2
-            install step-ca and step on 2
-            write the unit on 2
-            let the CA on 2 stand by
-            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
+            drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
+            drift: node 2 (10.0.1.20): /etc/systemd/system/step-ca.service is missing
+            drift: node 2 (10.0.1.20): /opt/step-ca/0.30.2/step-ca is missing
+            drift: node 2 (10.0.1.20): /opt/step/0.30.2/step is missing
+            prepare the host of node 2
+            install step-ca and step on node 2
+            write the systemd unit on node 2
+            make node 2 a standby
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
     );
 }
 
@@ -251,7 +252,7 @@ fn the_newest_keys_are_those_of_the_node_that_signs() {
 }
 
 #[test]
-fn a_node_that_returns_gets_the_register_of_the_one_that_took_over() {
+fn a_returning_node_gets_the_consumer_list_of_its_successor() {
     let [first, _] = pair_hosts();
     let both_sign = pair(first.clone(), first);
     let back = Desired {
@@ -262,11 +263,11 @@ fn a_node_that_returns_gets_the_register_of_the_one_that_took_over() {
 }
 
 #[test]
-fn a_ca_that_runs_on_keys_that_are_damaged_by_now_is_not_ready() {
+fn a_running_ca_with_damaged_keys_is_not_ready() {
     let [mut first, second] = pair_hosts();
     first.ca.as_mut().expect("a CA").trial_error = "wrong password".to_owned();
     assert_eq!(
         status::status(&read(&two()), &pair(first, second)),
-        "step-ca on 1 (10.0.1.10) will not start again: wrong password"
+        "step-ca on node 1 (10.0.1.10) will not start again: wrong password"
     );
 }

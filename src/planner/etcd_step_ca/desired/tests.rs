@@ -1,7 +1,7 @@
 use super::*;
 use crate::etcd_step_ca::fixture::{config, problems, read};
 
-/// Places and summaries of what is wrong after a change of the configuration.
+/// The attribute path and summary of each problem after `change` has edited the configuration.
 fn check(change: impl Fn(&mut Config)) -> Vec<String> {
     let mut config = config();
     change(&mut config);
@@ -66,17 +66,17 @@ fn refuses_bad_ports_and_lifetimes() {
         ("1h", "3h", "2h"),
         ("1h", "2h", "87601h"),
     ] {
-        let unfit = check(|config| {
+        let inconsistent = check(|config| {
             config.min_lifetime = Some(least.to_owned());
             config.default_lifetime = Some(default.to_owned());
             config.max_lifetime = Some(most.to_owned());
         });
-        assert_eq!(unfit, ["default_lifetime: Lifetimes do not fit each other"]);
+        assert_eq!(inconsistent, ["default_lifetime: Inconsistent lifetimes"]);
     }
 }
 
 #[test]
-fn tells_everything_that_is_wrong_at_once() {
+fn reports_all_problems_at_once() {
     let all = check(|config| {
         config.name.clear();
         config.port = Some(0);
@@ -108,7 +108,7 @@ fn a_configuration_that_differs_has_another_hash() {
 }
 
 #[test]
-fn a_creation_goes_on_only_with_what_no_update_may_change() {
+fn a_creation_resumes_only_if_immutable_settings_match() {
     let before = read(&config()).fingerprint();
     let with = |change: &dyn Fn(&mut Config)| {
         let mut config = config();

@@ -4,19 +4,19 @@ use crate::{
     archives::Archives,
     etcd_step_ca::{
         Config, Observed, announce_creation,
-        fixture::{bare, config, host, lose_keys, lost, manifest, read, seen, stop, told},
+        fixture::{bare, config, describe_plan, host, lose_keys, lost, manifest, read, seen, stop},
     },
     facts::{FileFact, HostFacts, JournalFact},
 };
 
-/// Drift and plan after a change of facts.
+/// Checks the drift and the plan after `change` has edited the facts.
 fn check(change: impl Fn(&mut HostFacts), expected: &Expect) {
     let desired = read(&config());
     let mut host = host(&desired);
     change(&mut host);
     let observed = seen(host);
-    let text = told(&desired, &observed);
-    assert_eq!(text, told(&desired, &observed));
+    let text = describe_plan(&desired, &observed);
+    assert_eq!(text, describe_plan(&desired, &observed));
     expected.assert_eq(&text);
 }
 
@@ -33,7 +33,7 @@ fn plans_nothing_after_an_apply() {
 }
 
 #[test]
-fn an_intermediate_gets_a_successor_before_certificates_outlive_it() {
+fn renews_the_intermediate_before_certificates_outlive_it() {
     const DAY_MS: i64 = 24 * 3_600_000;
     let ends = |intermediate_days: i64, root_days: i64, has_root_key: bool| {
         move |host: &mut HostFacts| {
@@ -50,95 +50,95 @@ fn an_intermediate_gets_a_successor_before_certificates_outlive_it() {
     check(
         ends(30, 3000, true),
         &expect![[r#"
-        drift: 1 (10.0.1.10): its intermediate ends before the longest certificates that it signs
-        prepare the host of 1
-        make another intermediate on 1, which the same root signs
-        make keys and configuration of the CA on 1 where they differ
-        restart step-ca on 1; signing pauses for a moment
-        wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): the intermediate expires before the longest-lived certificates that it can issue
+            prepare the host of node 1
+            renew the intermediate under the same root on node 1
+            create or update the CA's keys and configuration on node 1
+            restart step-ca on node 1; signing pauses briefly
+            wait until step-ca on node 1 responds"#]],
     );
     // Certificates live for up to three years.
     check(ends(1200, 3000, true), &expect![[""]]);
-    // No key can sign it, or nothing is won.
+    // The root key is missing, or a new intermediate would not live longer.
     check(ends(30, 3000, false), &expect![[""]]);
     check(ends(1000, 1000, true), &expect![[""]]);
 }
 
 #[test]
-fn makes_a_ca_from_nothing_and_goes_on_from_any_point() {
+fn creates_a_ca_and_resumes_from_any_point() {
     let desired = read(&config());
-    let mut begun = bare();
-    begin(&mut begun, &desired.id);
+    let mut unfinished = bare();
+    begin(&mut unfinished, &desired.id);
     expect![[r#"
-        drift: 1 (10.0.1.10): /etc/step-ca holds no CA
-        drift: 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
-        drift: 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
-        drift: 1 (10.0.1.10): /opt/step/0.30.2/step is missing
-        drift: 1 (10.0.1.10): unit step-ca.service is not enabled
-        drift: 1 (10.0.1.10): unit step-ca.service is stopped
-        prepare the host of 1
-        install step-ca and step on 1
-        make keys and configuration of the CA on 1 where they differ
-        write the unit on 1
-        enable the unit on 1
-        start step-ca on 1
-        wait until step-ca on 1 answers
-        close the journal of the creation on 1"#]]
-    .assert_eq(&told(&desired, &seen(begun.clone())));
-    begun.owner = Some(manifest(&desired, ""));
+        drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
+        drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
+        drift: node 1 (10.0.1.10): /opt/step/0.30.2/step is missing
+        drift: node 1 (10.0.1.10): the CA in /etc/step-ca has not been created
+        drift: node 1 (10.0.1.10): unit step-ca.service is not enabled
+        drift: node 1 (10.0.1.10): unit step-ca.service is stopped
+        prepare the host of node 1
+        install step-ca and step on node 1
+        create or update the CA's keys and configuration on node 1
+        write the systemd unit on node 1
+        enable the systemd unit on node 1
+        start step-ca on node 1
+        wait until step-ca on node 1 responds
+        mark the creation as complete on node 1"#]]
+    .assert_eq(&describe_plan(&desired, &seen(unfinished.clone())));
+    unfinished.owner = Some(manifest(&desired, ""));
     expect![[r#"
-        drift: 1 (10.0.1.10): /etc/step-ca holds no CA
-        drift: 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
-        drift: 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
-        drift: 1 (10.0.1.10): /opt/step/0.30.2/step is missing
-        drift: 1 (10.0.1.10): unit step-ca.service is not enabled
-        drift: 1 (10.0.1.10): unit step-ca.service is stopped
-        install step-ca and step on 1
-        make keys and configuration of the CA on 1 where they differ
-        write the unit on 1
-        enable the unit on 1
-        start step-ca on 1
-        wait until step-ca on 1 answers
-        close the journal of the creation on 1"#]]
-    .assert_eq(&told(&desired, &seen(begun)));
+        drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
+        drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
+        drift: node 1 (10.0.1.10): /opt/step/0.30.2/step is missing
+        drift: node 1 (10.0.1.10): the CA in /etc/step-ca has not been created
+        drift: node 1 (10.0.1.10): unit step-ca.service is not enabled
+        drift: node 1 (10.0.1.10): unit step-ca.service is stopped
+        install step-ca and step on node 1
+        create or update the CA's keys and configuration on node 1
+        write the systemd unit on node 1
+        enable the systemd unit on node 1
+        start step-ca on node 1
+        wait until step-ca on node 1 responds
+        mark the creation as complete on node 1"#]]
+    .assert_eq(&describe_plan(&desired, &seen(unfinished)));
     expect![[r#"
-        install step-ca 0.30.2 and step 0.30.2 on 1 (10.0.1.10)
-        make root, intermediate and provisioner etcd-provisioner there
-        start it on port 9000"#]]
+        install step-ca 0.30.2 and step 0.30.2 on node 1 (10.0.1.10)
+        generate the root, the intermediate and provisioner etcd-provisioner on node 1 (10.0.1.10)
+        start step-ca on port 9000"#]]
     .assert_eq(&announce_creation(&desired).join("\n"));
 }
 
 #[test]
 fn an_unreachable_host_is_waited_for() {
     let desired = read(&config());
-    expect!["blocked: 1 (10.0.1.10) is unreachable: connection timed out"]
-        .assert_eq(&told(&desired, &lost()));
-    expect!["blocked: 1 (10.0.1.10) was not looked at"]
-        .assert_eq(&told(&desired, &Observed::default()));
+    expect!["blocked: node 1 (10.0.1.10) is unreachable: connection timed out"]
+        .assert_eq(&describe_plan(&desired, &lost()));
+    expect!["blocked: node 1 (10.0.1.10) was not observed"]
+        .assert_eq(&describe_plan(&desired, &Observed::default()));
 }
 
 #[test]
-fn mends_what_is_missing_or_edited() {
+fn repairs_missing_and_edited_files() {
     let remove = |path: &'static str| {
         move |host: &mut HostFacts| assert!(host.files.remove(path).is_some(), "{path}")
     };
     check(
         remove("/opt/step-ca/0.30.2/step-ca"),
         &expect![[r#"
-            drift: 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
-            install step-ca and step on 1"#]],
+            drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is missing
+            install step-ca and step on node 1"#]],
     );
     check(
         remove("/opt/step/0.30.2/step"),
         &expect![[r#"
-            drift: 1 (10.0.1.10): /opt/step/0.30.2/step is missing
-            install step-ca and step on 1"#]],
+            drift: node 1 (10.0.1.10): /opt/step/0.30.2/step is missing
+            install step-ca and step on node 1"#]],
     );
     check(
         remove("/etc/systemd/system/step-ca.service"),
         &expect![[r#"
-            drift: 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
-            write the unit on 1"#]],
+            drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service is missing
+            write the systemd unit on node 1"#]],
     );
     let edit = |path: &'static str| {
         move |host: &mut HostFacts| {
@@ -148,19 +148,19 @@ fn mends_what_is_missing_or_edited() {
     check(
         edit("/opt/step-ca/0.30.2/step-ca"),
         &expect![[r#"
-        drift: 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is another program than the one installed
-        install step-ca and step on 1"#]],
+            drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2/step-ca is another program than the one installed
+            install step-ca and step on node 1"#]],
     );
     check(
         edit("/etc/systemd/system/step-ca.service"),
         &expect![[r#"
-        drift: 1 (10.0.1.10): /etc/systemd/system/step-ca.service was edited
-        write the unit on 1"#]],
+            drift: node 1 (10.0.1.10): /etc/systemd/system/step-ca.service was edited
+            write the systemd unit on node 1"#]],
     );
 }
 
 #[test]
-fn an_edited_configuration_is_written_and_loaded_anew() {
+fn rewrites_and_reloads_an_edited_configuration() {
     let edit = |host: &mut HostFacts| {
         let file = host.files.get_mut("/etc/step-ca/config/ca.json");
         "other".clone_into(&mut file.expect("a file").sha256);
@@ -168,32 +168,32 @@ fn an_edited_configuration_is_written_and_loaded_anew() {
     check(
         edit,
         &expect![[r#"
-        drift: 1 (10.0.1.10): /etc/step-ca/config/ca.json was edited
-        prepare the host of 1
-        make keys and configuration of the CA on 1 where they differ
-        restart step-ca on 1; signing pauses for a moment
-        wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): /etc/step-ca/config/ca.json was edited
+            prepare the host of node 1
+            create or update the CA's keys and configuration on node 1
+            restart step-ca on node 1; signing pauses briefly
+            wait until step-ca on node 1 responds"#]],
     );
-    // Killed before the restart: that it is owed stands in the manifest.
+    // The apply was killed before the restart, and the manifest records that it is pending.
     check(
         |host| host.owner = Some(manifest(&read(&config()), "")),
         &expect![[r#"
-            make keys and configuration of the CA on 1 where they differ
-            restart step-ca on 1; signing pauses for a moment
-            wait until step-ca on 1 answers"#]],
+            create or update the CA's keys and configuration on node 1
+            restart step-ca on node 1; signing pauses briefly
+            wait until step-ca on node 1 responds"#]],
     );
 }
 
 #[test]
-fn a_ca_of_an_older_build_gets_a_name_of_its_own() {
+fn adds_the_ca_name_to_a_ca_of_an_older_version() {
     check(
         |host| host.ca.as_mut().expect("a CA").lacks_name = true,
         &expect![[r#"
-            drift: 1 (10.0.1.10): step-ca has no name of its own (main.ca.etcd.internal), and members on its host could pass for it
-            prepare the host of 1
-            make keys and configuration of the CA on 1 where they differ
-            restart step-ca on 1; signing pauses for a moment
-            wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): step-ca's certificate lacks the name main.ca.etcd.internal, so members on its host could impersonate it
+            prepare the host of node 1
+            create or update the CA's keys and configuration on node 1
+            restart step-ca on node 1; signing pauses briefly
+            wait until step-ca on node 1 responds"#]],
     );
 }
 
@@ -206,8 +206,8 @@ fn step_ca_does_not_stay_root() {
     check(
         closed,
         &expect![[r#"
-        drift: 1 (10.0.1.10): step-ca cannot read /etc/step-ca/secrets
-        make keys and configuration of the CA on 1 where they differ"#]],
+            drift: node 1 (10.0.1.10): step-ca cannot read /etc/step-ca/secrets
+            create or update the CA's keys and configuration on node 1"#]],
     );
     check(
         |host| {
@@ -218,38 +218,38 @@ fn step_ca_does_not_stay_root() {
                 .map(|text| text.replace("User=step-ca\n", ""));
         },
         &expect![[r#"
-            drift: 1 (10.0.1.10): step-ca.service runs as root
-            prepare the host of 1
-            make keys and configuration of the CA on 1 where they differ
-            write the unit on 1
-            restart step-ca on 1; signing pauses for a moment
-            wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): step-ca.service runs as root
+            prepare the host of node 1
+            create or update the CA's keys and configuration on node 1
+            write the systemd unit on node 1
+            restart step-ca on node 1; signing pauses briefly
+            wait until step-ca on node 1 responds"#]],
     );
 }
 
 #[test]
-fn another_configuration_is_written_and_loaded() {
+fn writes_and_loads_a_changed_configuration() {
     let other = Config {
         default_lifetime: Some("24h".to_owned()),
         ..config()
     };
     let host = host(&read(&config()));
     expect![[r#"
-        prepare the host of 1
-        make keys and configuration of the CA on 1 where they differ
-        restart step-ca on 1; signing pauses for a moment
-        wait until step-ca on 1 answers"#]]
-    .assert_eq(&told(&read(&other), &seen(host)));
+        prepare the host of node 1
+        create or update the CA's keys and configuration on node 1
+        restart step-ca on node 1; signing pauses briefly
+        wait until step-ca on node 1 responds"#]]
+    .assert_eq(&describe_plan(&read(&other), &seen(host)));
 }
 
 #[test]
-fn mends_units() {
+fn repairs_units() {
     check(
         stop,
         &expect![[r#"
-        drift: 1 (10.0.1.10): unit step-ca.service is stopped
-        start step-ca on 1
-        wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): unit step-ca.service is stopped
+            start step-ca on node 1
+            wait until step-ca on node 1 responds"#]],
     );
     let disabled = |host: &mut HostFacts| {
         let unit = host.units.values_mut().next().expect("a unit");
@@ -258,8 +258,8 @@ fn mends_units() {
     check(
         disabled,
         &expect![[r#"
-        drift: 1 (10.0.1.10): unit step-ca.service is not enabled
-        enable the unit on 1"#]],
+            drift: node 1 (10.0.1.10): unit step-ca.service is not enabled
+            enable the systemd unit on node 1"#]],
     );
     let other = |host: &mut HostFacts| {
         let unit = host.units.values_mut().next().expect("a unit");
@@ -268,9 +268,9 @@ fn mends_units() {
     check(
         other,
         &expect![[r#"
-        drift: 1 (10.0.1.10): step-ca.service runs another program than the one installed
-        restart step-ca on 1; signing pauses for a moment
-        wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): step-ca.service is not running the installed binary
+            restart step-ca on node 1; signing pauses briefly
+            wait until step-ca on node 1 responds"#]],
     );
     let desired = read(&Config {
         archives: Archives::trusting("").expect("no checksums of one's own"),
@@ -284,40 +284,40 @@ fn mends_units() {
     let path = "/opt/step-ca/0.30.2".to_owned();
     poisoned.files.insert(path, directory);
     expect![[r#"
-        drift: 1 (10.0.1.10): /opt/step-ca/0.30.2 came out of an archive with the SHA-256 0000000000000000000000000000000000000000000000000000000000000000, wanted 126615795bafe3f2d3f890e2d628fa6e2857315fb48d0671d34b23047cc37d73
-        install step-ca and step on 1
-        restart step-ca on 1; signing pauses for a moment
-        wait until step-ca on 1 answers"#]].assert_eq(&told(&desired, &seen(poisoned)));
-    let silent = |host: &mut HostFacts| host.ca.as_mut().expect("a CA").healthy = false;
+        drift: node 1 (10.0.1.10): /opt/step-ca/0.30.2 came out of an archive with the SHA-256 0000000000000000000000000000000000000000000000000000000000000000, wanted 126615795bafe3f2d3f890e2d628fa6e2857315fb48d0671d34b23047cc37d73
+        install step-ca and step on node 1
+        restart step-ca on node 1; signing pauses briefly
+        wait until step-ca on node 1 responds"#]].assert_eq(&describe_plan(&desired, &seen(poisoned)));
+    let unresponsive = |host: &mut HostFacts| host.ca.as_mut().expect("a CA").healthy = false;
     check(
-        silent,
+        unresponsive,
         &expect![[r#"
-        drift: 1 (10.0.1.10): step-ca.service does not answer
-        wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): step-ca.service is not responding
+            wait until step-ca on node 1 responds"#]],
     );
 }
 
 #[test]
-fn lost_keys_are_never_made_anew() {
+fn never_regenerates_lost_keys() {
     check(
         lose_keys,
         &expect![[r#"
-            drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
+            drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
     );
     check(
         |host| host.ca = None,
         &expect![[r#"
-            drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
+            drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
     );
-    // Installed anew: no ledger is there to say that there was a CA.
-    let anew = |host: &mut HostFacts| *host = bare();
+    // The host was reinstalled, so no ledger records that it had a CA.
+    let reinstalled = |host: &mut HostFacts| *host = bare();
     check(
-        anew,
+        reinstalled,
         &expect![[r#"
-            drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
+            drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
     );
     // Another creation's journal does not make it a new CA.
     let foreign = |host: &mut HostFacts| {
@@ -327,8 +327,8 @@ fn lost_keys_are_never_made_anew() {
     check(
         foreign,
         &expect![[r#"
-            drift: 1 (10.0.1.10): /etc/step-ca holds no CA any more
-            blocked: on 1 (10.0.1.10) /etc/step-ca holds no CA any more: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
+            drift: node 1 (10.0.1.10): the CA in /etc/step-ca is missing
+            blocked: node 1 (10.0.1.10): the CA in /etc/step-ca is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
     );
     let torn = |host: &mut HostFacts| {
         let ca = host.ca.as_mut().expect("a CA");
@@ -337,24 +337,27 @@ fn lost_keys_are_never_made_anew() {
     check(
         torn,
         &expect![[r#"
-            drift: 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing
-            blocked: on 1 (10.0.1.10) /etc/step-ca/secrets/intermediate_ca_key is missing: put it back from a backup of /etc/step-ca and /etc/etcd-node, and apply. A new CA would have another root, and no member trusts that yet. If there is no backup, make a CA of another name and give it to the clusters as their issuer: they learn to trust it while they serve"#]],
+            drift: node 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing
+            blocked: node 1 (10.0.1.10): /etc/step-ca/secrets/intermediate_ca_key is missing. Restore /etc/step-ca and /etc/etcd-node from a backup, then apply. The provider does not recreate the CA, because no member would trust its new root. Without a backup, create a CA with a different name and set it as the issuer of the clusters, which switch to it without downtime"#]],
     );
-    let begun = |host: &mut HostFacts| {
+    let unfinished = |host: &mut HostFacts| {
         torn(host);
         begin(host, &read(&config()).id);
     };
-    check(begun, &expect!["close the journal of the creation on 1"]);
+    check(
+        unfinished,
+        &expect!["mark the creation as complete on node 1"],
+    );
     check(
         |host| host.ca.as_mut().expect("a CA").lacks_provisioner_key = true,
         &expect![[r#"
-            drift: 1 (10.0.1.10): /etc/step-ca/secrets/provisioner_key is missing
-            prepare the host of 1
-            make keys and configuration of the CA on 1 where they differ
-            restart step-ca on 1; signing pauses for a moment
-            wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): /etc/step-ca/secrets/provisioner_key is missing
+            prepare the host of node 1
+            create or update the CA's keys and configuration on node 1
+            restart step-ca on node 1; signing pauses briefly
+            wait until step-ca on node 1 responds"#]],
     );
-    // The keys are there: only their configuration is made again.
+    // The keys exist, so only the configuration is recreated.
     let unconfigured = |host: &mut HostFacts| {
         host.files.remove("/etc/step-ca/config/ca.json");
         let ca = host.ca.as_mut().expect("a CA");
@@ -363,10 +366,10 @@ fn lost_keys_are_never_made_anew() {
     check(
         unconfigured,
         &expect![[r#"
-        drift: 1 (10.0.1.10): /etc/step-ca/config/ca.json is missing
-        drift: 1 (10.0.1.10): step-ca.service does not answer
-        make keys and configuration of the CA on 1 where they differ
-        wait until step-ca on 1 answers"#]],
+            drift: node 1 (10.0.1.10): /etc/step-ca/config/ca.json is missing
+            drift: node 1 (10.0.1.10): step-ca.service is not responding
+            create or update the CA's keys and configuration on node 1
+            wait until step-ca on node 1 responds"#]],
     );
 }
 
@@ -374,7 +377,7 @@ fn lost_keys_are_never_made_anew() {
 fn closes_only_its_own_journal() {
     check(
         |host| begin(host, "0123456789abcdef"),
-        &expect!["close the journal of the creation on 1"],
+        &expect!["mark the creation as complete on node 1"],
     );
     check(|host| begin(host, "another"), &expect![[""]]);
 }

@@ -39,7 +39,7 @@ fn the_cipher_suites_are_few(scene: &Scene) -> Outcome {
         format!("extra_options = {{ tls-max-version = \"TLS1.2\", cipher-suites = \"{suites}\" }}")
     };
     scene.converges(&with("AES_256_GCM_SHA384"))?;
-    scene.refuses(&with("AES_256_CBC_SHA"), &["No client could connect"])?;
+    scene.refuses(&with("AES_256_CBC_SHA"), &["Clients cannot connect"])?;
     scene.converges("")
 }
 
