@@ -1,4 +1,5 @@
-//! Certificates for consumers of a CA: the request from their host, the signature from the CA's.
+//! Issues certificates to a CA's consumers. The consumer's host creates the request, and the CA's
+//! host signs it.
 
 use std::time::Duration;
 
@@ -20,7 +21,8 @@ use crate::{
     root_certificate,
 };
 
-/// The root certificate as a host of a consumer has it; none if it is not there or has another fingerprint.
+/// The root certificate from a consumer's host, or `None` if it is missing or has a different
+/// fingerprint.
 pub(crate) async fn known_root(hosts: &Hosts, issuer: &Issuer, key: &NodeKey) -> Option<String> {
     let query = FileQuery {
         path: issuer.root_path(),
@@ -35,15 +37,15 @@ pub(crate) async fn known_root(hosts: &Hosts, issuer: &Issuer, key: &NodeKey) ->
     root_certificate::find(&pem, issuer.fingerprint.as_deref()?)
 }
 
-/// The root certificate of a CA that others run, as the first of these hosts gets it from there.
-async fn foreign_root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
-    let wanted = issuer.fingerprint.clone().unwrap_or_default();
+/// Fetches the root certificate of an external CA through the first host that can reach it.
+async fn external_root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
+    let expected = issuer.fingerprint.clone().unwrap_or_default();
     let query = CaQuery {
         urls: issuer.urls.clone(),
-        root_fingerprint: wanted.clone(),
+        root_fingerprint: expected.clone(),
         ..CaQuery::default()
     };
-    let mut why = "no host answers".to_owned();
+    let mut why = "no host is reachable".to_owned();
     for key in hosts.keys() {
         let request = ObserveRequest {
             cas: vec![query.clone()],
@@ -53,25 +55,29 @@ async fn foreign_root(hosts: &Hosts, issuer: &Issuer) -> Result<String, HostErro
             continue;
         };
         let fact = response.cas.into_iter().next().unwrap_or_default();
-        if let Some(root) = root_certificate::find(&fact.root_pem, &wanted) {
+        if let Some(root) = root_certificate::find(&fact.root_pem, &expected) {
             return Ok(root);
         }
         why = fact.error;
     }
     Err(HostError::Refused {
-        why: format!("the root of the CA {} is not known: {why}", issuer.name),
-        hint: "see that urls and root_fingerprint of the issuer are right, and open its port to the hosts."
+        why: format!(
+            "cannot fetch the root certificate of CA {}: {why}",
+            issuer.name
+        ),
+        hint: "check urls and root_fingerprint in issuer, and make sure that the hosts can reach \
+             the CA's port."
             .to_owned(),
     })
 }
 
-/// The root certificate of the issuer, from a host of the CA, checked against the fingerprint. `hosts` are those of its
-/// consumer.
+/// Fetches the issuer's root certificate and verifies its fingerprint. `hosts` are the consumer's
+/// hosts.
 pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<String, HostError> {
     if issuer.is_foreign() {
-        return foreign_root(hosts, issuer).await;
+        return external_root(hosts, issuer).await;
     }
-    let wanted = issuer.fingerprint.clone().unwrap_or_default();
+    let expected = issuer.fingerprint.clone().unwrap_or_default();
     let query = CaQuery {
         directory: issuer.directory.clone(),
         port: issuer.port.into(),
@@ -93,39 +99,40 @@ pub(crate) async fn root(hosts: &Hosts, ca: &Hosts, issuer: &Issuer) -> Result<S
         if !fact.present {
             continue;
         }
-        if let Some(root) = root_certificate::find(&fact.root_pem, &wanted) {
+        if let Some(root) = root_certificate::find(&fact.root_pem, &expected) {
             return Ok(root);
         }
         return Err(HostError::Refused {
             why: format!(
-                "the CA {} on {} has the root {}, and the issuer says {wanted}",
+                "CA {} on {} has root fingerprint {}, but issuer expects {expected}",
                 issuer.name,
                 ca.target(key).host,
                 fact.root_fingerprint
             ),
-            hint: "run plan again; if the error persists, the CA was replaced by another one."
+            hint: "plan again. If the error persists, the CA was replaced with a different one."
                 .to_owned(),
         });
     }
     Err(last.unwrap_or_else(|| HostError::Refused {
-        why: format!("no host of the CA {} has its files", issuer.name),
+        why: format!("no host of CA {} has the CA's files", issuer.name),
         hint: "apply the CA first.".to_owned(),
     }))
 }
 
-/// A failure of a node of the CA, not to be taken for one of the node of the same key here.
+/// Wraps a failure of a CA node, so that it is not attributed to the consumer's node with the same
+/// key.
 pub(crate) fn of_ca(ca: &Hosts, key: &NodeKey, name: &Name, error: HostError) -> HostError {
     let retry = ca.retry(&error);
     HostError::Ca {
-        place: format!("the CA {name} on {}", ca.target(key).host),
+        place: format!("CA {name} on {}", ca.target(key).host),
         source: Box::new(error),
         retry,
     }
 }
 
-/// A certificate that a host needs.
+/// A certificate to issue.
 pub(crate) struct Order<'a> {
-    /// Owner in the ledger of the host, and its uid.
+    /// The owner's name in the host's ledger, and its ID.
     pub(crate) owner: (String, &'a str),
     pub(crate) path: String,
     pub(crate) key_path: String,
@@ -135,13 +142,13 @@ pub(crate) struct Order<'a> {
     pub(crate) subject: Subject,
     pub(crate) lifetime_s: u32,
     pub(crate) issuer: &'a Issuer,
-    /// What the CA signs for.
+    /// The consumer for which the CA signs.
     pub(crate) consumer: Consumer,
-    /// How it is asked if others run it.
+    /// How to reach an external CA.
     pub(crate) foreign: Option<ForeignCa>,
 }
 
-/// Makes the key if there is none, has the CA sign, and puts the certificate in place.
+/// Generates the key if it is missing, has the CA sign the certificate, and installs it.
 pub(crate) async fn issue(
     hosts: &Hosts,
     ca: &Hosts,
@@ -149,7 +156,7 @@ pub(crate) async fn issue(
     order: Order<'_>,
 ) -> Result<Ensure, HostError> {
     let (owner, id) = order.owner;
-    let wanted = order.subject;
+    let expected = order.subject;
     let request = CreateCertificateRequestRequest {
         owner: owner.clone(),
         id: id.to_owned(),
@@ -157,9 +164,9 @@ pub(crate) async fn issue(
         user: order.user.to_owned(),
         group: order.group.to_owned(),
         mode: order.key_mode,
-        common_name: wanted.common_name.clone(),
-        dns_names: wanted.dns_names.clone(),
-        ip_addresses: wanted.ip_addresses.clone(),
+        common_name: expected.common_name.clone(),
+        dns_names: expected.dns_names.clone(),
+        ip_addresses: expected.ip_addresses.clone(),
     };
     let csr = hosts
         .call(key, "CreateCertificateRequest", |mut client| async move {
@@ -170,9 +177,9 @@ pub(crate) async fn issue(
         ca_directory: order.issuer.directory.clone(),
         ca_port: order.issuer.port.into(),
         csr_pem: csr.csr_pem,
-        common_name: wanted.common_name,
-        dns_names: wanted.dns_names,
-        ip_addresses: wanted.ip_addresses,
+        common_name: expected.common_name,
+        dns_names: expected.dns_names,
+        ip_addresses: expected.ip_addresses,
         lifetime_seconds: order.lifetime_s,
         consumer: Some(order.consumer),
         foreign: order.foreign,
@@ -184,7 +191,7 @@ pub(crate) async fn issue(
             client.sign(request).await
         });
         signed.await.map_err(|error| HostError::Ca {
-            place: format!("the CA {name}"),
+            place: format!("CA {name}"),
             retry: hosts.retry(&error),
             source: Box::new(error),
         })?
@@ -209,17 +216,17 @@ pub(crate) async fn issue(
     Ok(ensured(installed.outcome()))
 }
 
-/// How long the other nodes of a CA are waited for when one has signed.
+/// How long to wait for the other nodes of a CA after one has signed.
 pub(crate) const OTHERS: Duration = Duration::from_secs(2);
 
-/// Asks all hosts of the CA side by side: the active one signs, and the others learn the consumer, should they take
-/// over.
+/// Sends the request to all nodes of the CA concurrently. The active node signs it, and the
+/// standbys record the consumer for a later failover.
 pub(crate) async fn sign(
     ca: &Hosts,
     name: &Name,
     request: SignRequest,
 ) -> Result<SignResponse, HostError> {
-    let asked = ca.keys().map(|key| {
+    let requests = ca.keys().map(|key| {
         let request = request.clone();
         let signed = ca.call(key, "Sign", |mut client| async move {
             client.sign(request).await
@@ -227,18 +234,18 @@ pub(crate) async fn sign(
         async move { (key, signed.await) }
     });
     let mut failed = None;
-    for (key, answer) in soon(asked, |(_, answer)| answer.is_ok(), OTHERS).await {
+    for (key, answer) in soon(requests, |(_, answer)| answer.is_ok(), OTHERS).await {
         match answer {
             Ok(signed) => return Ok(signed),
-            // That one stands by says nothing of why the active one did not sign.
+            // A standby's refusal must not hide the active node's error.
             Err(error) if failed.is_some() && error.is_standby() => {}
             Err(error) => failed = Some(of_ca(ca, key, name, error)),
         }
     }
     Err(failed.unwrap_or_else(|| HostError::Refused {
-        why: "the issuer names no host".to_owned(),
-        hint: "give issuer the attribute issuer of an etcd_step_ca. For clients of a cluster whose CA others run, make \
-               certificates with the step CLI."
+        why: "issuer has no nodes".to_owned(),
+        hint: "set issuer to the issuer attribute of an etcd_step_ca. If the cluster uses an \
+             external CA, issue client certificates with the step CLI."
             .to_owned(),
     }))
 }

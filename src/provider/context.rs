@@ -1,4 +1,4 @@
-//! What a configured provider has: ways to log in, a pool of connections, archives.
+//! The state of a configured provider: SSH profiles, the connection pool and downloads.
 
 use std::{
     collections::BTreeSet,
@@ -15,45 +15,47 @@ use crate::{
     talos_artifact::Claims,
 };
 
-/// A configured provider. Each Configure makes one: what was stopped stays stopped, what comes after
-/// is not, in a process that serves several runs too (`-debug`).
+/// A configured provider. Each Configure call creates a new one, so in a process that serves
+/// several runs (`-debug`), stopping one run does not affect the next.
 pub(crate) struct Context {
     pub(crate) pool: Pool,
     pub(crate) downloads: Downloads,
-    /// What these must be.
+    /// Expected checksums of the release archives.
     pub(crate) archives: Archives,
     pub(crate) services: Services,
     pub(crate) logins: Logins,
     /// False for the simulation's model hosts, which do not boot.
     pub(crate) waits_for_boot: bool,
-    /// Names this run, for locks and logs on the hosts.
+    /// Identifies this run in locks and logs on the hosts.
     pub(crate) operator: String,
-    /// The user and the directory, for journals there: what comes from the same place again may be the
-    /// same creation.
+    /// The user and working directory, for the hosts' journals. A creation from the same origin may
+    /// be a retry.
     pub(crate) origin: String,
-    /// Turns true when Core asks to stop.
+    /// Becomes `true` when Core asks the provider to stop.
     pub(crate) stop: watch::Sender<bool>,
-    /// Resources that were planned, and that were made, in this run.
+    /// The resources that this run has planned or created.
     pub(crate) names: Names,
-    /// Objects of the state that this run has met.
+    /// The objects in the state that this run has encountered.
     pub(crate) in_state: InState,
-    /// Files of Talos images that objects of this run want or have.
+    /// The Talos image files that objects in this run use.
     pub(crate) claims: Claims,
 }
 
-/// When a name is taken: Core plans a creation once more just before it makes it.
+/// The phase in which a name is reserved. They are separate because Core plans a creation again
+/// just before it applies it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum When {
     Planned,
-    Made,
+    Created,
 }
 
-/// Names of new resources by host: two of one name would own the same things there.
+/// The names of new resources, by host. Two resources with the same name would own the same files.
 #[derive(Debug, Default)]
 pub(crate) struct Names(Mutex<BTreeSet<(When, String, String)>>);
 
 impl Names {
-    /// Takes the name of an owner on hosts; `false` if another creation of this run has it on one.
+    /// Reserves an owner name on hosts. Returns `false` if another creation in this run has it on
+    /// any of them.
     pub(crate) fn take<'a>(
         &self,
         when: When,
@@ -61,31 +63,30 @@ impl Names {
         hosts: impl IntoIterator<Item = &'a str>,
     ) -> bool {
         let mut taken = held(&self.0);
-        let wanted: BTreeSet<_> = hosts
+        let requested: BTreeSet<_> = hosts
             .into_iter()
             .map(|host| (when, owner.to_owned(), host.to_owned()))
             .collect();
-        if wanted.iter().any(|name| taken.contains(name)) {
+        if requested.iter().any(|name| taken.contains(name)) {
             return false;
         }
-        taken.extend(wanted);
+        taken.extend(requested);
         true
     }
 }
 
-/// How far the provider is configured.
+/// Whether the provider is configured.
 #[derive(Clone)]
 pub(crate) enum Setup {
-    /// Not at all: only validation is possible.
+    /// Not configured; only validation is possible.
     Missing,
-    /// Something in the configuration is known only after apply.
+    /// Part of the configuration is known only after apply.
     Unknown,
-    /// Ready to work.
     Ready(Arc<Context>),
 }
 
 impl Setup {
-    /// What is known of release archives; nothing before the provider is configured.
+    /// The known checksums of release archives; the defaults until the provider is configured.
     pub(crate) fn archives(&self) -> Archives {
         match self {
             Self::Ready(context) => context.archives.clone(),
@@ -94,35 +95,36 @@ impl Setup {
     }
 }
 
-/// A node names what is not there.
+/// An invalid SSH setting of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BadTarget {
-    /// Member of the node.
+    /// The attribute of the node.
     pub(crate) member: &'static str,
-    /// A sentence.
+    /// The reason, as a sentence.
     pub(crate) why: String,
 }
 
 impl Context {
-    /// How to reach a node.
+    /// Resolves a node's SSH settings.
     pub(crate) fn target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
         self.logins.target(node)
     }
 }
 
-/// The configured provider, or why there is none.
+/// The configured provider, or an error that says why there is none.
 pub(crate) fn ready(setup: &Setup) -> Result<Arc<Context>, Diagnostics> {
     match setup {
         Setup::Ready(context) => Ok(Arc::clone(context)),
         Setup::Unknown => Err(Diagnostic::error(
-            "The provider's configuration is not known yet",
-            "Something in the provider block is made by this same apply. Apply that first (with \
-             -target), or use values that are known.",
+            "The provider configuration is not known yet",
+            "The provider block depends on a value that is known only after this apply. Apply \
+             that dependency first with -target, or use values that are known at plan time.",
         )
         .into()),
         Setup::Missing => Err(Diagnostic::error(
             "The provider is not configured",
-            "Core asked for work before it configured the provider. Please report this.",
+            "The CLI sent a request before configuring the provider. This is a bug; please report \
+             it.",
         )
         .into()),
     }
@@ -133,19 +135,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_taken_once_on_a_host() {
+    fn a_name_can_be_reserved_once_per_host() {
         let names = Names::default();
         let owner = "etcd_cluster/k8s";
         assert!(names.take(When::Planned, owner, ["a", "b"]));
-        assert!(names.take(When::Made, owner, ["a", "b"]));
+        assert!(names.take(When::Created, owner, ["a", "b"]));
         assert!(names.take(When::Planned, owner, ["c", "d"]), "other hosts");
         assert!(names.take(When::Planned, "etcd_cluster/events", ["a"]));
-        for when in [When::Planned, When::Made] {
+        for when in [When::Planned, When::Created] {
             assert!(!names.take(when, owner, ["b", "e"]));
         }
         assert!(
             names.take(When::Planned, owner, ["e"]),
-            "nothing was half taken"
+            "a failed reservation reserves nothing"
         );
     }
 }

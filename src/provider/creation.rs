@@ -1,5 +1,5 @@
-//! What the creation of a resource on hosts begins with: whose name it takes, what it takes the place of,
-//! and what it goes on with.
+//! The start of a creation on hosts: reserving its name and ports, and detecting what it replaces
+//! or resumes.
 
 use planner::{
     facts::Fact,
@@ -17,7 +17,8 @@ use crate::{
     session,
 };
 
-/// Remembers an object of the state: what is planned under its name later replaces it.
+/// Records an object in the state, so that a later creation with its name is recognized as a
+/// replacement.
 pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Value) {
     let name = text(state, "name").and_then(|name| Name::parse(&name).ok());
     if let (Ok(context), Some(name)) = (ready(setup), name) {
@@ -25,11 +26,8 @@ pub(crate) fn note<D: OnHosts>(setup: &Setup, state: &Value) {
     }
 }
 
-/// Takes the name for a creation that is planned, and says what it takes the place of: the uid of that
-/// object.
-///
-/// # Errors
-/// Why that object may not be deleted.
+/// Reserves the name of a planned creation, and returns the ID of the object that it replaces.
+/// Fails if that object is protected from deletion.
 pub(crate) fn plan(
     hosts: &Hosts,
     owner: &str,
@@ -41,69 +39,68 @@ pub(crate) fn plan(
     let replaced = replaced(context, owner, what, facts, diagnostics)?;
     let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
     if !context.names.take(When::Planned, owner, names) {
-        diagnostics.push(twice(owner));
+        diagnostics.push(duplicate_name(owner));
     }
     Ok(replaced)
 }
 
-/// Takes the ports of a creation that is planned, each with the attribute that gives it: of two creations
-/// in one configuration no host knows anything yet.
+/// Reserves the ports of a planned creation. The hosts cannot detect a conflict between two
+/// creations in the same plan.
 pub(crate) fn take_ports(hosts: &Hosts, ports: &[(&str, u16)], diagnostics: &mut Diagnostics) {
     for (attribute, port) in ports {
         let names = hosts.keys().map(|key| hosts.target(key).host.as_str());
         let claim = format!("port {port}");
         if !hosts.context().names.take(When::Planned, &claim, names) {
             let error = Diagnostic::error(
-                format!("Two resources want port {port}"),
-                "Another one of this configuration is made with that port on the same hosts.\nHint: Give \
-                 each resource ports of its own.",
+                format!("Two resources use port {port}"),
+                "Another new resource in this configuration uses the same port on the same \
+                 hosts.\nHint: Give each resource its own ports.",
             );
             diagnostics.push(error.at(Path::attribute(*attribute)));
         }
     }
 }
 
-/// Leaves the creations out that came to their end and that this run cannot have lost the answer of: see
+/// Drops the journal entries of finished creations that this run cannot be a retry of. See
 /// [`session::leave_made`].
 pub(crate) fn leave_made(hosts: &Hosts, facts: &mut Facts, fingerprint: &str) {
     let context = hosts.context();
     session::leave_made(facts, &context.origin, fingerprint, &context.in_state);
 }
 
-/// Takes the name for a creation that begins, on the machines that were seen.
-///
-/// # Errors
-/// Another one of this run has it there.
+/// Reserves the name on the observed machines when a creation starts. Fails if another creation in
+/// this run has it.
 pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(), Diagnostics> {
     let machines = facts.values().filter_map(Fact::known);
     let machines = machines.map(|host| host.machine_id.as_str());
-    if context.names.take(When::Made, owner, machines) {
+    if context.names.take(When::Created, owner, machines) {
         Ok(())
     } else {
-        Err(twice(owner).into())
+        Err(duplicate_name(owner).into())
     }
 }
 
-/// Why nothing was begun.
+/// The error for a creation that failed before its first step.
 pub(crate) fn not_begun<D: OnHosts>(desired: &D, error: &HostError) -> Diagnostics {
-    let summary = format!("Creation of {} {} did not begin", D::WHAT, desired.name());
+    let summary = format!("Creation of {} {} could not start", D::WHAT, desired.name());
     error.diagnostic(summary).into()
 }
 
-/// Two resources of one name on the same hosts.
-fn twice(owner: &str) -> Diagnostic {
+/// The error for two resources with the same name on the same hosts.
+fn duplicate_name(owner: &str) -> Diagnostic {
     let (kind, name) = owner.split_once('/').unwrap_or_default();
     Diagnostic::error(
-        format!("Two resources {kind} are named {name}"),
-        "Another one of this configuration is made under that name on the same hosts. Both would own the \
-         same things there, and destroying one would destroy the other. Nothing was changed by this \
-         one.\nHint: Give each a name of its own (with for_each, name = each.key).",
+        format!("Two {kind} resources are named {name}"),
+        "Another new resource in this configuration has the same name on the same hosts. Both \
+         would own the same files, and destroying one would destroy the other. This resource \
+         changed nothing.\nHint: Give each resource a unique name, such as name = each.key with \
+         for_each.",
     )
     .at(Path::attribute("name"))
 }
 
-/// What a creation is whose object stands in the state: the uid of that object, or why it may not be
-/// deleted.
+/// The ID of the object in the state that a creation replaces, if any. Fails if that object is
+/// protected from deletion.
 fn replaced(
     context: &Context,
     owner: &str,
@@ -120,11 +117,11 @@ fn replaced(
     }
     let name = state.get("name").as_str().unwrap_or_default();
     diagnostics.warning(
-        format!("The {what} {name} is on its hosts and would be made anew"),
+        format!("The {what} {name} exists on its hosts and would be recreated"),
         format!(
-            "In a replacement it is deleted before, and its data with it or moved aside, as delete_data \
-             says. If a second resource of the same name is meant, the apply refuses it: give it \
-             another name than {name}."
+            "If this is a replacement, the existing one is destroyed first, and delete_data \
+             decides whether its data is deleted or moved aside. If you meant to add a second \
+             resource, the apply will fail: give it a name other than {name}."
         ),
     );
     Ok(Some(id))

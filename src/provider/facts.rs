@@ -1,4 +1,4 @@
-//! What a helper answers, in the planner's words.
+//! Converts the helper's observations to the planner's facts.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +14,7 @@ use planner::facts::{
 
 use crate::{root_certificate, session};
 
-/// Facts about one host, as far as `owner` is concerned.
+/// The facts of one host that concern `owner`.
 pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts {
     let host = response.host.unwrap_or_default();
     let users = || response.users.iter().filter(|user| user.present);
@@ -114,11 +114,11 @@ pub(crate) fn process(process: proto::EtcdProcess) -> Process {
     }
 }
 
-/// What is an address of a list. These get into the host's certificate, and with a name of its choice there it could
-/// pass for another one.
-fn addresses(told: Vec<String>) -> Vec<String> {
+/// Keeps only IP addresses. The values go into the host's certificate, so a DNS name chosen by a
+/// compromised host would let it impersonate another.
+fn addresses(reported: Vec<String>) -> Vec<String> {
     let is_address = |text: &String| text.parse::<IpAddr>().is_ok();
-    told.into_iter().filter(is_address).collect()
+    reported.into_iter().filter(is_address).collect()
 }
 
 fn account(fact: &proto::UserFact) -> (String, AccountFact) {
@@ -233,7 +233,7 @@ fn etcd(fact: proto::EtcdFact) -> EtcdFact {
     }
 }
 
-/// Members beside the own one, which is asked first, that see a quorum.
+/// The healthy voters among the remote members. The local member is queried first.
 fn heard(etcd: &[proto::EtcdFact]) -> BTreeSet<u64> {
     let others = etcd.iter().skip(1);
     let healthy = others.filter(|etcd| etcd.reachable && etcd.linearizable && !etcd.is_learner);
@@ -275,10 +275,10 @@ fn port(fact: proto::PortFact) -> Option<(u16, PortFact)> {
     Some((u16::try_from(fact.port).ok()?, port))
 }
 
-/// Facts by node key, from answers in any order.
+/// Facts by node key.
 pub(crate) type Facts = BTreeMap<planner::name::NodeKey, planner::facts::Fact<HostFacts>>;
 
-/// A question about one file, with its `content` or without.
+/// A request to observe one file, optionally with its content.
 pub(crate) fn file_request(path: &str, content: bool) -> proto::ObserveRequest {
     let path = path.to_owned();
     proto::ObserveRequest {
@@ -287,8 +287,8 @@ pub(crate) fn file_request(path: &str, content: bool) -> proto::ObserveRequest {
     }
 }
 
-/// Where `path` leads, if `file` says that it is a link. The helper follows none, and etcd-ansible names one as the file
-/// of its CA.
+/// The destination of `path` if `file` is a symbolic link. The helper does not follow links, and
+/// etcd-ansible uses one for its CA file.
 pub(crate) fn link_destination(path: &str, file: &proto::FileFact) -> Option<String> {
     let destination = Path::new(path).with_file_name(&file.link_target);
     (!file.link_target.is_empty()).then(|| destination.display().to_string())
@@ -299,10 +299,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_chooses_no_names_for_its_certificate() {
-        let told = ["10.0.1.11", "*.example", "etcd.kube-system.svc", "fd00::1"].map(str::to_owned);
+    fn a_host_cannot_add_dns_names_to_its_certificate() {
+        let reported =
+            ["10.0.1.11", "*.example", "etcd.kube-system.svc", "fd00::1"].map(str::to_owned);
         let response = ObserveResponse {
-            sources: told.to_vec(),
+            sources: reported.to_vec(),
             ..ObserveResponse::default()
         };
         assert_eq!(

@@ -1,4 +1,5 @@
-//! Import of what this provider made itself: every host knows what it was made from.
+//! Imports resources that this provider created. Each host stores the arguments that its resources
+//! were created with.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -18,16 +19,15 @@ use crate::{
     root_certificate,
 };
 
-/// What the creation of a cluster made for the names in its certificates.
+/// The label that a cluster's creation generates for the names in its certificates.
 const SCOPE: &str = "certificate_scope";
 
-/// What a node says of the login to its host.
+/// The attributes of a node that select SSH credentials and trust.
 const LOGIN: [&str; 3] = ["user", "ssh_profile", "host_key"];
 
-/// Limit for looking at the hosts.
-const LOOK: Duration = Duration::from_secs(30);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What identifies a resource on hosts across states.
+/// The identity schema of a resource on hosts.
 pub(crate) fn identity() -> Identity {
     Identity {
         version: 0,
@@ -35,13 +35,12 @@ pub(crate) fn identity() -> Identity {
             ("name", "Name of the resource."),
             (
                 "hosts",
-                "Hosts of its nodes, in the order of their keys, separated by commas.",
+                "Comma-separated hosts of the resource's nodes, ordered by node key.",
             ),
         ],
     }
 }
 
-/// The identity of an object in a state.
 pub(crate) fn identity_of(state: &Value) -> Value {
     let read = nodes::read(state.get("nodes"), &mut Diagnostics::new());
     let hosts: Vec<&str> = read
@@ -58,9 +57,9 @@ pub(crate) fn identity_of(state: &Value) -> Value {
     ])
 }
 
-/// What was asked for, as name and hosts.
-fn split(wanted: &Import) -> Option<(String, Vec<String>)> {
-    let (name, hosts) = match wanted {
+/// Parses an import ID or identity into a name and hosts.
+fn split(target: &Import) -> Option<(String, Vec<String>)> {
+    let (name, hosts) = match target {
         Import::Id(id) => id
             .split_once('@')
             .map(|(name, hosts)| (name.to_owned(), hosts.to_owned()))?,
@@ -77,11 +76,11 @@ fn split(wanted: &Import) -> Option<(String, Vec<String>)> {
     (!name.is_empty() && !hosts.is_empty()).then_some((name, hosts))
 }
 
-/// The answer to an import of an object of `kind`.
-pub(crate) async fn import(setup: &Setup, kind: &str, schema: &Schema, wanted: &Import) -> Outcome {
+/// Imports an object of the resource type `kind`.
+pub(crate) async fn import(setup: &Setup, kind: &str, schema: &Schema, target: &Import) -> Outcome {
     let found = async {
         let context = ready(setup)?;
-        find(&context, kind, schema, wanted).await
+        find(&context, kind, schema, target).await
     };
     match found.await {
         Ok(state) => made(state, Vec::new(), Diagnostics::new()),
@@ -89,21 +88,18 @@ pub(crate) async fn import(setup: &Setup, kind: &str, schema: &Schema, wanted: &
     }
 }
 
-/// Finds an object by what its hosts recorded. `kind` is the type of a resource on hosts.
-///
-/// # Errors
-/// Diagnostics: it is nowhere, or the hosts cannot be asked.
+/// Builds an object's state from the records on its hosts.
 async fn find(
     context: &Arc<Context>,
     kind: &str,
     schema: &Schema,
-    wanted: &Import,
+    target: &Import,
 ) -> Result<Value, Diagnostics> {
-    let Some((name, list)) = split(wanted) else {
+    let Some((name, list)) = split(target) else {
         return Err(Diagnostic::error(
-            "What to import is not clear",
-            "Say NAME@HOST or NAME@HOST,HOST,…: the name and the hosts that it runs on, such as \
-             k8s@10.0.1.10,10.0.1.11,10.0.1.12.",
+            "Invalid import ID",
+            "The ID has the form NAME@HOST[,HOST…]: the resource's name and the hosts that it \
+             runs on, such as k8s@10.0.1.10,10.0.1.11,10.0.1.12.",
         )
         .into());
     };
@@ -126,10 +122,12 @@ async fn find(
         owners: vec![owner.clone()],
         ..ObserveRequest::default()
     };
-    let (facts, failures) = hosts.observe_all(&owner, LOOK, request).await;
+    let (facts, failures) = hosts.observe_all(&owner, OBSERVE_TIMEOUT, request).await;
     if let Some(error) = failures.first() {
         return Err(error
-            .diagnostic(format!("{name} cannot be imported: a host cannot be asked"))
+            .diagnostic(format!(
+                "Cannot import {name}: a host could not be observed"
+            ))
             .into());
     }
     let mut found: Vec<(String, String)> = facts
@@ -141,30 +139,34 @@ async fn find(
     let Some((id, manifest)) = found.first() else {
         return Err(Diagnostic::error(
             format!("There is no {owner} on {}", list.join(", ")),
-            "This provider made nothing of that name there.\nHint: See what a host has with `sudo \
-             /opt/etcd-node/current/etcd-node status` on it.",
+            "This provider has not created a resource with that name on these hosts.\nHint: To \
+             list the resources on a host, run `sudo /opt/etcd-node/current/etcd-node status` on \
+             it.",
         )
         .into());
     };
     if let Some((other, _)) = found.iter().find(|(other, _)| other != id) {
         return Err(Diagnostic::error(
-            format!("The hosts hold different objects named {name}"),
+            format!("The hosts have different resources named {name}"),
             format!(
-                "One was made under the id {id}, another under {other}. Name only the hosts of one."
+                "One has the ID {id}, and another has the ID {other}. List only the hosts of the \
+                 one to import."
             ),
         )
         .into());
     }
     recorded(schema, id, manifest).ok_or_else(|| {
         Diagnostic::error(
-            format!("{owner} cannot be imported"),
-            "What its hosts recorded about it cannot be read by this version of the provider.",
+            format!("Cannot import {owner}"),
+            "This provider version cannot read the record on its hosts. If a newer version \
+             created it, use that version.",
         )
         .into()
     })
 }
 
-/// The state of an object as its manifest on a host tells it: what a person wrote, and what the creation made.
+/// An object's state according to its manifest on a host: the user's arguments and the generated
+/// values.
 pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Value> {
     let manifest = serde_json::from_str::<serde_json::Value>(manifest).ok()?;
     let mut record: serde_json::Value = serde_json::from_str(manifest["record"].as_str()?).ok()?;
@@ -172,15 +174,15 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
     let mut state = json::from_json(&record, &schema.block.ty()).ok()?;
     state.set("id", Value::string(id));
     drop_logins(&mut state);
-    // What the creation made stands beside what a person wrote.
+    // Generated values are stored beside the record.
     if let Some(scope) = manifest[SCOPE].as_str() {
         state.set(SCOPE, Value::string(scope));
     }
     Some(state)
 }
 
-/// Makes the texts of a record fit to be shown. In its JSON, control characters are hidden from the check that all
-/// answers of a host pass.
+/// Sanitizes the strings in a record. Control characters that are escaped in its JSON bypass the
+/// check that all responses from a host pass.
 fn make_printable(record: &mut serde_json::Value) {
     match record {
         // A certificate needs its line breaks.
@@ -193,8 +195,9 @@ fn make_printable(record: &mut serde_json::Value) {
     }
 }
 
-/// Leaves the provider's own login for all hosts in a record, also for those of a CA. The record comes from a host, which
-/// may lie: with a host key or a profile of its choice, passwords would be sent to it or to another machine.
+/// Resets every node in a record, including the CA's nodes, to the provider's default SSH settings.
+/// The record comes from an untrusted host, which could otherwise choose a host key or profile that
+/// sends passwords to itself or to another machine.
 pub(crate) fn drop_logins(value: &mut Value) {
     match value {
         Value::Dynamic(inner) => drop_logins(&mut inner.1),
@@ -220,7 +223,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_chooses_no_login() {
+    fn a_record_cannot_choose_ssh_settings() {
         let node = || {
             Value::object([
                 ("host", Value::string("10.0.1.11")),
@@ -251,10 +254,10 @@ mod tests {
             "timeouts": {"create": "1m\u{1b}[2J"}, "server_sans": ["a\u{7}", "b"], "metrics_port": 1,
         });
         make_printable(&mut record);
-        let wanted = serde_json::json!({
+        let expected = serde_json::json!({
             "timeouts": {"create": "1m [2J"}, "server_sans": ["a", "b"], "metrics_port": 1,
         });
-        assert_eq!(record, wanted);
+        assert_eq!(record, expected);
     }
 
     #[test]

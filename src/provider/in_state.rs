@@ -1,7 +1,8 @@
-//! Objects that stand in the state of this run, by owner.
+//! The objects in this run's state, by owner.
 //!
-//! Core plans a replacement as a creation, and does not say what it replaces. That an object of the
-//! name is there is then no fault, as it would be for a state that was lost.
+//! Core plans a replacement as a creation and does not say what it replaces. This record
+//! distinguishes a replacement, where the name is expected to exist on the hosts, from a lost
+//! state.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,29 +16,29 @@ use tokio::{sync::watch, time::timeout};
 
 use crate::{common::held, facts::Facts};
 
-/// What is remembered of each: enough to say whether it may be deleted.
+/// The attributes that decide whether an object may be deleted.
 const KEPT: [&str; 3] = ["id", "name", "deletion_protection"];
 
-/// How long a removal that is planned waits for others that may be planned side by side with it.
-const SIDE_BY_SIDE: Duration = Duration::from_secs(10);
+/// How long a planned removal waits for other removals that Core may be planning concurrently.
+const CONCURRENT_PLANS: Duration = Duration::from_secs(10);
 
-/// Objects of the state by their owner in ledgers.
+/// The objects in the state, by owner name.
 #[derive(Debug, Default)]
 pub(crate) struct InState {
     objects: Mutex<BTreeMap<String, Value>>,
-    /// Uids of those whose removal is planned.
+    /// The IDs of the objects whose removal is planned.
     leaving: watch::Sender<BTreeSet<String>>,
 }
 
 impl InState {
-    /// Remembers an object that Core has in its state.
+    /// Records an object that Core has in its state.
     pub(crate) fn note(&self, owner: String, state: &Value) {
         let kept = KEPT.map(|name| (name, state.get(name).clone()));
         let mut objects = held(&self.objects);
         objects.insert(owner, Value::object(kept));
     }
 
-    /// Whether an object of the state has this uid.
+    /// Whether an object in the state has this ID.
     pub(crate) fn has(&self, id: &str) -> bool {
         let objects = held(&self.objects);
         objects
@@ -45,29 +46,28 @@ impl InState {
             .any(|state| state.get("id").as_str() == Some(id))
     }
 
-    /// Remembers that the removal of an object is planned.
+    /// Records that an object's removal is planned.
     pub(crate) fn leaves(&self, id: &str) {
         self.leaving.send_modify(|leaving| {
             leaving.insert(id.to_owned());
         });
     }
 
-    /// Those of these objects that stay when the one with the uid `id` is removed.
-    ///
-    /// A destroy plans first what depends on others (`DestroyEdgeTransformer` of OpenTofu and Terraform), and has read nothing
-    /// before. Objects that are left out of a configuration are read, and planned in any order.
+    /// Which of `others` remain after the run that removes the object `id`. A destroy reads nothing
+    /// and plans dependents first (`DestroyEdgeTransformer` in OpenTofu and Terraform). Objects
+    /// that were removed from the configuration are read and then planned in any order.
     pub(crate) async fn stay(&self, id: &str, mut others: BTreeSet<String>) -> BTreeSet<String> {
         let mut leaving = self.leaving.subscribe();
         if self.has(id) {
             let all = leaving.wait_for(|leaving| others.is_subset(leaving));
-            // What is still missing stays.
-            let _ = timeout(SIDE_BY_SIDE, all).await;
+            // Any object whose removal is not planned by then remains.
+            let _ = timeout(CONCURRENT_PLANS, all).await;
         }
         others.retain(|other| !self.leaving.borrow().contains(other));
         others
     }
 
-    /// The object of the state that is on these hosts under this name, and its uid.
+    /// The ID and state of the object with this owner name, if that same object is on these hosts.
     pub(crate) fn on(&self, owner: &str, facts: &Facts) -> Option<(String, Value)> {
         let objects = held(&self.objects);
         let state = objects.get(owner)?;
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_very_object_of_the_state_is_replaced() {
+    fn only_the_object_with_the_same_id_is_replaced() {
         let objects = InState::default();
         let with = |id: &str| -> Facts {
             let host = HostFacts {
@@ -120,14 +120,15 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_is_removed_by_the_same_run_does_not_stay() {
+    async fn objects_removed_by_the_same_run_do_not_remain() {
         let ids =
             |ids: &[&str]| -> BTreeSet<String> { ids.iter().map(ToString::to_string).collect() };
         let objects = InState::default();
         objects.leaves("cluster");
         let stay = objects.stay("ca", ids(&["cluster", "other"])).await;
         assert_eq!(stay, ids(&["other"]));
-        // Left out of the configuration: the other one is planned a moment later.
+        // The objects were removed from the configuration, and the other one is planned a moment
+        // later.
         let ca = Value::object([("id", Value::string("ca"))]);
         objects.note("etcd_step_ca/main".to_owned(), &ca);
         let later = async {

@@ -1,8 +1,8 @@
-//! Clusters and CAs as Terraform resources: reads configurations, looks at hosts, asks the planner
-//! what is left to do, and has the helpers on the hosts do it.
+//! The provider's resources, data sources and commands. It parses configurations, observes hosts,
+//! asks the planner for the next steps, and has the helpers on the hosts perform them.
 //!
-//! It decides nothing about safety or order of steps (the planner does), knows no byte of the wire
-//! to Core (`tf-plugin`) or to a host (`host`), and writes no file on a host itself (`etcd-node`).
+//! It leaves safety and ordering to the planner, the wire protocols to `tf-plugin` and `host`, and
+//! all writes on a host to `etcd-node`.
 
 mod attributes;
 mod bucket;

@@ -1,4 +1,4 @@
-//! The results of reading, creating, updating and deleting a resource, in the form that Core wants.
+//! Builds the results of read, create, update and delete for Core.
 
 use tf_plugin::{
     Diagnostics, Value,
@@ -7,14 +7,14 @@ use tf_plugin::{
 
 use crate::{context::Setup, import};
 
-/// The object as it was, with a warning that it was not read.
+/// The unchanged object, with a warning if the provider configuration is unknown.
 pub(crate) fn not_read(setup: &Setup, current: Current) -> Outcome {
     let mut diagnostics = Diagnostics::new();
     if matches!(setup, Setup::Unknown) {
         diagnostics.warning(
-            "Hosts were not looked at",
-            "The provider's configuration is not wholly known during this plan, so the last known state \
-             is used.",
+            "Hosts were not refreshed",
+            "The provider configuration is not fully known during this plan, so the last known \
+             state is used.",
         );
     }
     Outcome::unchanged(current, diagnostics)
@@ -31,8 +31,8 @@ pub(crate) fn made(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> 
     }
 }
 
-/// Attributes about later runs, and not about hosts. They are stored whatever else fails: a resource whose
-/// hosts are gone for good can be deleted only with them.
+/// Attributes that affect only later runs, not the hosts. They are stored even if the update fails,
+/// because they are needed to delete a resource whose hosts are permanently lost.
 const SETTINGS: [&str; 5] = [
     "deletion_protection",
     "delete_data",
@@ -41,7 +41,7 @@ const SETTINGS: [&str; 5] = [
     "timeouts",
 ];
 
-/// An object with the settings that are planned for it.
+/// The prior state with the planned settings.
 pub(crate) fn with_settings(prior: &Value, planned: &Value) -> Value {
     let mut state = prior.clone();
     for name in SETTINGS {
@@ -53,8 +53,8 @@ pub(crate) fn with_settings(prior: &Value, planned: &Value) -> Value {
     state
 }
 
-/// Whether a plan stores settings. If something is wrong, it leaves the status open then: a postcondition on
-/// it would stop the plan, and comes after the settings are stored.
+/// Whether a plan changes the settings. If so and the resource is unhealthy, `status` becomes
+/// unknown, which defers a postcondition on it until the settings have been stored.
 pub(crate) fn stores_settings(prior: &Value, planned: &mut Value) -> bool {
     let is_stored = with_settings(prior, planned) != *prior;
     if is_stored && planned.get("status").as_str() != Some("ready") {
@@ -63,8 +63,8 @@ pub(crate) fn stores_settings(prior: &Value, planned: &mut Value) -> bool {
     is_stored
 }
 
-/// The answer to a change that leaves nothing to look at on hosts: what was planned is wholly known, or
-/// settings are all of it.
+/// The result of an update that needs no host: either the plan is wholly known, or only settings
+/// change.
 pub(crate) fn without_hosts(change: &Change) -> Option<Outcome> {
     let mut state = change.planned.clone();
     let stored = with_settings(&change.prior, &state);
@@ -79,7 +79,7 @@ pub(crate) fn without_hosts(change: &Change) -> Option<Outcome> {
         .then(|| made(state, change.private.clone(), Diagnostics::new()))
 }
 
-/// An object that is not there any more.
+/// The result for an object that no longer exists.
 pub(crate) fn gone(diagnostics: Diagnostics) -> Outcome {
     Outcome {
         state: Value::Null,
@@ -89,12 +89,12 @@ pub(crate) fn gone(diagnostics: Diagnostics) -> Outcome {
     }
 }
 
-/// The answer to a creation; one that failed leaves nothing in the state, so nothing is tainted.
+/// The result of a creation. A failed creation stores nothing, so nothing is tainted.
 pub(crate) fn created(result: Result<Outcome, Diagnostics>) -> Outcome {
     result.unwrap_or_else(Outcome::failed)
 }
 
-/// The answer to a change; with an error, the object stays as it was, but for its settings.
+/// The result of an update. After an error, only the settings change.
 pub(crate) fn updated(change: Change, result: Result<Outcome, Diagnostics>) -> Outcome {
     result.unwrap_or_else(|diagnostics| {
         let state = with_settings(&change.prior, &change.planned);
@@ -102,7 +102,8 @@ pub(crate) fn updated(change: Change, result: Result<Outcome, Diagnostics>) -> O
     })
 }
 
-/// The answer to a removal; with an error, the object stays, and the next removal goes on.
+/// The result of a deletion. After an error the object stays in the state, and the next deletion
+/// resumes.
 pub(crate) fn deleted(current: Current, result: Result<Diagnostics, Diagnostics>) -> Outcome {
     match result {
         Ok(diagnostics) => gone(diagnostics),
@@ -133,16 +134,19 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_stored_without_hosts_and_whatever_fails() {
+    fn settings_are_stored_without_hosts_and_despite_failures() {
         let sick = || Value::string("2 of 3 members healthy");
         let prior = object(sick(), Value::Null, 1);
         let mut planned = object(sick(), Value::Bool(true), 1);
         assert!(stores_settings(&prior, &mut planned));
-        assert!(planned.get("status").is_unknown(), "no condition stops it");
+        assert!(
+            planned.get("status").is_unknown(),
+            "a postcondition cannot stop the plan"
+        );
         let stored = object(sick(), Value::Bool(true), 1);
         let outcome = without_hosts(&change(&prior, &planned)).expect("no host is needed");
         assert_eq!(outcome.state, stored);
-        // With something else beside them that needs hosts.
+        // The settings change together with something that needs the hosts.
         let more = object(Value::unknown(), Value::Bool(true), 2);
         assert!(without_hosts(&change(&prior, &more)).is_none());
         let failed = updated(change(&prior, &more), Err(Diagnostics::new()));

@@ -1,4 +1,4 @@
-//! Resources as their hosts wrote them down.
+//! Resources as recorded in their hosts' ledgers.
 
 use std::collections::BTreeSet;
 
@@ -14,14 +14,14 @@ use crate::{
     etcd_cluster::EtcdCluster, etcd_step_ca::EtcdStepCa, import, nodes, on_hosts::Kind as _,
 };
 
-/// A resource with what a person wrote and what its creation made.
+/// A resource with the user's arguments and the generated values.
 #[derive(Clone, Debug)]
 pub(crate) struct Recorded {
-    /// Its type.
+    /// The resource type.
     pub(crate) kind: String,
     pub(crate) name: String,
     pub(crate) id: String,
-    /// In the order of its node keys.
+    /// Ordered by node key.
     pub(crate) hosts: Vec<String>,
     pub(crate) values: Value,
 }
@@ -38,10 +38,10 @@ pub(crate) fn schema(kind: &str) -> Option<Schema> {
 }
 
 impl Recorded {
-    /// Reads an entry of a ledger; `None` if it is of another kind, or of a newer provider.
+    /// Parses a ledger entry. Returns `None` for an unknown type or a record from a newer provider.
     pub(crate) fn read(fact: &OwnerFact) -> Option<Self> {
         let (kind, name) = fact.owner.split_once('/')?;
-        // It becomes a part of a configuration.
+        // Validate the name, because it ends up in generated configuration.
         let name = Name::parse(name).ok()?;
         let values = import::recorded(&schema(kind)?, &fact.id, &fact.manifest)?;
         let nodes = nodes::read(values.get("nodes"), &mut Diagnostics::new());
@@ -55,12 +55,11 @@ impl Recorded {
         })
     }
 
-    /// What an import takes.
     pub(crate) fn import_id(&self) -> String {
         format!("{}@{}", self.name, self.hosts.join(","))
     }
 
-    /// All hosts that it speaks of: its own, those of its CA, and those of its cluster.
+    /// All hosts that it refers to: its own, its CA's and its cluster's.
     pub(crate) fn neighbours(&self) -> BTreeSet<String> {
         hosts_in(&self.values)
     }

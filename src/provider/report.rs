@@ -1,4 +1,4 @@
-//! What a user is told: planner's problems and failures on hosts as diagnostics at the user's own
+//! Turns the planner's problems and failures on hosts into diagnostics that point at the user's
 //! attributes.
 
 use std::{
@@ -20,46 +20,41 @@ use crate::{
     executor::{self, Retry},
 };
 
-/// Why something could not be done on a host, or for it.
+/// A failure of an operation on a host.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HostError {
-    /// There is no helper to talk to.
-    #[error("host of node {key} cannot be worked on")]
+    /// The helper could not be reached or started.
+    #[error("cannot connect to the host of node \"{key}\"")]
     Connect {
-        /// Which node.
         key: NodeKey,
-        /// Why.
         source: Box<host::Error>,
     },
     /// The helper failed.
-    #[error("node {key}")]
+    #[error("node \"{key}\"")]
     Call {
-        /// Which node.
         key: NodeKey,
-        /// Why.
         source: Box<NodeError>,
     },
-    /// The CA of the cluster did not do what it was asked.
+    /// A request to the cluster's CA failed.
     #[error("{place}")]
     Ca {
-        /// Which CA, where.
+        /// The CA's name and host.
         place: String,
-        /// Why.
         source: Box<Self>,
-        /// Whether it may do so soon: its nodes are not those of the cluster, though their keys may be the
-        /// same.
+        /// Whether to retry. It is decided by the CA's hosts, because the CA's node keys may
+        /// coincide with the cluster's.
         retry: Retry,
     },
-    /// An archive cannot be had.
-    #[error("getting the programs failed")]
+    /// A release archive could not be obtained.
+    #[error("fetching the binaries failed")]
     Download(#[from] download::Error),
-    /// It is on its way.
+    /// The awaited condition does not hold yet.
     #[error("{0}")]
     NotYet(String),
-    /// Something is as it must not be.
+    /// The observed state does not allow the operation.
     #[error("{why}")]
     Refused {
-        /// A lower-case fragment.
+        /// The reason, as a lowercase fragment.
         why: String,
         /// What to do next, as a sentence.
         hint: String,
@@ -82,12 +77,12 @@ impl From<store::Error> for HostError {
 }
 
 impl HostError {
-    /// What holds now, as a sentence; may be empty.
-    fn holds(&self) -> String {
+    /// The state that things are in, as a sentence; may be empty.
+    fn current_state(&self) -> String {
         match self {
             Self::Connect { source, .. } => source.holds(),
             Self::Call { source, .. } => source.holds().to_owned(),
-            Self::Ca { source, .. } => source.holds(),
+            Self::Ca { source, .. } => source.current_state(),
             Self::Download(_) => "Nothing was installed on the hosts.".to_owned(),
             Self::NotYet(_) | Self::Refused { .. } => String::new(),
         }
@@ -105,7 +100,7 @@ impl HostError {
         }
     }
 
-    /// The node that it is about, if it is about one.
+    /// The node that the error concerns, if any.
     pub(crate) fn key(&self) -> Option<&NodeKey> {
         match self {
             Self::Connect { key, .. } | Self::Call { key, .. } => Some(key),
@@ -113,7 +108,7 @@ impl HostError {
         }
     }
 
-    /// The node's host in `nodes`, if it is about one.
+    /// The node's entry in `nodes`, if the error concerns one.
     fn place(&self) -> Option<Path> {
         match self {
             Self::Connect { key, .. } => Some(Path::attribute("nodes").key(key.as_str())),
@@ -121,7 +116,7 @@ impl HostError {
         }
     }
 
-    /// Whether the host could not be reached, which is a fact about it and not a fault.
+    /// Whether the host was unreachable, which is an observation rather than a failure.
     pub(crate) fn is_unreachable(&self) -> bool {
         match self {
             Self::Connect { source, .. } => source.is_unreachable(),
@@ -130,28 +125,28 @@ impl HostError {
         }
     }
 
-    /// Whether a node of a CA answers that another one signs.
+    /// Whether a CA node refused because it is a standby.
     pub(crate) fn is_standby(&self) -> bool {
         self.failed_with(Kind::Standby)
     }
 
-    /// Whether what answers is perhaps not the host.
+    /// Whether the host key did not match.
     pub(crate) fn is_wrong_key(&self) -> bool {
         matches!(self, Self::Connect { source, .. } if source.is_wrong_key())
     }
 
-    /// Whether the host answers that a file of ours cannot be read, or not by this version.
+    /// Whether a managed file is corrupt, or too new for this version.
     pub(crate) fn is_broken(&self) -> bool {
         self.failed_with(Kind::BrokenFile) || self.failed_with(Kind::NewerFormat)
     }
 
-    /// Whether the helper answers with a failure of this kind.
+    /// Whether the helper returned a failure of this kind.
     pub(crate) fn failed_with(&self, kind: Kind) -> bool {
         matches!(self, Self::Call { source, .. }
             if source.failure().is_some_and(|failure| failure.kind() == kind))
     }
 
-    /// In one line, without what comes next.
+    /// The error in one line, without the hint.
     pub(crate) fn line(&self) -> String {
         match self {
             Self::Connect { source, .. } => chain(&**source),
@@ -162,12 +157,12 @@ impl HostError {
     }
 }
 
-/// A failure that can be told to a person.
+/// An error that can be shown to the user.
 pub(crate) trait ToDiagnostic: StdError + 'static {
-    /// As an error with a summary of the caller's.
+    /// An error diagnostic with the caller's summary.
     fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic;
 
-    /// Whether something was seen that must not be, and nothing failed.
+    /// Whether the provider refused to continue, as opposed to an operation failing.
     fn is_refusal(&self) -> bool {
         false
     }
@@ -179,12 +174,16 @@ impl ToDiagnostic for HostError {
     }
 
     fn diagnostic(&self, summary: impl Into<String>) -> Diagnostic {
-        let parts = [sentence(&self.line()), self.holds(), hint(&self.hint())];
+        let parts = [
+            sentence(&self.line()),
+            self.current_state(),
+            hint(&self.hint()),
+        ];
         error_at(summary, &parts, self.place())
     }
 }
 
-/// An error of sentences, at its place.
+/// An error whose detail is made of sentences, attached to an attribute.
 pub(crate) fn error_at(
     summary: impl Into<String>,
     sentences: &[String],
@@ -193,7 +192,7 @@ pub(crate) fn error_at(
     at(Diagnostic::error(summary, paragraph(sentences)), place)
 }
 
-/// A diagnostic at its place, if there is one.
+/// Attaches a diagnostic to an attribute, if there is one.
 pub(crate) fn at(diagnostic: Diagnostic, place: Option<Path>) -> Diagnostic {
     match place {
         Some(place) => diagnostic.at(place),
@@ -201,11 +200,11 @@ pub(crate) fn at(diagnostic: Diagnostic, place: Option<Path>) -> Diagnostic {
     }
 }
 
-/// A fragment with a capital at its beginning and a full stop at its end.
+/// Capitalizes a fragment and ends it with a period.
 pub(crate) fn sentence(fragment: &str) -> String {
     let mut letters = fragment.trim().chars();
     let mut text: String = match letters.next() {
-        // Names of hosts and paths are no words.
+        // `etcd` and URLs keep their case.
         Some(first)
             if first.is_ascii_lowercase()
                 && !["etcd", "http"]
@@ -223,7 +222,7 @@ pub(crate) fn sentence(fragment: &str) -> String {
     text
 }
 
-/// A hint on a line of its own; nothing if there is none.
+/// A hint on its own line; empty if `text` is.
 pub(crate) fn hint(text: &str) -> String {
     if text.is_empty() {
         String::new()
@@ -241,8 +240,8 @@ fn paragraph(parts: &[String]) -> String {
     parts.join(" ").replace(" \n", "\n")
 }
 
-/// Blocks that stand at most once, a name follows; and an attribute that each has, because Core does not
-/// find the line of a block itself.
+/// Single nested blocks, each with one of its attributes. A diagnostic about the block points at
+/// that attribute, because Core cannot find the line of a block.
 const BLOCKS: [(&str, &str); 8] = [
     ("builder", "host"),
     ("final_snapshot", "recipients"),
@@ -253,10 +252,10 @@ const BLOCKS: [(&str, &str); 8] = [
     ("retention", "days"),
     ("s3", "bucket"),
 ];
-/// Lists, and blocks that stand several times: a number follows.
+/// Lists and repeated blocks, which are followed by an index in a path.
 const LISTS: [&str; 4] = ["extension_images", "extensions", "kernel_args", "proxmox"];
 
-/// Problems of the planner at their places.
+/// Converts the planner's problems to diagnostics.
 pub(crate) fn problems(problems: Problems) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     for problem in problems.0 {
@@ -270,14 +269,14 @@ pub(crate) fn problems(problems: Problems) -> Diagnostics {
     diagnostics
 }
 
-/// A place of the planner as Core takes it; none if there is no one place.
+/// Converts the planner's attribute path to Core's; `None` if it is empty.
 pub(crate) fn path(place: Place) -> Option<Path> {
     let mut place = place.into_iter();
     let attribute = place.next()?;
     let block = BLOCKS.into_iter().find(|(name, _)| *name == attribute);
     let path = Path::attribute(attribute);
-    // Core finds the line of an attribute, of an entry in it, and of an attribute of a block; one step
-    // further, and it points at the whole resource.
+    // Core can find the line of an attribute, of a map entry, and of an attribute in a block. With
+    // a deeper path it points at the whole resource.
     Some(match (place.next(), place.next()) {
         (Some(member), _) if block.is_some() => path.member(member),
         (Some(index), member)
@@ -297,7 +296,7 @@ pub(crate) fn path(place: Place) -> Option<Path> {
     })
 }
 
-/// A warning at a place of the planner.
+/// A warning at one of the planner's attribute paths.
 pub(crate) fn warned(
     summary: impl Into<String>,
     detail: impl Into<String>,
@@ -306,16 +305,16 @@ pub(crate) fn warned(
     at(Diagnostic::warning(summary, detail), path(place))
 }
 
-/// Why a run came to its end before everything was done.
+/// The error for a run that is blocked before it is complete.
 pub(crate) fn blocked(what: &str, reasons: &[String], next: &str) -> Diagnostic {
     let sentences: Vec<String> = reasons.iter().map(|reason| sentence(reason)).collect();
     Diagnostic::error(
-        format!("{what}: nothing more can be done now"),
+        format!("{what}: cannot continue"),
         format!("{}\n{next}", sentences.join("\n")),
     )
 }
 
-/// Why a run did not come to its end, and what was not done.
+/// The error for a run that did not complete, including the steps that remain.
 pub(crate) fn run<S: Debug + Display, E: ToDiagnostic>(
     what: &str,
     error: &executor::Error<S, E>,
@@ -323,25 +322,28 @@ pub(crate) fn run<S: Debug + Display, E: ToDiagnostic>(
 ) -> Diagnostic {
     use executor::Error;
     let mut diagnostic = match error {
-        // What was seen, not a failure to see, is why it stops.
+        // The observation succeeded, and its result is the reason for stopping.
         Error::Observe(error) if error.is_refusal() => {
             error.diagnostic(format!("{what}: stopped before the next step"))
         }
         Error::Observe(error) => {
-            error.diagnostic(format!("{what}: looking at what is there failed"))
+            error.diagnostic(format!("{what}: observing the current state failed"))
         }
         Error::Step { step, source, left } => {
             let mut diagnostic = source.diagnostic(format!("{what}: could not {step}"));
             if !left.is_empty() {
                 let left: Vec<String> = left.iter().map(ToString::to_string).collect();
-                diagnostic.detail =
-                    format!("{}\nNot done yet: {}.", diagnostic.detail, left.join("; "));
+                diagnostic.detail = format!(
+                    "{}\nRemaining steps: {}.",
+                    diagnostic.detail,
+                    left.join("; ")
+                );
             }
             diagnostic
         }
         Error::Blocked(reasons) => return blocked(what, reasons, next),
         Error::Cancelled(_) => {
-            Diagnostic::error(format!("{what}: stopped as asked"), sentence(&chain(error)))
+            Diagnostic::error(format!("{what}: canceled"), sentence(&chain(error)))
         }
         Error::Deadline { log_hint, .. } => Diagnostic::error(
             format!("{what} was not completed"),
@@ -359,7 +361,7 @@ pub(crate) fn run<S: Debug + Display, E: ToDiagnostic>(
     diagnostic
 }
 
-/// Only what stops: warnings about a configuration are validation's to tell, once.
+/// Keeps only the errors. Validation has already reported the warnings.
 pub(crate) fn errors(diagnostics: &Diagnostics) -> Diagnostics {
     let mut errors = Diagnostics::new();
     for diagnostic in diagnostics

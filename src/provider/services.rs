@@ -1,4 +1,5 @@
-//! The blocks `proxmox`, `factory` and `registry`: services that images come from and go to.
+//! The provider's `proxmox`, `factory` and `registry` blocks: the sources and destinations of Talos
+//! images.
 
 use std::{
     env, fs,
@@ -20,14 +21,14 @@ use crate::{
     talos_artifact::factory::{Credentials, Settings},
 };
 
-/// Services as the provider block names them. Clients are made when they are first needed.
+/// The configured services. Their clients are created on first use.
 #[derive(Debug)]
 pub(crate) struct Services {
     proxmox: Option<proxmox::Settings>,
     client: OnceLock<Result<proxmox::Client, proxmox::Error>>,
     registry: registry::Settings,
     registries: OnceLock<Result<registry::Registries, Arc<registry::Error>>>,
-    /// The factory that is meant where a resource names none.
+    /// The factory for resources that do not set one.
     pub(crate) factory: Settings,
 }
 
@@ -46,95 +47,108 @@ pub(crate) fn blocks() -> Vec<NestedBlock> {
     vec![
         single(
             "proxmox",
-            "The Proxmox VE cluster on whose storages images are put.",
+            "The Proxmox VE cluster to upload Talos images to.",
             vec![
                 text(
                     "endpoint",
-                    "URL of one node, such as `https://pve01.example:8006`. Default: \
-                     `PROXMOX_VE_ENDPOINT`.",
+                    "API URL of any node, such as `https://pve01.example:8006`. Default: the \
+                     `PROXMOX_VE_ENDPOINT` environment variable.",
                 ),
                 text(
                     "api_token",
-                    "API token, as `USER@REALM!TOKENID=UUID`. Default: `PROXMOX_VE_API_TOKEN`. For \
-                     images it needs `Datastore.AllocateTemplate` and `Datastore.Audit` on the \
-                     storage, and `Datastore.Allocate` to delete them.",
+                    "API token, in the form `USER@REALM!TOKENID=UUID`. It needs \
+                     `Datastore.AllocateTemplate` and `Datastore.Audit` on the storage to upload \
+                     images, and `Datastore.Allocate` to delete them. Default: the \
+                     `PROXMOX_VE_API_TOKEN` environment variable.",
                 )
                 .sensitive(),
                 text(
                     "username",
-                    "User with realm, such as `root@pam`, instead of a token. Default: \
-                     `PROXMOX_VE_USERNAME`.",
+                    "User name with its realm, such as `root@pam`. Used only if there is no API \
+                     token. Default: the `PROXMOX_VE_USERNAME` environment variable.",
                 ),
                 text(
                     "password",
-                    "The user's password. Default: `PROXMOX_VE_PASSWORD`.",
+                    "Password for `username`. Default: the `PROXMOX_VE_PASSWORD` environment \
+                     variable.",
                 )
                 .sensitive(),
                 text(
                     "ca_file",
-                    "Certificate of the CA that signs the nodes' certificates, in PEM: \
-                     `/etc/pve/pve-root-ca.pem` of a node.",
+                    "Path of the PEM-encoded CA certificate that signed the nodes' certificates, \
+                     such as a copy of a node's `/etc/pve/pve-root-ca.pem`.",
                 ),
                 text(
                     "fingerprint",
-                    "SHA-256 fingerprint of the node's certificate, instead of a CA; several, with commas \
-                     between them, where several nodes are reached directly.",
+                    "SHA-256 fingerprint of the node's TLS certificate, as an alternative to \
+                     `ca_file`. With `node_endpoints`, list the fingerprints of all nodes, \
+                     separated by commas.",
                 ),
                 Attribute::optional(
                     "insecure",
                     Type::Bool,
-                    "Accept any certificate. An attacker on the network path can then read and change all traffic.",
+                    "Whether to skip TLS certificate verification. An attacker on the network \
+                     path can then read and change all traffic. Default: `false`.",
                 ),
                 Attribute::optional(
                     "node_endpoints",
                     Type::map(Type::String),
-                    "URL by node name, for nodes that are reached directly: an upload through another \
-                     node is stored there and copied once more.",
+                    "API URLs by node name, for uploading directly to a node. Otherwise an upload \
+                     goes to `endpoint` and is copied from there to the target node.",
                 ),
             ],
         ),
         single(
             "factory",
-            "The Image Factory that makes images.",
+            "The Talos Image Factory that builds images.",
             vec![
-                text("url", &format!("Where it is. Default: `{PUBLIC_FACTORY}`.")),
+                text(
+                    "url",
+                    &format!("URL of the Image Factory. Default: `{PUBLIC_FACTORY}`."),
+                ),
                 text(
                     "username",
-                    "User, where it wants one; for installers that are fetched from it too.",
+                    "User name for HTTP basic authentication. It is also used to pull installer \
+                     images from the factory.",
                 ),
-                text("password", "The user's password.").sensitive(),
-                text("token", "Bearer token, instead of a user.").sensitive(),
+                text("password", "Password for `username`.").sensitive(),
+                text(
+                    "token",
+                    "Bearer token, as an alternative to `username` and `password`.",
+                )
+                .sensitive(),
                 text(
                     "ca_file",
-                    "Certificates to trust beside those of the system, in PEM; for installers that are fetched \
-                     from it too.",
+                    "Path of PEM-encoded CA certificates to trust in addition to the system's. \
+                     They are also used to pull installer images from the factory.",
                 ),
             ],
         ),
         single(
             "registry",
-            "Registries of installers and images.",
+            "Settings for the OCI registries that hold installer images and artifacts.",
             vec![
                 text(
                     "config_file",
-                    "File with logins, as `docker login` and `podman login` write it. Default: the places \
-                     where they write it.",
+                    "Path of a credentials file as written by `docker login` or `podman login`. \
+                     Default: the standard locations of those tools.",
                 ),
                 Attribute::optional(
                     "insecure",
                     Type::list(Type::String),
-                    "Hosts, with port, that speak plain HTTP. This machine itself always may.",
+                    "Registries, as `host:port`, to connect to over plain HTTP. Plain HTTP is \
+                     always allowed for localhost.",
                 ),
                 text(
                     "ca_file",
-                    "Certificates to trust beside those of the system, in PEM.",
+                    "Path of PEM-encoded CA certificates to trust in addition to the system's.",
                 ),
             ],
         ),
     ]
 }
 
-/// Reads the blocks; what is wrong is reported at them.
+/// Parses and validates the blocks.
 pub(crate) fn read(config: &Value, diagnostics: &mut Diagnostics) -> Services {
     let factory = read_factory(config.get("factory"), diagnostics);
     let registry = read_registry(config.get("registry"), diagnostics);
@@ -147,8 +161,8 @@ pub(crate) fn read(config: &Value, diagnostics: &mut Diagnostics) -> Services {
     }
 }
 
-/// A factory is a registry too, for its installers: it has the same login and the same
-/// certificate there, and speaks plain HTTP where its URL says so.
+/// A factory is also the registry of its installer images, with the same credentials, certificate
+/// and URL scheme.
 fn with_factory(mut settings: registry::Settings, factory: &Settings) -> registry::Settings {
     let host = factory.url.host();
     if let Some(credentials) = &factory.credentials {
@@ -172,19 +186,19 @@ fn with_factory(mut settings: registry::Settings, factory: &Settings) -> registr
     settings
 }
 
-/// A text of a block, or else of the environment.
+/// A string attribute, or else an environment variable.
 fn given(block: &Value, name: &str, variable: &str) -> Option<String> {
     let text = block.get(name).as_str().map(str::to_owned);
     text.or_else(|| env::var(variable).ok())
         .filter(|text| !text.is_empty())
 }
 
-fn wrong(place: &Path, name: &'static str, detail: String, diagnostics: &mut Diagnostics) {
+fn report_invalid(place: &Path, name: &'static str, detail: String, diagnostics: &mut Diagnostics) {
     diagnostics
         .push(Diagnostic::error(format!("Invalid {name}"), detail).at(place.clone().member(name)));
 }
 
-/// The text of a PEM file that a block names.
+/// Reads the PEM file that an attribute names.
 fn file(
     block: &Value,
     name: &'static str,
@@ -195,8 +209,8 @@ fn file(
     fs::read(&path)
         .map(|bytes| normalize_pem(&decode(bytes)))
         .map_err(|error| {
-            let detail = format!("{} cannot be read: {error}.", path.display());
-            wrong(place, name, detail, diagnostics);
+            let detail = format!("Cannot read {}: {error}.", path.display());
+            report_invalid(place, name, detail, diagnostics);
         })
         .ok()
 }
@@ -208,9 +222,9 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
         return None;
     }
     let Some(endpoint) = endpoint else {
-        let detail =
-            "Name a node, such as \"https://pve01.example:8006\", or set PROXMOX_VE_ENDPOINT.";
-        wrong(&place, "endpoint", detail.to_owned(), diagnostics);
+        let detail = "Set endpoint to the URL of a node, such as \"https://pve01.example:8006\", or set \
+             PROXMOX_VE_ENDPOINT.";
+        report_invalid(&place, "endpoint", detail.to_owned(), diagnostics);
         return None;
     };
     let token = given(block, "api_token", "PROXMOX_VE_API_TOKEN");
@@ -222,11 +236,13 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
             user,
             password: host::Secret::new(password),
         },
-        // An environment without a login is no mistake before a resource needs Proxmox.
+        // An endpoint in the environment without credentials is not an error until a resource needs
+        // Proxmox.
         _ if block.is_null() => return None,
         _ => {
-            let detail = "Give api_token, or username and password; or set PROXMOX_VE_API_TOKEN.";
-            wrong(&place, "api_token", detail.to_owned(), diagnostics);
+            let detail = "Set api_token, or username and password, or the PROXMOX_VE_API_TOKEN environment \
+                 variable.";
+            report_invalid(&place, "api_token", detail.to_owned(), diagnostics);
             return None;
         }
     };
@@ -235,7 +251,7 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
     concat!("terraform-provider-etcd/", env!("CARGO_PKG_VERSION"))
         .clone_into(&mut settings.user_agent);
     settings.node_endpoints = text_map(block, "node_endpoints");
-    // What can be known without a network is said before anything is planned.
+    // Report the errors that need no network access before anything is planned.
     if let (false, Err(error)) = (block.is_null(), proxmox::Client::new(settings.clone()))
         && let proxmox::Kind::Settings { setting, message } = error.kind()
     {
@@ -244,7 +260,7 @@ fn read_proxmox(block: &Value, diagnostics: &mut Diagnostics) -> Option<proxmox:
             proxmox::Setting::Credentials => "api_token",
             proxmox::Setting::Trust => "ca_file",
         };
-        wrong(&place, name, sentence(message), diagnostics);
+        report_invalid(&place, name, sentence(message), diagnostics);
     }
     Some(settings)
 }
@@ -259,12 +275,12 @@ fn trust(block: &Value, place: &Path, diagnostics: &mut Diagnostics) -> Trust {
     {
         match text.parse() {
             Ok(fingerprint) => fingerprints.push(fingerprint),
-            Err(_) => wrong(
+            Err(_) => report_invalid(
                 place,
                 "fingerprint",
                 format!(
-                    "\"{text}\" is not a SHA-256 fingerprint: 32 bytes in hexadecimal, with colons or \
-                     without."
+                    "\"{text}\" is not a SHA-256 fingerprint. Expected 32 bytes in hexadecimal, \
+                     with or without colons."
                 ),
                 diagnostics,
             ),
@@ -285,7 +301,7 @@ fn read_factory(block: &Value, diagnostics: &mut Diagnostics) -> Settings {
     let url = text("url").unwrap_or_else(|| PUBLIC_FACTORY.to_owned());
     let url = FactoryUrl::parse(&url).unwrap_or_else(|| {
         let detail = format!("\"{url}\" is not a URL such as {PUBLIC_FACTORY}.");
-        wrong(&place, "url", detail, diagnostics);
+        report_invalid(&place, "url", detail, diagnostics);
         FactoryUrl::parse(PUBLIC_FACTORY).expect("the public factory has a URL")
     });
     let secret = |name: &str| text(name).map(host::Secret::new);
@@ -294,8 +310,8 @@ fn read_factory(block: &Value, diagnostics: &mut Diagnostics) -> Settings {
         (None, Some(user), Some(password)) => Some(Credentials::Basic { user, password }),
         (None, None, None) => None,
         _ => {
-            let detail = "username and password belong together.";
-            wrong(&place, "username", detail.to_owned(), diagnostics);
+            let detail = "Set both username and password, or neither.";
+            report_invalid(&place, "username", detail.to_owned(), diagnostics);
             None
         }
     };
@@ -320,31 +336,26 @@ fn read_registry(block: &Value, diagnostics: &mut Diagnostics) -> registry::Sett
             .collect(),
         ca_pem: file(block, "ca_file", &place, diagnostics).map(String::into_bytes),
         keychain,
-        // A factory builds an installer when it is asked for.
-        timeout: BUILD,
+        // A factory builds an installer image on demand.
+        timeout: BUILD_TIMEOUT,
         ..registry::Settings::default()
     }
 }
 
-/// Silence that a registry may keep, which may be a factory at work.
-const BUILD: Duration = Duration::from_mins(21);
+/// The registry read timeout. It is long because the registry may be a factory that is building an
+/// image.
+const BUILD_TIMEOUT: Duration = Duration::from_mins(21);
 
 impl Services {
-    /// The client of registries.
-    ///
-    /// # Errors
-    /// The settings cannot be used.
+    /// The registry client. Fails if its settings are invalid.
     pub(crate) fn registries(&self) -> Result<&registry::Registries, Arc<registry::Error>> {
-        let made = self
+        let created = self
             .registries
             .get_or_init(|| registry::Registries::new(self.registry.clone()).map_err(Arc::new));
-        made.as_ref().map_err(Arc::clone)
+        created.as_ref().map_err(Arc::clone)
     }
 
-    /// The Proxmox cluster, if the provider block or the environment names one.
-    ///
-    /// # Errors
-    /// Its settings cannot be used.
+    /// The Proxmox client, if the provider block or the environment configures one.
     pub(crate) fn proxmox(&self) -> Option<Result<&proxmox::Client, &proxmox::Error>> {
         let settings = self.proxmox.as_ref()?;
         let client = self
@@ -353,7 +364,8 @@ impl Services {
         Some(client.as_ref())
     }
 
-    /// How to reach the factory at `url`, or the usual one. Credentials go to the usual one only.
+    /// The settings for the factory at `url`, or for the default one. Credentials are sent only to
+    /// the default one.
     pub(crate) fn factory_at(&self, url: Option<&FactoryUrl>) -> Settings {
         match url {
             Some(url) if *url != self.factory.url => Settings {
@@ -365,7 +377,7 @@ impl Services {
         }
     }
 
-    /// How to reach the factory that serves a URL.
+    /// The settings for the factory that serves a URL.
     pub(crate) fn factory_of(&self, url: &str) -> Settings {
         let end = url
             .match_indices('/')

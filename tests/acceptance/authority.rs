@@ -45,10 +45,10 @@ fn a_lost_ca_is_never_made_anew_in_silence_and_can_be_put_back_or_destroyed() ->
     run(INSTALL_ANEW)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("/etc/step-ca holds no CA any more");
+    plan.expect_says("the CA in /etc/step-ca is missing");
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("put it back from a backup of /etc/step-ca and /etc/etcd-node");
+    apply.expect_says("Restore /etc/step-ca and /etc/etcd-node from a backup");
     run("test ! -e /etc/step-ca")?;
 
     // With both directories back, one apply mends everything.
@@ -84,7 +84,7 @@ fn while_the_host_of_the_ca_is_off_only_what_needs_a_signature_waits() -> Outcom
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_says("could not issue the client certificate of 3");
-    apply.expect_says("The CA main on");
+    apply.expect_says("CA main on");
     let mode = second.root_text(&["stat", "-c", "%a", "/var/lib/etcd/etcd-demo-2"])?;
     assert_eq!(mode.trim(), "700");
     site.member(2).etcdctl(&["put", "key", "value"])?;
@@ -126,7 +126,9 @@ resource "etcd_cluster" "demo" {{
         let started = process()?;
         host.root_text(&["sh", "-ec", ENDING])?;
         let plan = site.plan()?;
-        plan.expect_says("its intermediate ends before the longest certificates that it signs");
+        plan.expect_says(
+            "the intermediate expires before the longest-lived certificates that it can issue",
+        );
         site.apply()?.expect_ok();
         site.expect_no_change()?;
         let stem = "/etc/etcd/ssl/etcd-demo-1-server";

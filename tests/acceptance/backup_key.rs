@@ -37,6 +37,6 @@ fn a_backup_key_is_made_protected_and_given_back() -> Outcome {
     site.apply()?.expect_ok();
     let gone = site.destroy()?;
     gone.expect_ok();
-    gone.expect_says("The key etcd-backup ends in 7 days");
+    gone.expect_says("Backup key etcd-backup will be deleted in 7 days");
     Ok(())
 }

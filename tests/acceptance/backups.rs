@@ -235,7 +235,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
         ((&sealed[..sealed.len() / 2], good.1), ""),
         (
             (age.sealed_for_another(site.directory())?.as_slice(), good.1),
-            "not made for this identity",
+            "not encrypted to this identity",
         ),
         (
             (good.0, of_another.as_str()),
@@ -346,7 +346,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     hosts[1].root_text(&["systemctl", "disable", "--now", "etcd-backup-demo.timer"])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("backups fail: ");
+    plan.expect_says("backups are failing: ");
     plan.expect_says("NoSuchBucket");
     plan.expect_says("etcd-backup-demo.timer is inactive");
     let failed = site.apply()?;
@@ -361,7 +361,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     site.write("main.tf", &cluster)?;
     let gone = site.apply()?;
     gone.expect_ok();
-    gone.expect_says("Backups of cluster demo stay");
+    gone.expect_says("Backups of cluster demo are kept");
     assert_eq!(backups(&bucket, ".json").len(), kept);
     let left = "ls -d /etc/systemd/system/etcd-[br]* /etc/etcd-node/backup* /etc/etcd-node/secrets /var/log/etcd-backups \
                 2>/dev/null || true";

@@ -140,13 +140,13 @@ const ERRORS: [Case; 20] = [
     case(
         "client_port = 2379",
         "client_port = 5379.5",
-        &["Not a whole number", "5379.5 has a fraction"],
+        &["Not a whole number", "5379.5 has a fractional part"],
         "client_port",
     ),
     case(
         "heartbeat_interval_ms = 100",
         "heartbeat_interval_ms = 99999999999999999999",
-        &["99999999999999999999 is out of any range"],
+        &["99999999999999999999 is out of range"],
         "heartbeat_interval_ms",
     ),
     case(
@@ -306,14 +306,14 @@ fn what_hosts_tell_is_found_at_plan() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     for port in [2379, 2380] {
-        plan.expect_says(&format!("Two resources want port {port}"));
+        plan.expect_says(&format!("Two resources use port {port}"));
     }
     // A host that is not there is a warning: it may be made in the same apply.
     let absent = good.replace(&address.to_string(), "10.213.0.1");
     site.write("main.tf", &absent)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("Host 10.213.0.1 cannot be checked now");
+    plan.expect_says("Host 10.213.0.1 cannot be checked yet");
     // A look needs the helper, and leaves nothing else.
     let mut touched = difference(&before, &footprint(host)?);
     touched.retain(|line| !line.contains("/opt/etcd-node"));
@@ -360,7 +360,7 @@ fn what_hosts_tell_is_found_at_plan() -> Outcome {
     site.write("main.tf", &format!("{later}{data}"))?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("what the apply will do is not known yet");
+    plan.expect_says("the steps of this change are not known yet");
     plan.expect_says("heartbeat_interval_ms is known only after apply");
     // A replacement is no matter of ports, nor of an import.
     let replace = ["plan", "-no-color", "-replace=etcd_cluster.one"];

@@ -56,7 +56,7 @@ resource "etcd_step_ca" "other" {{
     };
     let mistaken = cluster.replace(root.trim(), &"0".repeat(64));
     site.write("main.tf", &format!("{ca}{mistaken}"))?;
-    apply("s3cret")?.expect_says("See that urls and root_fingerprint of the issuer are right");
+    apply("s3cret")?.expect_says("Check urls and root_fingerprint in issuer");
     site.write("main.tf", &format!("{ca}{cluster}"))?;
     let refused = apply("wrong")?;
     assert_eq!(refused.code, 1, "{refused}");

@@ -100,7 +100,7 @@ resource "etcd_cluster" "other" {{
     [
         (second_ca, "etcd_cluster/demo on"),
         (same.to_owned(), "Cluster demo exists already on"),
-        (twice, "Two resources etcd_cluster are named dup"),
+        (twice, "Two etcd_cluster resources are named dup"),
         (other_root, "trusts another CA named main"),
     ]
 }

@@ -1,4 +1,4 @@
-//! From a configuration or state to what the planner knows.
+//! Converts a configuration or a state to the planner's types.
 
 use planner::{
     backup::Secrets,
@@ -18,7 +18,7 @@ use crate::{
     report,
 };
 
-/// Attributes and blocks that must be known for anything to be said.
+/// Attributes and blocks that must be known before anything can be planned.
 const DECISIVE: [&str; 15] = [
     "nodes",
     "name",
@@ -37,10 +37,10 @@ const DECISIVE: [&str; 15] = [
     "ping",
 ];
 
-/// Blocks that an import finds again.
+/// The blocks that an import recovers.
 const BLOCKS: [&str; 3] = ["s3", "retention", "rehearsal"];
 
-/// Attributes that decide what is done and are known only after apply.
+/// The attributes that affect the plan and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
     DECISIVE
         .into_iter()
@@ -48,7 +48,7 @@ pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
         .collect()
 }
 
-/// Plans the hosts of all members where none are named.
+/// Defaults `nodes` to the hosts of all members.
 pub(super) fn complete(config: &Value, planned: &mut Value) {
     if !config.get("nodes").is_null() {
         return;
@@ -60,7 +60,7 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
     planned.set("nodes", nodes);
 }
 
-/// What is wrong with a configuration that the planner does not find.
+/// The validation that the planner does not perform.
 pub(super) fn check(values: &Value) -> Diagnostics {
     let mut problems = bucket::check(values);
     if let Some(schedule) = text(values, "schedule") {
@@ -71,19 +71,23 @@ pub(super) fn check(values: &Value) -> Diagnostics {
     }
     let mut diagnostics = report::problems(problems);
     let (cluster, issuer) = (values.get("cluster"), values.get("issuer"));
-    // What is not known yet may turn out to be null.
+    // An unknown value may turn out to be null.
     let is_known = !cluster.is_unknown() && !issuer.is_unknown();
     if is_known && cluster.is_null() == issuer.is_null() {
-        let detail = "Give either cluster, such as etcd_cluster.k8s.cluster, or issuer, such as etcd_step_ca.main.issuer.";
+        let detail = "Set exactly one of cluster, such as etcd_cluster.k8s.cluster, and issuer, such as \
+             etcd_step_ca.main.issuer.";
         let place = Path::attribute("cluster");
-        diagnostics.push(Diagnostic::error("What is backed up?", detail).at(place));
+        diagnostics.push(
+            Diagnostic::error("Exactly one of cluster and issuer is required", detail).at(place),
+        );
     }
     let secrets = secrets(values);
     if has_any(&secrets) && values.get("secrets_version").is_null() {
-        let detail = "Write-only attributes are not stored in the state, so the provider cannot detect changes to them. Set secrets_version = 1, \
-                      and another number whenever one of them changes.";
+        let detail = "Write-only attributes are not stored in the state, so the provider cannot detect \
+             changes to them. Set secrets_version = 1, and increase it whenever one of them \
+             changes.";
         let place = Path::attribute("secrets_version");
-        diagnostics.push(Diagnostic::error("The secrets have no version", detail).at(place));
+        diagnostics.push(Diagnostic::error("Missing secrets_version", detail).at(place));
     }
     diagnostics
 }
@@ -125,7 +129,7 @@ pub(super) fn check_write_only(config: &Value) -> Diagnostics {
     report::problems(problems)
 }
 
-/// Whether there is anything to write to hosts.
+/// Whether any secret is set.
 pub(super) fn has_any(secrets: &Secrets) -> bool {
     let Secrets {
         writing,
@@ -169,7 +173,7 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         }
         ca => issuer::read(ca, diagnostics),
     };
-    let is_wrong = diagnostics.has_errors();
+    let is_invalid = diagnostics.has_errors();
     let is_known =
         !nodes.is_unknown && unknown(values).is_empty() && !values.get("nodes").is_null();
     let source = match ca {
@@ -185,11 +189,11 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         let mut problems = Problems::default();
         let config = config(values, &nodes, diagnostics);
         let desired = Desired::read(&config, of_cluster, &mut problems);
-        if is_wrong {
+        if is_invalid {
             problems.leave_out(&["nodes"]);
         }
         diagnostics.extend(report::problems(problems));
-        desired.filter(|_| !is_wrong).map(|desired| Desired {
+        desired.filter(|_| !is_invalid).map(|desired| Desired {
             id: text(values, "id").unwrap_or_default(),
             record: record_of(values),
             ..desired
@@ -202,7 +206,8 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
     }
 }
 
-/// What an import finds again: attributes, and blocks without their secrets, which no state has.
+/// The record for an import: the arguments and blocks. It contains no secrets, because no state
+/// does.
 fn record_of(values: &Value) -> String {
     let record = record(values, &schema::attributes());
     let mut record: serde_json::Value = serde_json::from_str(&record).unwrap_or_default();

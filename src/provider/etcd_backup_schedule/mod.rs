@@ -1,4 +1,4 @@
-//! `etcd_backup_schedule`: backups of a cluster by timers on its hosts.
+//! The `etcd_backup_schedule` resource: backups by systemd timers on a cluster's hosts.
 
 mod config;
 mod schema;
@@ -23,7 +23,6 @@ use crate::{
     report::HostError,
 };
 
-/// The resource.
 pub(crate) struct EtcdBackupSchedule;
 
 #[async_trait]
@@ -88,16 +87,17 @@ impl Kind for EtcdBackupSchedule {
         _config: &Value,
         _diagnostics: &mut Diagnostics,
     ) {
-        let (Some(before), wanted) = (&view.before, &view.wanted) else {
+        let (Some(before), configured) = (&view.before, &view.wanted) else {
             return;
         };
-        let needs_other_paths = |key| observed_paths(before, key) != observed_paths(wanted, key);
-        if wanted.nodes.keys().any(needs_other_paths) {
-            let request = |key: &_| Self::request(wanted, key, stage);
+        let needs_other_paths =
+            |key| observed_paths(before, key) != observed_paths(configured, key);
+        if configured.nodes.keys().any(needs_other_paths) {
+            let request = |key: &_| Self::request(configured, key, stage);
             // The refresh has reported hosts that cannot be reached.
             let facts = probe(
                 &target.hosts,
-                &wanted.owner(),
+                &configured.owner(),
                 request,
                 &mut Diagnostics::new(),
             )
@@ -114,8 +114,11 @@ impl Kind for EtcdBackupSchedule {
         let (cluster, location) = (&target.desired.cluster.name, target.desired.location());
         let mut diagnostics = Diagnostics::new();
         diagnostics.warning(
-            format!("Backups of cluster {cluster} stay"),
-            format!("They are in {location}, and no new ones are taken. Delete them when you no longer need them."),
+            format!("Backups of cluster {cluster} are kept"),
+            format!(
+                "They remain in {location}, and no new backups will be taken. Delete them when \
+                 you no longer need them."
+            ),
         );
         diagnostics
     }
@@ -125,8 +128,8 @@ impl Kind for EtcdBackupSchedule {
 impl Steps for EtcdBackupSchedule {
     type Step = Step;
 
-    fn plan(desired: &Desired, seen: &Observed) -> (Vec<Step>, Vec<String>) {
-        plan(desired, seen)
+    fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
+        plan(desired, observed)
     }
 
     fn node(step: &Step) -> &NodeKey {

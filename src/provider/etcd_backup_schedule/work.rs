@@ -1,4 +1,4 @@
-//! The steps of a backup schedule, carried out by the helpers on its hosts.
+//! Performs a backup schedule's steps through the helper on each host.
 
 use std::time::Duration;
 
@@ -18,10 +18,11 @@ use crate::{
     report::HostError,
 };
 
-/// Longest wait for a backup. It goes on after that, and the next refresh says how it went.
-const BACKUP: Duration = Duration::from_mins(14);
+/// How long to wait for a backup. A longer backup keeps running, and the next refresh reports its
+/// result.
+const BACKUP_TIMEOUT: Duration = Duration::from_mins(14);
 
-/// Writes what to do, what to log in with, and the timer.
+/// Writes the job, the secrets and the timers.
 pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensure, HostError> {
     let (hosts, desired) = (&job.target.hosts, job.desired);
     let manifest = Manifest {
@@ -43,7 +44,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
     };
     ensure(hosts, key, request).await?;
 
-    // A timer that runs already follows another calendar only when it is started anew.
+    // A running timer picks up a new calendar expression only when it is restarted.
     let verbs = if desired.is_enabled {
         [Verb::Enable, Verb::Restart]
     } else {
@@ -57,7 +58,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
     Ok(Ensure::Updated)
 }
 
-/// The file with secrets, which only the configuration of this very apply has.
+/// The secrets file. Only the configuration of the current apply has its content.
 fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
     let path = secrets_file(&job.desired.name);
     if job.desired.secrets_version.is_none() {
@@ -67,16 +68,18 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
     let mut secrets = config::secrets(job.config);
     if !config::has_any(&secrets) {
         return Err(HostError::Refused {
-            why: "secrets_version is set, and the configuration has no secrets".to_owned(),
-            hint: "Give the write-only attributes of s3, retention or ping, or remove secrets_version."
+            why: "secrets_version is set, but the configuration has no secrets".to_owned(),
+            hint: "Set the write-only attributes of s3, retention or ping, or remove \
+                 secrets_version."
                 .to_owned(),
         });
     }
-    // An intruder on another host can delete nothing.
+    // Only one host gets the key that can delete, which limits what an attacker on another host can
+    // do.
     secrets.deleting = secrets
         .deleting
         .filter(|_| job.desired.cleaner.as_ref() == Some(key));
-    // Nor read anything.
+    // The same applies to the keys that can read and decrypt.
     let rehearses = job.desired.rehearsal.as_ref();
     if rehearses.is_none_or(|(node, _)| node != key) {
         (secrets.reading, secrets.identity) = (None, None);
@@ -86,7 +89,7 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
         user: "root".to_owned(),
         group: "root".to_owned(),
         mode: 0o400,
-        content: serde_json::to_vec(&secrets).expect("texts are JSON"),
+        content: serde_json::to_vec(&secrets).expect("secrets serialize to JSON"),
         ..File::default()
     };
     Ok(Item {
@@ -94,7 +97,7 @@ fn secrets(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Item, HostError> {
     })
 }
 
-/// Takes a backup as the timer does, and waits for it.
+/// Starts the timer's service and waits for the backup.
 pub(super) async fn take_backup(
     job: &Job<'_, Desired>,
     key: &NodeKey,
@@ -106,7 +109,7 @@ pub(super) async fn take_backup(
         &owner,
         &service,
         Verb::Start,
-        Some(BACKUP),
+        Some(BACKUP_TIMEOUT),
     )
     .await?;
     Ok(Ensure::Updated)

@@ -1,4 +1,4 @@
-//! From a configuration or state to what the planner knows.
+//! Converts a configuration or a state to the planner's types.
 
 use planner::{
     etcd_client_certificate::{Cluster, Config, Desired, default_paths},
@@ -19,7 +19,7 @@ use crate::{
 /// Attributes for the files, in the order of [`default_paths`].
 const PATHS: [&str; 3] = ["ca_file", "certificate_file", "key_file"];
 
-/// Attributes that must be known for anything to be said.
+/// Attributes that must be known before anything can be planned.
 const DECISIVE: [&str; 14] = [
     "name",
     "cluster",
@@ -37,7 +37,7 @@ const DECISIVE: [&str; 14] = [
     "reload_unit",
 ];
 
-/// Attributes that decide what is done and are known only after apply.
+/// The attributes that affect the plan and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
     let names = std::iter::once("nodes").chain(DECISIVE);
     names
@@ -63,7 +63,7 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
     let nodes = nodes::read(values.get("nodes"), diagnostics);
     let cluster = values.get("cluster");
     let issuer = cluster::read_issuer(cluster, diagnostics);
-    let is_wrong = diagnostics.has_errors();
+    let is_invalid = diagnostics.has_errors();
     let is_known = !nodes.is_unknown && unknown(values).is_empty();
     let known = match (&issuer, is_known) {
         (Some(issuer), true) => cluster::identify(cluster, diagnostics).map(|cluster| {
@@ -80,11 +80,11 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         let mut problems = Problems::default();
         let config = config(values, &nodes, &cluster, diagnostics);
         let desired = Desired::read(&config, cluster, issuer.issuer.clone(), &mut problems);
-        if is_wrong {
+        if is_invalid {
             problems.leave_out(&["nodes"]);
         }
         diagnostics.extend(report::problems(problems));
-        desired.filter(|_| !is_wrong).map(|desired| Desired {
+        desired.filter(|_| !is_invalid).map(|desired| Desired {
             id: text(values, "id").unwrap_or_default(),
             record: record(values, &schema::attributes()),
             ..desired
@@ -123,7 +123,7 @@ fn config(
     }
 }
 
-/// Warns of a client that stays behind while its cluster prepares for another CA.
+/// Warns if the cluster is prepared for a CA rotation but this client is not.
 pub(super) fn check_roots(values: &Value) -> Diagnostics {
     let members = values.get("cluster").get("members").as_map();
     let mut files = members
@@ -134,17 +134,18 @@ pub(super) fn check_roots(values: &Value) -> Diagnostics {
     {
         return Diagnostics::new();
     }
-    let detail = "When the cluster gets another issuer, this client refuses the members until it has read the new root. Set \
-                  trusted_roots = etcd_cluster.NAME.trusted_roots here.";
+    let detail = "When the cluster's issuer changes, this client will reject the members until it has \
+         loaded the new root. Set trusted_roots = etcd_cluster.NAME.trusted_roots on this \
+         resource.";
     Diagnostic::warning(
-        "The cluster has trusted_roots, and this client has none",
+        "The cluster sets trusted_roots, but this client certificate does not",
         detail,
     )
     .at(Path::attribute("cluster"))
     .into()
 }
 
-/// Flags of a kube-apiserver.
+/// The flags that connect a kube-apiserver to the cluster.
 pub(super) fn apiserver_flags(state: &Value) -> Value {
     let members = state.get("cluster").get("members").as_map();
     let urls = members.into_iter().flat_map(|members| members.values());

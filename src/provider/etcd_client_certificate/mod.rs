@@ -1,4 +1,4 @@
-//! `etcd_client_certificate`: client certificates on hosts that use a cluster.
+//! The `etcd_client_certificate` resource: client certificates on hosts that use a cluster.
 
 mod config;
 mod ephemeral;
@@ -25,7 +25,6 @@ use crate::{
 
 pub(crate) use ephemeral::EphemeralCertificate;
 
-/// The resource.
 pub(crate) struct EtcdClientCertificate;
 
 #[async_trait]
@@ -34,7 +33,7 @@ impl Kind for EtcdClientCertificate {
 
     const DERIVED: &'static [&'static str] = &["apiserver_flags"];
 
-    const MAY: &'static str = "issue other certificates";
+    const MAY: &'static str = "reissue certificates";
 
     fn schema() -> Schema {
         schema::schema()
@@ -99,7 +98,8 @@ impl Kind for EtcdClientCertificate {
         let mut ran = take_all::<Self>(Job { desired, ..job }, limits).await;
         let is_due = |key: &&NodeKey| match &ran.result {
             Ok(()) => true,
-            // A host that is away holds up no other, and each further apply that fails for it reloads none again.
+            // An unreachable host does not delay the others. Only hosts that this apply changed are
+            // reloaded, so repeated failing applies do not reload them again.
             Err(Error::Observe(_)) => steps.contains(&Step::Install {
                 node: (*key).clone(),
             }),
@@ -120,8 +120,8 @@ impl Kind for EtcdClientCertificate {
 impl Steps for EtcdClientCertificate {
     type Step = Step;
 
-    fn plan(desired: &Desired, seen: &Observed) -> (Vec<Step>, Vec<String>) {
-        plan(desired, seen)
+    fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
+        plan(desired, observed)
     }
 
     fn node(step: &Step) -> &NodeKey {

@@ -1,4 +1,4 @@
-//! The steps of a client certificate, carried out by the helpers on its hosts.
+//! Performs a client certificate's steps through the helper on each host.
 
 use host::proto::{Consumer, EnsureRequest, control_unit_request::Verb};
 use planner::{
@@ -16,11 +16,11 @@ use crate::{
     report::HostError,
 };
 
-/// Writes the root certificate, and what renews.
+/// Writes the root certificates and the renewal units.
 pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensure, HostError> {
     let (Target { hosts, ca, .. }, desired) = (job.target, job.desired);
     let issuer = &desired.issuer;
-    // The CA may be away, and is needed for signatures alone.
+    // Prefer a copy on the hosts, because the CA may be down and is needed only for signing.
     let root = match certify::known_root(hosts, issuer, key).await {
         Some(root) => root,
         None => certify::root(hosts, ca, issuer).await?,
@@ -48,7 +48,7 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
     Ok(Ensure::Updated)
 }
 
-/// Makes the key, and has the CA sign for it.
+/// Generates the key and has the CA sign the certificate.
 pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensure, HostError> {
     let desired = job.desired;
     let order = Order {
@@ -61,7 +61,7 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
         subject: subject(desired),
         lifetime_s: desired.lifetime_s,
         issuer: &desired.issuer,
-        // The CA gives names of a cluster to that cluster alone.
+        // The CA issues a cluster's names only to the consumer with that cluster's ID.
         consumer: Consumer {
             name: desired.cluster.name.to_string(),
             id: desired.cluster.id.clone(),
@@ -72,20 +72,21 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
     certify::issue(&job.target.hosts, &job.target.ca, key, order).await
 }
 
-/// Has `reload_unit` read its files anew, on one host after the other.
+/// Reloads `reload_unit`, one host at a time.
 pub(super) async fn reload(
     hosts: &Hosts,
     desired: &Desired,
     nodes: Vec<&NodeKey>,
 ) -> Result<(), HostError> {
     let unit = format!("{}.service", reload_stem(desired));
-    let mut away = Ok(());
+    let mut unreachable = Ok(());
     for key in nodes {
         match control(hosts, key, &desired.owner(), &unit, Verb::Start, true).await {
-            // A dead host holds up no other. A reload that fails does: it may fail everywhere.
-            Err(error) if error.is_unreachable() => away = Err(error),
+            // Continue past an unreachable host. Stop at a failed reload, which may fail on every
+            // host.
+            Err(error) if error.is_unreachable() => unreachable = Err(error),
             other => drop(other?),
         }
     }
-    away
+    unreachable
 }

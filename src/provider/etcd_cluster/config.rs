@@ -306,13 +306,13 @@ mod tests {
             assert_eq!(
                 told(&config(&[(attribute, number("5379.5"))])),
                 [format!(
-                    "{attribute}: A whole number is needed, and 5379.5 has a fraction."
+                    "{attribute}: The value must be a whole number, but 5379.5 has a fractional part."
                 )]
             );
             assert_eq!(
                 told(&config(&[(attribute, number("99999999999999999999"))])),
                 [format!(
-                    "{attribute}: A whole number is needed, and 99999999999999999999 is out of any range."
+                    "{attribute}: The value must be a whole number, but 99999999999999999999 is out of range."
                 )]
             );
         }

@@ -67,7 +67,7 @@ resource "etcd_backup_schedule" "demo" {{
     ))?;
     let plan = site.plan()?;
     plan.expect_says("the key is pending deletion");
-    plan.expect_says("alias/etcd-backup does not name this key");
+    plan.expect_says("alias/etcd-backup does not point to this key");
     site.apply()?.expect_ok();
     site.run(&["state", "rm", "etcd_backup_key.main"])?
         .expect_ok();

@@ -87,7 +87,7 @@ fn expect_factory_outage(scene: &Scene, line: &str) -> Outcome {
     plan.expect_says_at("a required service is unreachable", line);
     let apply = scene.desk.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says_at("nothing more can be done now", line);
+    apply.expect_says_at("cannot continue", line);
     apply.expect_says_at(
         &format!("The Image Factory {} is unreachable", url(line, scene)),
         line,
