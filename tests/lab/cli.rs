@@ -44,6 +44,15 @@ impl Cli {
         }
     }
 
+    /// The binary for interactive use: OpenTofu from the PATH if it is supported, otherwise [`Self::binary`]. Tests and
+    /// benchmarks use the lab's own, so that their results do not depend on the machine.
+    pub fn interactive_binary(self, home: &Home) -> Result<PathBuf, program::Error> {
+        if self == Self::Tofu && self.is_on_path() {
+            return Ok(self.name().into());
+        }
+        self.binary(home)
+    }
+
     /// Whether the PATH has this CLI in a version that the provider supports.
     pub fn is_on_path(self) -> bool {
         let mut version = command(&[Path::new(self.name())]);

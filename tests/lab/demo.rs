@@ -207,13 +207,9 @@ pub fn destroy(home: &Home) -> Result<(), Error> {
 
 /// A supported CLI from the PATH, or else the lab's OpenTofu.
 fn choose_cli(home: &Home) -> Result<(Cli, PathBuf), Error> {
-    match [Cli::Tofu, Cli::Terraform]
-        .into_iter()
-        .find(|cli| cli.is_on_path())
-    {
-        Some(cli) => Ok((cli, cli.name().into())),
-        None => Ok((Cli::Tofu, Cli::Tofu.binary(home)?)),
-    }
+    let mut on_path = [Cli::Tofu, Cli::Terraform].into_iter();
+    let cli = on_path.find(|cli| cli.is_on_path()).unwrap_or(Cli::Tofu);
+    Ok((cli, cli.interactive_binary(home)?))
 }
 
 fn timed<T>(

@@ -216,11 +216,10 @@ fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
     } else if is_init {
         provider::forget_lock(&module)?;
     }
-    // The same OpenTofu as the demo uses.
-    let mut command = if cli == Cli::Tofu && cli.is_on_path() {
-        provider.command_of(home, cli.name().as_ref(), &directory)
-    } else {
+    let mut command = if cli == Cli::Terragrunt {
         provider.command(home, cli, &directory)?
+    } else {
+        provider.command_of(home, &cli.interactive_binary(home)?, &directory)
     };
     command
         .args(arguments)

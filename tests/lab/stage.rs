@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::num::NonZero;
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::OnceLock;
 use std::thread;
@@ -342,11 +343,10 @@ impl Run<'_> {
         tests.sort_by_cached_key(|test| {
             Reverse(times.get(&test.name()).copied().unwrap_or(Duration::MAX))
         });
-        self.install_peers()?;
+        let proxmox = self.install_peers()?;
         prerequisite::for_examples(home)?;
         lab::sweep(home)?;
         let provider = Provider::install(home, &built.provider, &built.helper)?;
-        let proxmox = upstream::ensure(home)?;
         let tofu = Cli::Tofu.binary(home)?;
         progress::say(&format!("{} tests, with {}", tests.len(), tofu.display()));
         let cores = thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
@@ -366,8 +366,9 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Installs the base roots and the real programs. A whole soak uses exactly the pinned versions.
-    fn install_peers(&self) -> Result<(), Error> {
+    /// Installs the base roots and the real programs. A whole soak uses exactly the pinned versions. Returns the binary
+    /// of the Proxmox provider.
+    fn install_peers(&self) -> Result<PathBuf, Error> {
         let home = self.home;
         let _lock = home.lock("peers")?;
         prerequisite::for_hosts(home)?;
@@ -391,8 +392,9 @@ impl Run<'_> {
                     }
                 }
             }
-            upstream::ensure(home)?;
-            Ok(bases.join().expect("creating a base root does not panic")?)
+            let proxmox = upstream::ensure(home)?;
+            bases.join().expect("creating a base root does not panic")?;
+            Ok(proxmox)
         })
     }
 }
