@@ -1,8 +1,10 @@
 //! The command line.
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use lab::bench::Part;
+use lab::platform::Architecture;
 use lab::spec::DEFAULT_LAB;
 use lab::{Access, HostSpec, Release};
 
@@ -37,16 +39,11 @@ pub(crate) enum Action {
     },
     /// Builds and installs the provider; prints where as JSON.
     Provider,
-    /// Builds the provider and installs it for this user's OpenTofu and Terraform.
+    /// Builds the provider, with the helper for this machine's architecture, and installs it for this user's CLIs.
     Install,
-    /// Builds what registries and people download: zip, manifest and checksums, in target/dist.
-    Release {
-        /// Gives sources and changelog this version before; without it, the version stays.
-        version: Option<String>,
-        /// Signs the checksums with this key of gpg; registries want RSA.
-        #[arg(long)]
-        sign: Option<String>,
-    },
+    /// Runs a step of a release; see docs/releasing.md.
+    #[command(subcommand)]
+    Release(ReleaseStep),
     /// Runs the stages format, build, lint, tests, real and acceptance.
     Test {
         /// Stages, or parts of test names such as `acceptance::drift`. A single test shows its output.
@@ -213,6 +210,31 @@ pub(crate) struct Up {
     pub(crate) json: bool,
 }
 
+#[derive(Debug, Subcommand)]
+pub(crate) enum ReleaseStep {
+    /// Sets the version of the sources, and creates its section in the changelog.
+    Prepare { version: String },
+    /// Builds the helper into target/parts.
+    Helper {
+        #[arg(long, value_enum, default_value_t = Architecture::NATIVE)]
+        arch: Architecture,
+    },
+    /// Builds the provider for Linux into target/parts, and embeds both helpers from there.
+    Provider {
+        #[arg(long, value_enum, default_value_t = Architecture::NATIVE)]
+        arch: Architecture,
+    },
+    /// Packs target/parts into the zips, manifest, checksums and signature in target/dist.
+    Pack {
+        /// The GPG key that signs the checksums. Both registries require the signature.
+        #[arg(long, value_name = "KEY", required_unless_present = "unsigned", value_parser = NonEmptyStringValueParser::new())]
+        sign: Option<String>,
+        /// Packs a trial that cannot be published: unsigned, and only for the platforms that were built.
+        #[arg(long, conflicts_with = "sign")]
+        unsigned: bool,
+    },
+}
+
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum ReleaseName {
     Bullseye,
@@ -272,4 +294,19 @@ fn size(text: &str) -> Result<u64, String> {
     number
         .checked_mul(factor)
         .ok_or_else(|| "too large".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn packing_a_release_requires_a_signing_key() {
+        let parses = |options: &[&str]| {
+            Arguments::try_parse_from([&["lab", "release", "pack"], options].concat()).is_ok()
+        };
+        assert!(parses(&["--sign", "ABCD"]) && parses(&["--unsigned"]));
+        assert!(!parses(&[]) && !parses(&["--sign", ""]));
+        assert!(!parses(&["--sign", "ABCD", "--unsigned"]));
+    }
 }

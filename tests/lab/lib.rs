@@ -25,6 +25,7 @@ pub mod lab;
 pub mod machine;
 pub mod overlay;
 mod package;
+pub mod platform;
 pub mod prebuilt;
 pub mod prerequisite;
 pub mod pristine;

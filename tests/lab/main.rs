@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, ValueEnum as _};
 
-use arguments::{Action, Arguments, Up};
+use arguments::{Action, Arguments, ReleaseStep, Up};
 use lab::program::Program;
 use lab::provider::{self, Cli, Provider};
 use lab::stage::{self, Stage};
@@ -89,11 +89,7 @@ fn run(action: Action) -> Outcome {
                 .exec()
                 .into())
         }
-        Action::Release { version, sign } => {
-            let made = release::make(&home, version.as_deref(), sign.as_deref())?;
-            say!("{}", made.display());
-            Ok(ExitCode::SUCCESS)
-        }
+        Action::Release(step) => release_step(&home, step),
         Action::Test { names } => test(&home, &Stage::ALL, &names, Selection::short),
         Action::Soak { names } => test(&home, &Stage::SOAK, &names, Selection::soak),
         Action::Tofu { arguments } => cli(&home, Cli::Tofu, &arguments),
@@ -129,6 +125,17 @@ fn run(action: Action) -> Outcome {
         Action::Fill { target, free } => on(&home, &target, |host| done(host.fill_disk(free))),
         Action::Free { target } => on(&home, &target, |host| done(host.free_disk())),
     }
+}
+
+fn release_step(home: &Home, step: ReleaseStep) -> Outcome {
+    let path = match step {
+        ReleaseStep::Prepare { version } => return done(release::prepare(&version)),
+        ReleaseStep::Helper { arch } => release::build_helper(home, arch)?,
+        ReleaseStep::Provider { arch } => release::build_provider(home, arch)?,
+        ReleaseStep::Pack { sign, .. } => release::pack_parts(home, sign.as_deref())?,
+    };
+    say!("{}", path.display());
+    Ok(ExitCode::SUCCESS)
 }
 
 fn on(home: &Home, target: &arguments::Target, act: impl FnOnce(&Host) -> Outcome) -> Outcome {

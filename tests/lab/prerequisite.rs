@@ -2,7 +2,9 @@
 
 use crate::command::{self, command};
 use crate::home::{self, Home};
+use crate::platform::Architecture;
 use crate::progress;
+use crate::repository;
 
 /// A file by which a package is known to be there, and the package: a program's name, or a whole path.
 type Prerequisite = (&'static str, &'static str);
@@ -82,6 +84,29 @@ pub fn for_hosts(home: &Home) -> Result<(), Error> {
 /// Makes sure that the workspace can be built.
 pub fn for_builds(home: &Home) -> Result<(), Error> {
     install(home, &BUILDS)
+}
+
+/// Installs the C toolchain and Rust's standard library for Linux on another architecture.
+pub fn for_cross_builds(home: &Home, architecture: Architecture) -> Result<(), Error> {
+    let (compiler, libc) = match architecture {
+        Architecture::Amd64 => (
+            "gcc-x86-64-linux-gnu",
+            ("/usr/x86_64-linux-gnu/lib/libc.a", "libc6-dev-amd64-cross"),
+        ),
+        Architecture::Arm64 => (
+            "gcc-aarch64-linux-gnu",
+            ("/usr/aarch64-linux-gnu/lib/libc.a", "libc6-dev-arm64-cross"),
+        ),
+    };
+    install(home, &[(architecture.compiler(), compiler), libc])?;
+    let target = architecture.target();
+    let mut rustup = command(&["rustup", "target", "add", target]);
+    command::long("rustup", rustup.current_dir(repository::root()))
+        .map(drop)
+        .map_err(|source| Error::Install {
+            packages: format!("the Rust target {target}"),
+            source,
+        })
 }
 
 /// Makes sure that a release can be packed, signed and unpacked.

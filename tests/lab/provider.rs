@@ -13,6 +13,7 @@ use crate::archive::{self, architecture};
 pub use crate::cli::Cli;
 use crate::command::command;
 use crate::home::{self, Home};
+use crate::platform::Architecture;
 use crate::prerequisite;
 use crate::program;
 use crate::upstream;
@@ -70,22 +71,18 @@ pub struct Provider {
 impl Provider {
     /// Builds helper and provider, and installs the provider; quick when nothing has changed.
     pub fn ensure(home: &Home) -> Result<Self, Error> {
-        Self::build(home, workspace::binary)
-    }
-
-    /// The same as users get it: optimised, which takes much longer to build.
-    pub fn released(home: &Home) -> Result<Self, Error> {
-        Self::build(home, workspace::released)
-    }
-
-    fn build(
-        home: &Home,
-        compile: impl Fn(&'static str, Option<&Path>) -> Result<PathBuf, workspace::Error>,
-    ) -> Result<Self, Error> {
         prerequisite::for_builds(home)?;
-        let helper = compile(workspace::HELPER, None)?;
-        let built = compile(workspace::PROVIDER, Some(&helper))?;
+        let helper = workspace::binary(workspace::HELPER, None)?;
+        let built = workspace::binary(workspace::PROVIDER, Some(&helper))?;
         Self::install(home, &built, &helper)
+    }
+
+    /// The same, optimised like a release, which takes much longer to build. It embeds only this machine's helper.
+    pub fn released(home: &Home) -> Result<Self, Error> {
+        prerequisite::for_builds(home)?;
+        let helpers = [workspace::released_helper(Architecture::NATIVE)?];
+        let built = workspace::released_provider(Architecture::NATIVE, &helpers)?;
+        Self::install(home, &built, &helpers[0])
     }
 
     pub(crate) fn install(home: &Home, built: &Path, helper: &Path) -> Result<Self, Error> {

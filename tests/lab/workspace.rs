@@ -7,10 +7,11 @@ use std::process::{Command, Stdio};
 use serde::Deserialize;
 
 use crate::command::{self, command, run};
+use crate::platform::Architecture;
 use crate::pristine::{Pristine, cargo_home};
 use crate::repository;
 
-/// Environment variable that tells the provider's build which helper it carries.
+/// Environment variable that tells the provider's build which helpers to embed.
 const EMBED_VARIABLE: &str = "ETCD_NODE_EMBED";
 /// The program of the helper.
 pub(crate) const HELPER: &str = "etcd-node";
@@ -20,6 +21,7 @@ pub(crate) const PROVIDER: &str = "terraform-provider-etcd";
 const FLAGS: &str = "-C target-feature=+crt-static";
 /// The profile of Cargo.toml in which the lab compiles all but what it gives to users.
 pub(crate) const PROFILE: &str = "lab";
+const MESSAGE_FORMAT: &str = "--message-format=json-render-diagnostics";
 /// An example that is built with every single program. Cargo takes the features that tests want into account only where
 /// a test or an example is built: without it, a quarter of all crates would be compiled twice.
 const ONE_FEATURE_SET: [&str; 2] = ["--example", "sample_helper"];
@@ -99,28 +101,50 @@ pub(crate) fn cargo() -> Result<Command, Error> {
 
 /// A program of the workspace, built with the helper that the provider carries.
 pub(crate) fn binary(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
-    program(
-        binary,
-        &artifacts(binary, build_one(PROFILE, binary, helper)?)?,
-    )
-}
-
-/// The same program as users get it: optimised, and without this machine's paths, which panics and errors of the crypto
-/// library name. It shares nothing with other builds.
-pub(crate) fn released(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
-    let cargo = without_paths(build_one("release", binary, helper)?);
+    let mut cargo = build(PROFILE, &["build", "--bin", binary], helper)?;
+    cargo.args(ONE_FEATURE_SET);
     program(binary, &artifacts(binary, cargo)?)
 }
 
-/// The program of a test target that only computes, optimised as a release is.
+/// The helper as users get it: optimised for size, and with only the features of dependencies that it needs.
+pub(crate) fn released_helper(architecture: Architecture) -> Result<PathBuf, Error> {
+    let mut cargo = released("helper", architecture)?;
+    cargo.args(["--package", "node", "--bin", HELPER]);
+    program(HELPER, &artifacts(HELPER, cargo)?)
+}
+
+/// The provider for Linux as users get it, with `helpers` embedded.
+pub(crate) fn released_provider(
+    architecture: Architecture,
+    helpers: &[PathBuf],
+) -> Result<PathBuf, Error> {
+    let list: Vec<&OsStr> = helpers.iter().map(|path| path.as_os_str()).collect();
+    let mut cargo = released("release", architecture)?;
+    cargo
+        .args(["--package", "provider", "--bin", PROVIDER])
+        .env(EMBED_VARIABLE, list.join(OsStr::new(":")));
+    program(PROVIDER, &artifacts(PROVIDER, cargo)?)
+}
+
+/// A build without this machine's paths, which panic messages and errors of the crypto library would contain.
+fn released(profile: &str, architecture: Architecture) -> Result<Command, Error> {
+    let mut cargo = without_paths(cargo()?);
+    cargo.args(["build", "--locked", "--profile", profile, MESSAGE_FORMAT]);
+    let target = architecture.target();
+    cargo.env("CARGO_BUILD_TARGET", target);
+    if architecture != Architecture::NATIVE {
+        let target = target.to_uppercase().replace('-', "_");
+        cargo.env(
+            format!("CARGO_TARGET_{target}_LINKER"),
+            architecture.compiler(),
+        );
+    }
+    Ok(cargo)
+}
+
+/// The binary of a test target that only computes, optimised like a release.
 pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
-    // With the same helper as a release, or the provider would be compiled once more.
-    let helper = released(HELPER, None)?;
-    let cargo = build(
-        "release",
-        &["test", "--no-run", "--test", target],
-        Some(&helper),
-    )?;
+    let cargo = build("release", &["test", "--no-run", "--test", target], None)?;
     Ok(test_programs(artifacts(target, without_paths(cargo))?))
 }
 
@@ -242,20 +266,11 @@ struct Package {
     targets: Vec<Target>,
 }
 
-fn build_one(profile: &str, binary: &str, helper: Option<&Path>) -> Result<Command, Error> {
-    let mut cargo = build(profile, &["build", "--bin", binary], helper)?;
-    cargo.args(ONE_FEATURE_SET);
-    Ok(cargo)
-}
-
 fn build(profile: &str, arguments: &[&str], helper: Option<&Path>) -> Result<Command, Error> {
     let mut cargo = cargo()?;
-    cargo.args(arguments).args([
-        "--profile",
-        profile,
-        "--workspace",
-        "--message-format=json-render-diagnostics",
-    ]);
+    cargo
+        .args(arguments)
+        .args(["--profile", profile, "--workspace", MESSAGE_FORMAT]);
     cargo.envs(helper.map(|helper| (EMBED_VARIABLE, helper)));
     Ok(cargo)
 }

@@ -1,0 +1,63 @@
+//! The version of the sources, and its section in the changelog.
+
+use std::fs;
+
+use super::{Error, failed};
+use crate::command::{self, command, run};
+use crate::repository;
+
+/// Sets the version in `Cargo.toml` and `Cargo.lock`, and moves the changelog's unreleased entries to its section.
+pub fn prepare(version: &str) -> Result<(), Error> {
+    let today = run(&["date", "--utc", "+%F"])?;
+    let edit = |file: &str, change: &dyn Fn(&str) -> String| {
+        let path = repository::root().join(file);
+        let text = fs::read_to_string(&path).map_err(failed(&path))?;
+        fs::write(&path, change(&text)).map_err(failed(&path))
+    };
+    edit("Cargo.toml", &|text| with_version(text, version))?;
+    edit("CHANGELOG.md", &|text| {
+        with_section(text, version, today.trim())
+    })?;
+    let mut update = command(&["cargo", "update", "--workspace"]);
+    command::output(update.current_dir(repository::root()))?;
+    Ok(())
+}
+
+/// The workspace's manifest with another version, which is its first.
+fn with_version(manifest: &str, version: &str) -> String {
+    let is_version = |line: &&str| line.starts_with("version = ");
+    let line = manifest.lines().find(is_version).unwrap_or_default();
+    manifest.replacen(line, &format!("version = \"{version}\""), 1)
+}
+
+/// The changelog with all that is unreleased in the section of `version`; unchanged if it has one.
+fn with_section(changelog: &str, version: &str, date: &str) -> String {
+    const UNRELEASED: &str = "\n## Unreleased\n";
+    if changelog.contains(&format!("\n## {version} - ")) {
+        return changelog.to_owned();
+    }
+    let section = format!("{UNRELEASED}\n## {version} - {date}\n");
+    changelog.replacen(UNRELEASED, &section, 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_gets_what_was_unreleased_once() {
+        let changelog =
+            "# Changelog\n\n## Unreleased\n\n### Added\n\n- A.\n\n## 0.1.0 - 2026-01-01\n";
+        let cut = with_section(changelog, "0.2.0", "2026-02-01");
+        let wanted = "# Changelog\n\n## Unreleased\n\n## 0.2.0 - 2026-02-01\n\n### Added\n\n- A.\n\n## 0.1.0 - 2026-01-01\n";
+        assert_eq!(cut, wanted);
+        assert_eq!(with_section(&cut, "0.2.0", "2026-03-01"), wanted);
+    }
+
+    #[test]
+    fn the_workspace_gets_the_version_and_no_dependency_does() {
+        let manifest = "[workspace.package]\nversion = \"0.1.0\"\n\n[workspace.dependencies]\nx = { version = \"0.1.0\" }\n";
+        let wanted = manifest.replacen("0.1.0", "0.2.0", 1);
+        assert_eq!(with_version(manifest, "0.2.0"), wanted);
+    }
+}
