@@ -1,0 +1,117 @@
+# Builds both helpers and the provider for every platform on native runners, and smoke-tests each provider there.
+# The release workflow calls it. Start it by hand to try a release without publishing anything.
+name: build
+on:
+  workflow_call:
+  workflow_dispatch:
+permissions:
+  contents: read
+defaults:
+  run:
+    shell: bash
+jobs:
+  helper:
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    # Pins the C compiler, which a reproducible build depends on.
+    container: rust:1.95.0-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: cargo lab release helper
+      - uses: actions/upload-artifact@v4
+        with:
+          name: part-helper-${{ runner.arch }}
+          path: target/parts
+          if-no-files-found: error
+
+  linux:
+    needs: helper
+    strategy:
+      matrix:
+        include:
+          - { platform: linux_amd64, runner: ubuntu-24.04 }
+          - { platform: linux_arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    container: rust:1.95.0-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: part-helper-*
+          merge-multiple: true
+          path: target/parts
+      - run: cargo lab release provider
+      - uses: actions/upload-artifact@v4
+        with:
+          name: part-${{ matrix.platform }}
+          path: target/parts/terraform-provider-etcd_*
+          if-no-files-found: error
+
+  darwin:
+    needs: helper
+    strategy:
+      matrix:
+        include:
+          - { platform: darwin_amd64, runner: macos-15-intel }
+          - { platform: darwin_arm64, runner: macos-15 }
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: part-helper-*
+          merge-multiple: true
+          path: target/parts
+      # The lab does not run on macOS.
+      - name: Build the provider
+        env:
+          PLATFORM: ${{ matrix.platform }}
+        run: |
+          rustup toolchain install
+          version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
+          helper=$PWD/target/parts/etcd-node_${version}_linux
+          export ETCD_NODE_EMBED=${helper}_amd64:${helper}_arm64
+          export RUSTFLAGS="--remap-path-prefix=$HOME/.cargo=/cargo --remap-path-prefix=$PWD=/build"
+          cargo build --locked --release --package provider --bin terraform-provider-etcd
+          cp target/release/terraform-provider-etcd "target/parts/terraform-provider-etcd_${version}_$PLATFORM"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: part-${{ matrix.platform }}
+          path: target/parts/terraform-provider-etcd_*
+          if-no-files-found: error
+
+  smoke:
+    needs: [linux, darwin]
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - { platform: linux_amd64, runner: ubuntu-24.04 }
+          - { platform: linux_arm64, runner: ubuntu-24.04-arm }
+          - { platform: darwin_amd64, runner: macos-15-intel }
+          - { platform: darwin_arm64, runner: macos-15 }
+        # The oldest and the newest supported versions.
+        clis:
+          - { tofu: 1.11.5, terraform: 1.11.4 }
+          - { tofu: 1.12.6, terraform: 1.15.5 }
+    runs-on: ${{ matrix.target.runner }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: part-${{ matrix.target.platform }}
+          path: part
+      - uses: opentofu/setup-opentofu@v1
+        with:
+          tofu_version: ${{ matrix.clis.tofu }}
+          tofu_wrapper: false
+      - uses: hashicorp/setup-terraform@v3
+        with:
+          terraform_version: ${{ matrix.clis.terraform }}
+          terraform_wrapper: false
+      - name: Install, init, validate and plan
+        run: |
+          chmod +x part/*
+          tests/smoke/run part/* tofu terraform

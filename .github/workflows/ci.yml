@@ -1,0 +1,62 @@
+name: ci
+on:
+  pull_request:
+  push:
+    branches: [main]
+permissions:
+  contents: read
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+defaults:
+  run:
+    shell: bash
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: hashicorp/setup-terraform@v3
+        with:
+          terraform_version: 1.15.5
+          terraform_wrapper: false
+      - name: Install the toolchain and the keys that verify Debian's packages
+        run: |
+          rustup toolchain install
+          sudo apt-get -qq update
+          sudo apt-get -qq install --yes debian-archive-keyring
+      # The lab boots containers, which requires root.
+      - name: Run all tests
+        env:
+          ETCD_LAB_MIRROR: http://deb.debian.org/debian
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run
+
+  macos:
+    runs-on: macos-15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: opentofu/setup-opentofu@v1
+        with:
+          tofu_version: 1.11.5
+          tofu_wrapper: false
+      - name: Build and smoke-test the provider, without helpers
+        run: |
+          rustup toolchain install
+          cargo build --locked --package provider --bin terraform-provider-etcd
+          tests/smoke/run target/debug/terraform-provider-etcd tofu
+
+  workflows:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
+      - run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+      - run: shellcheck tests/smoke/run
