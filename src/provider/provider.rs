@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use crate::{
     context::{Context, Names, Setup},
-    download::{Downloads, Source},
+    download::{Delivery, Downloads, Source},
     etcd_backup_key::EtcdBackupKey,
     etcd_backup_schedule::EtcdBackupSchedule,
     etcd_backups::EtcdBackups,
@@ -94,7 +94,8 @@ impl EtcdProvider {
                 Some(dial) => Pool::over(Arc::clone(dial), &operator),
                 None => Pool::new(helpers, &operator),
             },
-            downloads: Downloads::new(read_source(config), cache),
+            downloads: Downloads::new(read_source(config), cache)
+                .with_delivery(read_delivery(config, diagnostics)),
             archives: read_archives(config, diagnostics),
             services: services::read(config, diagnostics),
             logins: Logins::read(config, diagnostics),
@@ -127,6 +128,20 @@ pub(crate) fn read_source(config: &Value) -> Source {
     mirror.map_or(Source::Upstream, |mirror| match Source::parse(&mirror) {
         Source::Directory(path) => Source::Directory(ssh::at_home(&path.display().to_string())),
         source => source,
+    })
+}
+
+/// How archives reach hosts.
+fn read_delivery(config: &Value, diagnostics: &mut Diagnostics) -> Delivery {
+    let text = of_download(config, "delivery", "ETCD_DOWNLOAD_DELIVERY");
+    let delivery = text.as_deref().unwrap_or("upload").parse();
+    delivery.unwrap_or_else(|detail: String| {
+        let error = Diagnostic::error(
+            "Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY",
+            detail,
+        );
+        diagnostics.push(error.at(Path::attribute("download").member("delivery")));
+        Delivery::default()
     })
 }
 
@@ -211,6 +226,13 @@ impl Provider for EtcdProvider {
                          known is checked against the checksum file of the release. Default: `ETCD_DOWNLOAD_SHA256SUMS`.",
                     ),
                     text(
+                        "delivery",
+                        "How archives reach hosts. `upload` sends them to every host over SSH. `relay` sends each archive to \
+                         one host, and the others fetch it from that host. `direct` lets hosts download from the mirror or \
+                         the release pages. If a route fails, the one before it is used. Hosts always verify the SHA-256. \
+                         Default: `ETCD_DOWNLOAD_DELIVERY`, otherwise `upload`.",
+                    ),
+                    text(
                         "cache",
                         "Directory in which archives are kept. Default: \
                          `$XDG_CACHE_HOME/terraform-provider-etcd`.",
@@ -282,6 +304,7 @@ impl Provider for EtcdProvider {
         let mut diagnostics = Diagnostics::new();
         if config.is_wholly_known() {
             Logins::read(config, &mut diagnostics);
+            read_delivery(config, &mut diagnostics);
             services::read(config, &mut diagnostics);
         }
         diagnostics

@@ -12,6 +12,7 @@ mod builds;
 mod certificates;
 mod clients;
 mod data;
+mod delivery;
 mod downloads;
 mod drift;
 mod examples;

@@ -127,6 +127,7 @@ async fn answer(request: http::Request<Body>) -> http::Response<Body> {
                 Ok(Response::new(InstallResponse {
                     outcome: 1,
                     programs: vec![program],
+                    ..InstallResponse::default()
                 }))
             });
             Grpc::new(ProstCodec::default())

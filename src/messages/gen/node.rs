@@ -1122,6 +1122,26 @@ pub struct InstallHeader {
     /// no binaries.
     #[prost(bool, tag = "6")]
     pub only_if_present: bool,
+    /// No archive follows: the host downloads it from this HTTP or HTTPS URL.
+    #[prost(string, tag = "7")]
+    pub download_url: ::prost::alloc::string::String,
+    /// No archive follows: the host fetches it from another host.
+    #[prost(message, optional, tag = "8")]
+    pub peer: ::core::option::Option<SharedArchive>,
+    /// An IP address of the host. After the installation, the host offers the archive to other hosts there.
+    #[prost(string, tag = "9")]
+    pub share_on: ::prost::alloc::string::String,
+}
+/// An archive that a helper offers to other hosts, for a limited time and only while it runs.
+#[allow(clippy::all)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SharedArchive {
+    /// IP address and TCP port.
+    #[prost(string, tag = "1")]
+    pub address: ::prost::alloc::string::String,
+    /// A client sends this, and receives the archive.
+    #[prost(string, tag = "2")]
+    pub token: ::prost::alloc::string::String,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1141,6 +1161,12 @@ pub struct InstallResponse {
     pub outcome: i32,
     #[prost(message, repeated, tag = "2")]
     pub programs: ::prost::alloc::vec::Vec<InstalledProgram>,
+    /// Why `download_url` or `peer` failed, in which case `programs` is empty; or why `share_on` failed.
+    #[prost(string, tag = "3")]
+    pub transfer_error: ::prost::alloc::string::String,
+    /// The offer that `share_on` requested.
+    #[prost(message, optional, tag = "4")]
+    pub shared: ::core::option::Option<SharedArchive>,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -3,6 +3,7 @@
 
 mod archive;
 mod permissions;
+pub(crate) mod transfer;
 
 use std::{
     fs,
@@ -54,12 +55,14 @@ pub(crate) fn install(
         return Ok(InstallResponse {
             outcome: outcome.into(),
             programs,
+            ..InstallResponse::default()
         });
     }
     if header.only_if_present {
         return Ok(InstallResponse {
             outcome: Outcome::NotNeeded.into(),
             programs: Vec::new(),
+            ..InstallResponse::default()
         });
     }
     let scratch = Scratch::new(&directory)?;
@@ -95,6 +98,7 @@ pub(crate) fn install(
     Ok(InstallResponse {
         outcome: outcome.into(),
         programs,
+        ..InstallResponse::default()
     })
 }
 

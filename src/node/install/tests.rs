@@ -28,7 +28,7 @@ fn archive(members: &[(&str, &str)]) -> Vec<u8> {
     builder.into_inner().expect("tar").finish().expect("gzip")
 }
 
-fn release() -> Vec<u8> {
+pub(super) fn release() -> Vec<u8> {
     archive(&[
         ("etcd-v3.5.35-linux-amd64/README.md", "read me"),
         ("etcd-v3.5.35-linux-amd64/etcd", "the server"),
@@ -36,7 +36,7 @@ fn release() -> Vec<u8> {
     ])
 }
 
-fn header(archive: &[u8], owner: &str) -> InstallHeader {
+pub(super) fn header(archive: &[u8], owner: &str) -> InstallHeader {
     let program = |name: &str| InstallProgram {
         member: format!("etcd-v3.5.35-linux-amd64/{name}"),
         name: name.to_owned(),
@@ -47,12 +47,12 @@ fn header(archive: &[u8], owner: &str) -> InstallHeader {
         }],
     };
     InstallHeader {
-        only_if_present: false,
         owner: owner.to_owned(),
         id: "1".to_owned(),
         directory: "/opt/etcd/3.5.35".to_owned(),
         archive_sha256: digest::bytes(archive),
         programs: vec![program("etcd"), program("etcdctl")],
+        ..InstallHeader::default()
     }
 }
 

@@ -77,8 +77,8 @@ impl Node for Service {
             _ => None,
         }));
         let answer = self
-            .change(call, move |root, operator| {
-                install::install(root, &header, chunks, operator)
+            .change_async(call, |root, operator| {
+                install::transfer::install(root, header, chunks, operator)
             })
             .await;
         pump.abort();

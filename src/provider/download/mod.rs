@@ -4,6 +4,7 @@
 //! the right ones. Sending it to hosts is the executor's work.
 
 mod cache;
+mod delivery;
 mod retries;
 mod source;
 
@@ -13,12 +14,14 @@ use std::{
     sync::Arc,
 };
 
+use host::proto::SharedArchive;
 use planner::archives::{self, Wanted};
 use tokio::sync::{Mutex, OnceCell};
 
 use store::web as http;
 
 pub(crate) use cache::default_directory;
+pub(crate) use delivery::Delivery;
 pub(crate) use planner::release::{Architecture, Program, Release};
 pub(crate) use source::Source;
 
@@ -147,7 +150,18 @@ pub(crate) struct Downloads {
     client: OnceCell<reqwest::Client>,
     // One entry for each archive in use, so that ten resources that want the same one wait for one
     // transfer and one hash.
-    known: Mutex<BTreeMap<String, Arc<OnceCell<Archive>>>>,
+    transfers: Mutex<BTreeMap<String, Arc<Transfer>>>,
+    delivery: Delivery,
+}
+
+/// What this process has learned about one archive.
+#[derive(Debug, Default)]
+pub(crate) struct Transfer {
+    /// Its checksum according to the source, if no other is known.
+    published: OnceCell<Wanted>,
+    archive: OnceCell<Archive>,
+    /// The host that most recently offered it to others. Locked while it is uploaded, so that other hosts wait for the offer.
+    pub(crate) offer: Mutex<Option<SharedArchive>>,
 }
 
 impl Downloads {
@@ -158,8 +172,55 @@ impl Downloads {
             source,
             cache: cache.or_else(default_directory),
             client: OnceCell::new(),
-            known: Mutex::default(),
+            transfers: Mutex::default(),
+            delivery: Delivery::default(),
         }
+    }
+
+    pub(crate) fn with_delivery(self, delivery: Delivery) -> Self {
+        Self { delivery, ..self }
+    }
+
+    pub(crate) fn delivery(&self) -> Delivery {
+        self.delivery
+    }
+
+    /// The URL from which hosts should download `release` themselves, if they should.
+    pub(crate) fn direct_url(&self, release: &Release) -> Option<String> {
+        let has_url = !matches!(self.source, Source::Directory(_));
+        (self.delivery == Delivery::Direct && has_url).then(|| self.source.url(release))
+    }
+
+    pub(crate) async fn transfer(&self, release: &Release) -> Arc<Transfer> {
+        let mut transfers = self.transfers.lock().await;
+        Arc::clone(transfers.entry(release.file_name()).or_default())
+    }
+
+    /// The checksum that the archive must have: `wanted`, or else the one in the source's checksum file. That file is
+    /// read once, so that all hosts get the same archive.
+    pub(crate) async fn checksum(
+        &self,
+        release: &Release,
+        wanted: Option<&Wanted>,
+    ) -> Result<Wanted, Error> {
+        if let Some(wanted) = wanted {
+            return Ok(wanted.clone());
+        }
+        let transfer = self.transfer(release).await;
+        let published = transfer.published.get_or_try_init(|| async {
+            if let Source::Directory(directory) = &self.source {
+                let path = directory.join(release.mirror_checksum_path());
+                return checksum(&read(&path).await?, release, &path.display().to_string());
+            }
+            self.source.check_way(release)?;
+            let url = self.source.checksum_url(release);
+            checksum(
+                &source::text(self.client().await?, &url).await?,
+                release,
+                &url,
+            )
+        });
+        published.await.cloned()
     }
 
     /// The archive of `release`, fetched if it is not there yet.
@@ -171,11 +232,9 @@ impl Downloads {
         release: &Release,
         wanted: Option<&Wanted>,
     ) -> Result<Archive, Error> {
-        let cell = {
-            let mut known = self.known.lock().await;
-            Arc::clone(known.entry(release.file_name()).or_default())
-        };
-        let archive = cell
+        let transfer = self.transfer(release).await;
+        let archive = transfer
+            .archive
             .get_or_try_init(|| self.obtain(release, wanted))
             .await?;
         match wanted {
@@ -224,26 +283,11 @@ impl Downloads {
     }
 
     async fn obtain(&self, release: &Release, wanted: Option<&Wanted>) -> Result<Archive, Error> {
+        let wanted = self.checksum(release, wanted).await?;
         if let Source::Directory(directory) = &self.source {
-            let path = directory.join(release.mirror_path());
-            let wanted = if let Some(wanted) = wanted {
-                wanted.clone()
-            } else {
-                let checksums = directory.join(release.mirror_checksum_path());
-                let text = read(&checksums).await?;
-                checksum(&text, release, &checksums.display().to_string())?
-            };
-            return check(path, &wanted).await;
+            return check(directory.join(release.mirror_path()), &wanted).await;
         }
         let client = self.client().await?;
-        let wanted = if let Some(wanted) = wanted {
-            wanted.clone()
-        } else {
-            self.source.check_way(release)?;
-            let url = self.source.checksum_url(release);
-            let text = source::text(client, &url).await?;
-            checksum(&text, release, &url)?
-        };
         let directory = self.cache.as_deref().ok_or(Error::NoCache)?;
         let slot =
             cache::LockedArchive::lock(directory, &wanted.sha256, &release.file_name()).await?;

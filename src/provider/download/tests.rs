@@ -274,3 +274,20 @@ async fn what_is_larger_than_any_release_is_not_read_to_its_end() {
     let text = error.expect_err("too large").to_string();
     assert!(text.contains("more than 256 MiB"), "{text}");
 }
+
+#[test]
+fn hosts_download_only_on_request_and_only_from_a_url() {
+    let url = |mirror: &str, delivery: &str| {
+        let delivery = delivery.parse().expect("a delivery");
+        let downloads = Downloads::new(Source::parse(mirror), None).with_delivery(delivery);
+        downloads.direct_url(&release())
+    };
+    assert_eq!(
+        url("https://mirror.example/", "direct").as_deref(),
+        Some("https://mirror.example/etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz")
+    );
+    assert_eq!(url("/srv/mirror", "direct"), None);
+    assert_eq!(url("https://mirror.example", "relay"), None);
+    assert_eq!(url("https://mirror.example", "upload"), None);
+    assert!("Direct".parse::<Delivery>().is_err());
+}

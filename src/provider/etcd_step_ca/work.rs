@@ -146,6 +146,7 @@ impl CaWork<'_> {
             program: Program::StepCa,
             version: &version::STEP_CA,
             machine: &machine,
+            address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,
         };
         let installed = programs::install(self.hosts, key, &installation).await?;

@@ -104,12 +104,12 @@ impl Archive {
             })
             .collect();
         InstallHeader {
-            only_if_present: false,
             owner: owner.to_owned(),
             id: id.to_owned(),
             directory,
             archive_sha256: self.sha256.clone(),
             programs,
+            ..InstallHeader::default()
         }
     }
 }

@@ -40,6 +40,7 @@ impl ClusterWork<'_> {
             program: Program::Etcd,
             version: &self.desired.version,
             machine: &machine,
+            address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,
         };
         let installed = programs::install(self.hosts, key, &installation).await?;

@@ -1,0 +1,116 @@
+//! Routes of an archive other than a plain upload: from a URL, from another host, and on to other hosts.
+//!
+//! The controller always supplies the SHA-256, so neither a mirror nor a peer is trusted. What they send is verified before
+//! it is unpacked.
+
+mod peer;
+mod spool;
+
+use std::{io, time::Duration};
+
+use tokio::time::timeout;
+
+use super::Chunks;
+use crate::{
+    failure::{Failed, chain},
+    files::root::Root,
+    proto::{InstallHeader, InstallResponse, Outcome},
+};
+use spool::Spool;
+
+/// How long a source may take to respond. A firewall that drops packets delays the fallback by this much.
+const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
+/// How long a source may pause in the middle of an archive.
+const SILENCE_LIMIT: Duration = Duration::from_secs(30);
+/// How long a whole transfer may take.
+const TRANSFER_LIMIT: Duration = Duration::from_mins(5);
+
+/// Installs an archive by the route that the header names. `uploaded` is what follows the header.
+pub(crate) async fn install(
+    root: Root,
+    header: InstallHeader,
+    uploaded: Chunks,
+    operator: String,
+) -> Result<InstallResponse, Failed> {
+    if !header.download_url.is_empty() || header.peer.is_some() {
+        return match within(TRANSFER_LIMIT, fetch(&root, &header)).await {
+            Ok(spool) => unpack(root, header, spool.chunks(), operator).await,
+            Err(error) => Ok(InstallResponse {
+                outcome: Outcome::NotNeeded.into(),
+                transfer_error: chain(&error),
+                ..InstallResponse::default()
+            }),
+        };
+    }
+    if header.share_on.is_empty() {
+        return unpack(root, header, uploaded, operator).await;
+    }
+    let spool = receive(&root, uploaded)
+        .await
+        .map_err(|error| Failed::io("storing an archive in", &root.at(spool::DIRECTORY), &error))?;
+    let address = header.share_on.clone();
+    let mut response = unpack(root, header, spool.chunks(), operator).await?;
+    match peer::offer(&address, spool).await {
+        Ok(shared) => response.shared = Some(shared),
+        Err(error) => response.transfer_error = format!("listening on {address} failed: {error}"),
+    }
+    Ok(response)
+}
+
+async fn unpack(
+    root: Root,
+    header: InstallHeader,
+    chunks: Chunks,
+    operator: String,
+) -> Result<InstallResponse, Failed> {
+    tokio::task::spawn_blocking(move || super::install(&root, &header, chunks, &operator))
+        .await
+        .unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+}
+
+async fn receive(root: &Root, mut uploaded: Chunks) -> io::Result<Spool> {
+    let mut writer = spool::Writer::create(root)?;
+    while let Some(chunk) = uploaded.recv().await {
+        writer.write(&chunk?).await?;
+    }
+    writer.finish().await
+}
+
+async fn fetch(root: &Root, header: &InstallHeader) -> io::Result<Spool> {
+    let mut writer = spool::Writer::create(root)?;
+    match &header.peer {
+        Some(offer) => peer::fetch(offer, &mut writer).await?,
+        None => download(&header.download_url, &mut writer).await?,
+    }
+    let spool = writer.finish().await?;
+    if spool.sha256 == header.archive_sha256 {
+        return Ok(spool);
+    }
+    Err(io::Error::other(format!(
+        "the archive has SHA-256 {}, expected {}",
+        spool.sha256, header.archive_sha256
+    )))
+}
+
+async fn download(url: &str, writer: &mut spool::Writer) -> io::Result<()> {
+    // The URL may contain credentials.
+    let failed = |error: reqwest::Error| io::Error::other(error.without_url());
+    let client = store::web::client(SILENCE_LIMIT, None).map_err(io::Error::other)?;
+    let request = async { client.get(url).send().await.map_err(failed) };
+    let response = within(RESPONSE_LIMIT, request).await?;
+    let mut response = response.error_for_status().map_err(failed)?;
+    while let Some(chunk) = response.chunk().await.map_err(failed)? {
+        writer.write(&chunk).await?;
+    }
+    Ok(())
+}
+
+async fn within<T>(limit: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    timeout(limit, work).await.unwrap_or_else(|_| {
+        let message = format!("timed out after {} s", limit.as_secs());
+        Err(io::Error::new(io::ErrorKind::TimedOut, message))
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,111 @@
+//! Archives from a web server and from another host, both on loopback.
+
+use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+    net::TcpListener,
+};
+
+use super::super::{
+    channel,
+    tests::{header, release},
+};
+use super::*;
+use crate::{proto::SharedArchive, test_host::TestHost};
+
+const ETCD: &str = "/opt/etcd/3.5.35/etcd";
+
+/// Installs on a new host, and returns the response and whether the host has etcd afterwards.
+async fn install_with(
+    uploaded: &[u8],
+    route: impl FnOnce(&mut InstallHeader),
+) -> (InstallResponse, bool) {
+    let host = TestHost::new();
+    std::fs::create_dir_all(host.root().at(spool::DIRECTORY)).expect("the helper's directory");
+    let mut header = header(&release(), "etcd_cluster/a");
+    route(&mut header);
+    let (sender, chunks) = channel();
+    sender.try_send(Ok(uploaded.to_vec().into())).expect("room");
+    drop(sender);
+    let response = install(host.root().clone(), header, chunks, "test".to_owned()).await;
+    let is_installed = std::fs::read(host.root().at(ETCD)).is_ok_and(|etcd| etcd == b"the server");
+    (response.expect("a response"), is_installed)
+}
+
+/// Serves one response, and installs from it with a password in the URL.
+async fn install_from_server(status: &'static str, body: Vec<u8>) -> (InstallResponse, bool) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = listener.local_addr().expect("an address");
+    tokio::spawn(async move {
+        let (mut stream, _) = listener.accept().await?;
+        let mut lines = BufReader::new(&mut stream).lines();
+        while lines
+            .next_line()
+            .await?
+            .is_some_and(|line| !line.is_empty())
+        {}
+        let head = format!(
+            "HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n",
+            body.len()
+        );
+        stream.write_all(&[head.into_bytes(), body].concat()).await
+    });
+    let url = format!("http://user:planted@{address}/etcd.tar.gz?key=planted");
+    install_with(b"", |header| header.download_url = url).await
+}
+
+#[tokio::test]
+async fn installs_a_download_only_if_its_checksum_matches() {
+    let (response, is_installed) = install_from_server("200 OK", release()).await;
+    assert!(is_installed && response.programs.len() == 2, "{response:?}");
+
+    for (status, body, reason) in [
+        ("200 OK", [release(), vec![0]].concat(), "has SHA-256"),
+        ("404 Not Found", release(), "404"),
+    ] {
+        let (response, is_installed) = install_from_server(status, body).await;
+        assert!(
+            !is_installed && response.programs.is_empty(),
+            "{response:?}"
+        );
+        let error = response.transfer_error;
+        assert!(
+            error.contains(reason) && !error.contains("planted"),
+            "{error}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn shares_an_upload_with_hosts_that_have_the_token() {
+    let share = |header: &mut InstallHeader| header.share_on = "127.0.0.1".to_owned();
+    let (response, is_installed) = install_with(&release(), share).await;
+    assert!(is_installed);
+    let offer = response.shared.expect("an offer");
+
+    let wrong = SharedArchive {
+        token: "0".repeat(offer.token.len()),
+        ..offer.clone()
+    };
+    let (response, is_installed) = install_with(b"", |header| header.peer = Some(wrong)).await;
+    assert!(
+        !is_installed && !response.transfer_error.is_empty(),
+        "{response:?}"
+    );
+
+    for _ in 0..=16 {
+        let offer = Some(offer.clone());
+        let (response, is_installed) = install_with(b"", |header| header.peer = offer).await;
+        assert!(is_installed, "{response:?}");
+    }
+}
+
+#[tokio::test]
+async fn installs_an_upload_that_cannot_be_shared() {
+    let share = |header: &mut InstallHeader| header.share_on = "no address".to_owned();
+    let (response, is_installed) = install_with(&release(), share).await;
+    assert!(is_installed && response.shared.is_none());
+    assert!(
+        response.transfer_error.contains("listening on"),
+        "{response:?}"
+    );
+}

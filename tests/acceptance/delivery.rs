@@ -1,0 +1,78 @@
+//! The routes by which archives reach hosts, observed as bytes on the controller's link.
+
+use std::{error::Error, fs, path::PathBuf};
+
+use lab::{HostSpec, Release, link::Link, mirror};
+use serde_json::json;
+use tests::{Outcome, Site};
+
+const ETCD: &str = "etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz";
+const STEP_CA: &str = "step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
+const STEP: &str = "step/v0.30.2/step_linux_0.30.2_amd64.tar.gz";
+/// An upper bound for everything but archives that an apply sends.
+const OVERHEAD_BYTES: u64 = 2_000_000;
+
+/// Creates a CA and two members, and checks that exactly `uploaded` crossed the link.
+fn expect_uploads(site: &Site, delivery: &str, mirror: &str, uploaded: &[&str]) -> Outcome {
+    let link = Link::unlimited();
+    let known_hosts = site.directory().join("known_hosts");
+    let proxies = link.connect(site.hosts(), &known_hosts)?;
+    let proxies = proxies
+        .iter()
+        .map(|proxy| json!({ "host": proxy.ip(), "port": proxy.port() }));
+    let addresses = site.hosts().iter().map(lab::Host::address);
+    site.write("main.tf", include_str!("../lab/bench/far.tf"))?;
+    site.set(&json!({
+        "hosts": addresses.collect::<Vec<_>>(),
+        "proxies": proxies.collect::<Vec<_>>(),
+        "private_key_file": site.hosts()[0].private_key_file(),
+        "known_hosts_file": known_hosts,
+        "download_mirror": mirror,
+        "delivery": delivery,
+    }))?;
+    site.init()?;
+    // The plan uploads the helper to every host.
+    site.run(&["plan", "-out=plan"])?.expect_ok();
+    link.take_sent_bytes();
+
+    site.run(&["apply", "plan"])?.expect_ok();
+    let sent = link.take_sent_bytes();
+    let mut archives = 0;
+    for path in uploaded {
+        archives += fs::metadata(site.archives().join(path))?.len();
+    }
+    assert!(
+        (archives..archives + OVERHEAD_BYTES).contains(&sent),
+        "{sent} bytes were sent, and the archives have {archives}"
+    );
+    site.expect_no_change()
+}
+
+/// Two hosts, and the controller's archive cache.
+fn site(name: &str) -> Result<(Site, PathBuf), Box<dyn Error>> {
+    let mut site = Site::new(name, vec![HostSpec::new(Release::Bookworm); 2])?;
+    let cache = site.directory().join("cache");
+    site.environment.push(("XDG_CACHE_HOME", cache.clone()));
+    Ok((site, cache))
+}
+
+#[test]
+fn hosts_download_archives_themselves() -> Outcome {
+    let (site, cache) = site("direct")?;
+    let url = mirror::serve(&site.lab, site.archives())?;
+    expect_uploads(&site, "direct", &url, &[])?;
+    assert!(
+        !cache.join("terraform-provider-etcd").exists(),
+        "the controller downloads no archive"
+    );
+    site.down()
+}
+
+#[test]
+fn hosts_that_cannot_reach_the_mirror_share_one_upload() -> Outcome {
+    let (site, _) = site("relay")?;
+    // It listens on the controller's loopback interface.
+    let mirror = crate::downloads::Mirror::new(site.archives())?;
+    expect_uploads(&site, "direct", &mirror.url(), &[STEP_CA, STEP, ETCD])?;
+    site.down()
+}
