@@ -6,6 +6,7 @@ mod backup;
 mod ca;
 mod change;
 mod cluster;
+mod far;
 mod figures;
 mod fleet;
 mod floor;
@@ -79,6 +80,9 @@ pub enum Error {
         /// How long it was waited for.
         deadline: Duration,
     },
+    /// The slow link or the mirror could not be started.
+    #[error("start the slow link or the mirror")]
+    Network(#[source] io::Error),
     /// A file.
     #[error("use {}", path.display())]
     File {
@@ -94,6 +98,8 @@ pub enum Error {
 pub enum Part {
     /// CAs and clusters.
     Clusters,
+    /// A CA and a cluster behind a link with 80 ms round trip and a 20 Mbit/s uplink.
+    Far,
     /// Upgrades and other changes, and many clusters on the same hosts.
     Changes,
     /// Forty clusters on eight hosts.
@@ -116,6 +122,9 @@ pub fn run(home: &Home, runs: usize, parts: &[Part]) -> Result<Figures, Error> {
         progress::say(&format!("run {number} of {runs}"));
         if parts.contains(&Part::Clusters) {
             cluster::measure(home, &provider, &archives, &mut figures)?;
+        }
+        if parts.contains(&Part::Far) {
+            far::measure(home, &provider, &archives, &mut figures)?;
         }
         if parts.contains(&Part::Changes) {
             change::measure(home, &provider, &archives, &mut figures)?;

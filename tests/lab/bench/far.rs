@@ -1,0 +1,77 @@
+//! A CA and a cluster on clean hosts behind a slow link.
+
+use std::path::Path;
+
+use serde_json::json;
+
+use super::{Error, Figures, place};
+use crate::home::Home;
+use crate::link::Link;
+use crate::mirror;
+use crate::provider::Provider;
+
+/// A value of `download.delivery`, with the row and the goal of the duration and of the bytes sent.
+struct Case {
+    delivery: &'static str,
+    duration: (&'static str, &'static str),
+    sent: (&'static str, &'static str),
+}
+
+const CASES: [Case; 3] = [
+    Case {
+        delivery: "upload",
+        duration: ("Create a CA and 3 members, far, `upload`", ""),
+        sent: ("Sent with `upload`", ""),
+    },
+    Case {
+        delivery: "relay",
+        duration: ("Create a CA and 3 members, far, `relay`", "30 s"),
+        sent: ("Sent with `relay`", "60 MB"),
+    },
+    Case {
+        delivery: "direct",
+        duration: ("Create a CA and 3 members, far, `direct`", "15 s"),
+        sent: ("Sent with `direct`", "15 MB"),
+    },
+];
+
+pub(super) fn measure(
+    home: &Home,
+    provider: &Provider,
+    archives: &Path,
+    figures: &mut Figures,
+) -> Result<(), Error> {
+    for case in CASES {
+        let lab = place::lab(home, 3)?;
+        let link = Link::far();
+        let known_hosts = lab.directory().join("known_hosts.far");
+        let proxies = link
+            .connect(lab.hosts(), &known_hosts)
+            .map_err(Error::Network)?;
+        let mut variables = place::variables(lab.hosts(), archives);
+        variables["known_hosts_file"] = json!(known_hosts);
+        variables["delivery"] = json!(case.delivery);
+        variables["proxies"] = proxies
+            .iter()
+            .map(|proxy| json!({ "host": proxy.ip(), "port": proxy.port() }))
+            .collect();
+        if case.delivery == "direct" {
+            let url = mirror::serve(&lab, archives).map_err(Error::Network)?;
+            variables["download_mirror"] = json!(url);
+        }
+        let directory = lab.directory().join("far");
+        let place = place::Place::new(home, provider, directory, "far.tf", &variables)?;
+        let create = place.apply("create, far", &[])?;
+        let kilobytes = u32::try_from(link.take_sent_bytes() / 1000).unwrap_or(u32::MAX);
+        let plan = place.plan("plan, far", &[])?;
+        lab.down()?;
+
+        figures.seconds(case.duration.0, case.duration.1, create, None);
+        let megabytes = f64::from(kilobytes) / 1000.0;
+        figures.add((case.sent.0, "MB", megabytes), case.sent.1, None);
+        if case.delivery == "upload" {
+            figures.seconds("Plan without change, far", "1.2 s", plan, None);
+        }
+    }
+    Ok(())
+}
