@@ -32,7 +32,7 @@ pub(super) fn run() -> Result<String, Error> {
     let plugins = home.join(PLUGINS);
     for registry in REGISTRIES {
         let directory = plugins.join(registry).join(SOURCE).join(VERSION);
-        copy(&directory.join(platform()))?;
+        copy(&directory.join(platform(env::consts::OS, env::consts::ARCH)))?;
     }
     let plugins = plugins.display();
     let hidden = restricting(&home).map_or_else(String::new, |file| {
@@ -50,14 +50,15 @@ pub(super) fn run() -> Result<String, Error> {
     ))
 }
 
-/// `linux_amd64`, as registries call what this program runs on.
-fn platform() -> String {
-    let architecture = match env::consts::ARCH {
+/// Translates Rust's names to Go's, which the CLIs use for plugin directories.
+fn platform(os: &str, architecture: &str) -> String {
+    let os = if os == "macos" { "darwin" } else { os };
+    let architecture = match architecture {
         "x86_64" => "amd64",
         "aarch64" => "arm64",
         other => other,
     };
-    format!("{}_{architecture}", env::consts::OS)
+    format!("{os}_{architecture}")
 }
 
 /// Puts this program into `directory`; one that runs from there goes on.
@@ -85,4 +86,15 @@ fn restricting(home: &Path) -> Option<PathBuf> {
         fs::read(file)
             .is_ok_and(|bytes| planner::text::decode(bytes).contains("provider_installation"))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_platforms_as_the_clis_do() {
+        assert_eq!(platform("linux", "x86_64"), "linux_amd64");
+        assert_eq!(platform("macos", "aarch64"), "darwin_arm64");
+    }
 }
