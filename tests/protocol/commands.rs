@@ -188,6 +188,51 @@ async fn mirror_writes_a_directory_that_works_as_a_download_mirror() -> Outcome 
 }
 
 #[tokio::test]
+async fn mirror_lists_the_archives_of_all_architectures_in_one_checksum_file() -> Outcome {
+    // The SHA-256 of an empty file.
+    const EMPTY: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+    let home = tempfile::tempdir()?;
+    let mut pins = Vec::new();
+    for architecture in ["amd64", "arm64"] {
+        for (folder, prefix) in [
+            ("etcd/v3.5.35", "etcd-v3.5.35-linux-"),
+            ("step-ca/v0.30.2", "step-ca_linux_0.30.2_"),
+            ("step/v0.30.2", "step_linux_0.30.2_"),
+        ] {
+            let (folder, name) = (
+                home.path().join(folder),
+                format!("{prefix}{architecture}.tar.gz"),
+            );
+            fs::create_dir_all(&folder)?;
+            fs::write(folder.join(&name), "")?;
+            pins.push(format!("{EMPTY}  {name}\n"));
+        }
+    }
+    fs::write(home.path().join("pins"), pins.concat())?;
+    let (amd64, arm64) = (pins[0].as_str(), pins[3].as_str());
+    for (options, expected) in [
+        (&[][..], vec![amd64]),
+        (&["--arch", "arm64"][..], vec![amd64, arm64]),
+        (&["--arch", "amd64,arm64"][..], vec![amd64, arm64]),
+    ] {
+        let output = Command::new(program()?)
+            .args(["mirror", "out", "3.5.35"])
+            .args(options)
+            .current_dir(home.path())
+            .env("ETCD_DOWNLOAD_MIRROR", home.path())
+            .env("ETCD_DOWNLOAD_SHA256SUMS", "pins")
+            .output()
+            .await?;
+        assert!(output.status.success(), "{output:?}");
+        let checksums = fs::read_to_string(home.path().join("out/etcd/v3.5.35/SHA256SUMS"))?;
+        assert_eq!(checksums, expected.concat(), "{options:?}");
+    }
+    let step = "out/step/v0.30.2/step_linux_0.30.2_arm64.tar.gz";
+    assert!(home.path().join(step).is_file());
+    Ok(())
+}
+
+#[tokio::test]
 async fn status_reads_a_state_that_powershell_redirected() -> Outcome {
     let home = tempfile::tempdir()?;
     let state = "{\"version\": 4, \"resources\": []}\r\n";

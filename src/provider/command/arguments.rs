@@ -82,6 +82,21 @@ pub(super) struct MirrorArguments {
     /// The etcd versions to download (default: the provider's default version)
     #[arg(value_name = "VERSION")]
     pub(super) versions: Vec<String>,
+    /// The architectures of the hosts, separated by commas
+    #[arg(
+        long = "arch",
+        value_name = "ARCH",
+        value_enum,
+        value_delimiter = ',',
+        default_value = "amd64"
+    )]
+    pub(super) architectures: Vec<HostArchitecture>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(super) enum HostArchitecture {
+    Amd64,
+    Arm64,
 }
 
 /// Where `status` and `doctor` find the clusters.

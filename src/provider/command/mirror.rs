@@ -5,11 +5,14 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use planner::version;
+use planner::{archives, version};
 use semver::Version;
 use tf_plugin::{Diagnostics, Value};
 
-use super::{arguments::MirrorArguments, place};
+use super::{
+    arguments::{HostArchitecture, MirrorArguments},
+    place,
+};
 use crate::{
     download::{self, Architecture, Downloads, Program, Release},
     provider::{read_archives, read_source},
@@ -23,8 +26,6 @@ pub(super) enum Error {
     NoDirectory,
     #[error("{0} is no version of etcd such as 3.5.35")]
     Version(String),
-    #[error("there are no archives for this machine's architecture")]
-    Architecture,
     #[error("{0}")]
     Checksums(String),
     #[error("{}", with_hint(.0))]
@@ -45,19 +46,19 @@ fn with_hint(error: &download::Error) -> String {
     format!("{}{}", chain(error), hint.unwrap_or_default())
 }
 
-/// Fills the directory that the first word names with these versions of etcd, or with the default one, and with the
-/// programs of a CA. What is there already stays.
+/// Adds the archives of etcd, step-ca and step to the directory. Other files in it are kept.
 pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
     let MirrorArguments {
         directory,
         versions,
+        architectures,
     } = arguments;
     // A version in its place would become a directory.
     if version::plain(directory).is_some() {
         return Err(Error::NoDirectory);
     }
     let directory = &path::absolute(directory).map_err(failed(Path::new(directory)))?;
-    let releases = releases(versions)?;
+    let releases = releases(versions, architectures)?;
     let mut diagnostics = Diagnostics::new();
     // As for a plan, the environment may name another source, and checksums of one's own.
     let archives = read_archives(&Value::Null, &mut diagnostics);
@@ -83,7 +84,7 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
         place(&archive.path, &path, 0o644).map_err(failed(&path))?;
         let line = format!("{}  {}\n", archive.sha256, release.file_name());
         let sums = directory.join(release.mirror_checksum_path());
-        fs::write(&sums, &line).map_err(failed(&sums))?;
+        record_checksum(&sums, &release.file_name(), &line).map_err(failed(&sums))?;
         lines.push(line);
     }
     Ok(format!(
@@ -100,26 +101,43 @@ fn failed(path: &Path) -> impl FnOnce(io::Error) -> Error {
     move |source| Error::File { path, source }
 }
 
-/// All that hosts need for these versions of etcd: those hosts that this program has a helper for.
-fn releases(versions: &[String]) -> Result<Vec<Release>, Error> {
-    let architecture =
-        Architecture::from_machine(std::env::consts::ARCH).ok_or(Error::Architecture)?;
-    let release = |program, version| Release {
-        program,
-        version,
-        architecture,
+/// Sets the line of `archive` in a checksum file, which the archives of all architectures share.
+fn record_checksum(file: &Path, archive: &str, line: &str) -> io::Result<()> {
+    let existing = match fs::read(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        result => planner::text::decode(result?),
     };
+    let mut lines: Vec<&str> = existing.lines().collect();
+    lines.retain(|other| archives::listed(other, archive).is_none());
+    lines.push(line.trim_end());
+    fs::write(file, lines.join("\n") + "\n")
+}
+
+/// The archives that hosts of these architectures need for these versions of etcd.
+fn releases(
+    versions: &[String],
+    architectures: &[HostArchitecture],
+) -> Result<Vec<Release>, Error> {
     let parse = |text: &String| version::plain(text).ok_or_else(|| Error::Version(text.clone()));
     let mut etcd: Vec<Version> = versions.iter().map(parse).collect::<Result<_, _>>()?;
     if etcd.is_empty() {
         etcd.push(version::default_version());
     }
-    let etcd = etcd
-        .into_iter()
-        .map(|version| release(Program::Etcd, version));
+    let etcd = etcd.into_iter().map(|version| (Program::Etcd, version));
     let ca = [
-        release(Program::StepCa, version::STEP_CA),
-        release(Program::Step, version::STEP),
+        (Program::StepCa, version::STEP_CA),
+        (Program::Step, version::STEP),
     ];
-    Ok(etcd.chain(ca).collect())
+    let mut releases = Vec::new();
+    for (program, version) in etcd.chain(ca) {
+        releases.extend(architectures.iter().map(|architecture| Release {
+            program,
+            version: version.clone(),
+            architecture: match architecture {
+                HostArchitecture::Amd64 => Architecture::Amd64,
+                HostArchitecture::Arm64 => Architecture::Arm64,
+            },
+        }));
+    }
+    Ok(releases)
 }
