@@ -11,7 +11,7 @@ use crate::{
     tables::{self, Cell, Table},
 };
 
-const QUORUM_LOSS_GUIDE: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#a-majority-is-lost";
+const QUORUM_LOSS_GUIDE: &str = "https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#quorum-is-lost";
 
 /// One row for each cluster and CA, followed by their problems.
 pub fn summary(fleet: &Fleet, style: Style) -> String {

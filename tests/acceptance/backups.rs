@@ -82,7 +82,7 @@ impl Age {
             &manifest,
             directory.join(manifest.file_name().ok_or("a name")?),
         )?;
-        let commands = code(GUIDE, "## Without this provider", "shell")?.concat()
+        let commands = code(GUIDE, "## Restore without the provider", "shell")?.concat()
             + &code(GUIDE, "## Verify a backup", "shell")?.concat();
         let etcd = Program::newest("etcd")?.ensure(&Home::open()?)?;
         let path = format!(
@@ -134,7 +134,7 @@ pub(crate) fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String,
 pub(crate) fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
     // No timer interferes, whenever the test runs.
     let lines = "\n  schedule = \"monthly\"\n  secrets_version     = 1\n  deletion_protection = false\n\n  s3 {";
-    Ok(guide("## 3. Back up", bucket, age)?.replace("\n\n  s3 {", lines))
+    Ok(guide("## 3. Schedule backups", bucket, age)?.replace("\n\n  s3 {", lines))
 }
 
 /// Files of backups in the bucket with this ending, the oldest first.
@@ -183,7 +183,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;
     let age = Age::new(site.directory())?;
     let cluster = fs::read_to_string(site.directory().join("main.tf"))?;
-    let rehearsal = code(GUIDE, "## 4. See that they can be restored", "terraform")?.concat();
+    let rehearsal = code(GUIDE, "## 4. Test restores", "terraform")?.concat();
     let deadman = Cloud::start_at(network.gateway(lab::Family::V4));
     deadman.put("rehearsal", Vec::new());
     let ping = format!(

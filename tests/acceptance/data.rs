@@ -65,7 +65,7 @@ mod soak {
         everywhere("mkdir /srv/etcd-wal; mount -t tmpfs wal /srv/etcd-wal")?;
         let disks = code(
             "docs/guides/change-members.md",
-            "## Data on other disks",
+            "## Move data to other disks",
             "terraform",
         )?;
         site.write("main.tf", &site.with(&disks.concat())?)?;

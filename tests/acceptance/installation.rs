@@ -70,7 +70,7 @@ mod soak {
         let health = site.hosts()[0].root_text(&["sh", "-c", &check])?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
 
-        let commands = code(ON_CALL, "## Commands of etcd on a host", "shell")?.concat();
+        let commands = code(ON_CALL, "## Run etcdctl on a host", "shell")?.concat();
         let health = site.hosts()[0].root_text(&["sh", "-ec", &commands])?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
         newcomer.follow("rm terraform.tfstate*")?.expect_ok();

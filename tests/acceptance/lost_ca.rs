@@ -53,7 +53,7 @@ fn a_cluster_goes_to_another_ca_without_the_lost_one() -> Outcome {
     first.root_text(&["sh", "-ec", "systemctl stop step-ca; rm -r /etc/step-ca"])?;
 
     // As the guide says.
-    let parts = code(GUIDE, "## There is no copy of the keys", "terraform")?.concat();
+    let parts = code(GUIDE, "## Replace the CA", "terraform")?.concat();
     let (ca, _) = parts
         .split_once("resource \"etcd_cluster\"")
         .ok_or("a cluster")?;
@@ -65,7 +65,7 @@ fn a_cluster_goes_to_another_ca_without_the_lost_one() -> Outcome {
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
     let text = text.replace("etcd_step_ca.main.issuer", "etcd_step_ca.next.issuer");
     site.write("main.tf", &format!("{text}\n{ca}"))?;
-    let commands = code(GUIDE, "## There is no copy of the keys", "shell")?.concat();
+    let commands = code(GUIDE, "## Replace the CA", "shell")?.concat();
     let commands: Vec<String> = commands
         .lines()
         .map(|line| line.replace("k8s", "demo"))
@@ -304,7 +304,7 @@ resource "etcd_cluster" "late" {{
 
     // As the guide says.
     let begun = Instant::now();
-    let command = code(GUIDE, "## There is a backup", "shell")?.concat();
+    let command = code(GUIDE, "## Restore the CA from a backup", "shell")?.concat();
     let login = format!(
         "ssh -i {} -o UserKnownHostsFile={} {}@{}",
         second.private_key_file().display(),

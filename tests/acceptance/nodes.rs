@@ -45,7 +45,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     let quickstart = fs::read_to_string(site.directory().join("main.tf"))?;
     let mut nodes = code(
         "docs/guides/change-members.md",
-        "## A host died",
+        "## Replace a failed host",
         "terraform",
     )?
     .concat();

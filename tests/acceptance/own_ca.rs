@@ -41,7 +41,7 @@ resource "etcd_step_ca" "other" {{
     let root = first.root_text(&["sh", "-ec", SET_UP, "sh", &address])?;
 
     // As the guide says.
-    let cluster = code(GUIDE, "## Name it as the issuer", "terraform")?.concat();
+    let cluster = code(GUIDE, "## Configure the issuer", "terraform")?.concat();
     let (before, rest) = cluster
         .split_once("root_fingerprint = \"")
         .ok_or("a root")?;

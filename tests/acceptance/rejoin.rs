@@ -116,7 +116,7 @@ fn a_cluster_is_saved_from_its_last_member() -> Outcome {
     apply.expect_says("see \"A majority is lost\" in the guide \"When hosts die\"");
     let restore = code(
         "docs/guides/when-hosts-die.md",
-        "## A majority is lost",
+        "## Quorum is lost",
         "terraform",
     )?
     .concat();

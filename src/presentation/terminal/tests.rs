@@ -125,7 +125,7 @@ fn diagnosis_prints_the_commands_of_the_given_cli() {
     });
     expect![[r#"
         critical  quorum is lost
-                    https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#a-majority-is-lost
+                    https://github.com/etcd-fleet/terraform-provider-etcd/blob/main/docs/guides/when-hosts-die.md#quorum-is-lost
         warning   a unit is stopped
                     terraform plan
                     terraform apply

@@ -152,7 +152,7 @@ fn a_survivor_takes_in_new_hosts_while_the_lost_ones_are_off() -> Outcome {
     site.hosts()[2].kill()?;
     let restore = code(
         "docs/guides/when-hosts-die.md",
-        "## A majority is lost",
+        "## Quorum is lost",
         "terraform",
     )?;
     site.write("main.tf", &site.with(&restore.concat())?)?;

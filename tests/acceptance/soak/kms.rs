@@ -77,7 +77,10 @@ resource "etcd_backup_schedule" "demo" {{
     site.expect_no_change()?;
 
     shell("aws s3 sync s3://acme/demo all; cp all/20*/*/* .")?;
-    for heading in ["## The same with a KMS key", "## Without this provider"] {
+    for heading in [
+        "## Decrypt with a KMS key",
+        "## Restore without the provider",
+    ] {
         shell(&code(GUIDE, heading, "shell")?.concat())?;
     }
     shell("test -s restored/member/snap/db")?;

@@ -75,7 +75,7 @@ impl Client<'_> {
 
 /// Makes the next CA, and gives the configuration for each further step of the guide.
 fn prepare(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
-    let steps = code(GUIDE, "## Go to another CA", "terraform")?;
+    let steps = code(GUIDE, "## Rotate the CA", "terraform")?;
     site.write(
         "next.tf",
         &steps[0].replace("10.0.1.11", &site.hosts()[1].address().to_string()),

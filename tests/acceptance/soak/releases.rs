@@ -65,7 +65,7 @@ fn go_on_from(version: &str, provider: &Path) -> Outcome {
 
     user.download()?;
     follow(&code(GUIDE, "## 2.", "shell")?[0])?;
-    let upgraded = user.follow(&code(GUIDE, "## A newer version of the provider", "shell")?[0])?;
+    let upgraded = user.follow(&code(GUIDE, "## Upgrade the provider", "shell")?[0])?;
     upgraded.expect_says(concat!("etcd v", env!("CARGO_PKG_VERSION")));
     upgraded.expect_says("No changes.");
     apply(&with_snapshot)?;
