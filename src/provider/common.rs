@@ -20,8 +20,6 @@ use crate::{
     report::{HostError, ToDiagnostic},
 };
 
-pub(crate) use crate::attributes::reports as account_attributes;
-
 /// Sets `drift` and `status`, sanitized because they may quote files and output from the hosts.
 pub(crate) fn set_sentences(state: &mut Value, drift: &[String], status: &str) {
     let drift = drift.iter().map(|sentence| host::shown(sentence));

@@ -61,21 +61,76 @@ impl DataSource for EtcdBackups {
         Schema {
             version: 0,
             block: Block {
-                description: format!("Lists the complete backups of a cluster in an S3 bucket. Use it to choose a \
+                description: format!(
+                    "Lists the complete backups of a cluster in an S3 bucket. Use it to choose a \
                      backup to restore, or to check that the latest backup is \
                      recent.\n\nCredentials come from {AWS_CREDENTIALS}.\n\n~> **Note:** The \
                      result changes with every new backup. Using it in a resource argument causes \
-                     a diff after each one."),
+                     a diff after each one."
+                ),
                 attributes: vec![
-                    Attribute::required("cluster", Type::String, "Name of the cluster whose backups to list."),
+                    Attribute::required(
+                        "cluster",
+                        Type::String,
+                        "Name of the cluster whose backups to list.",
+                    ),
                     Attribute::computed(
                         "backups",
                         Type::list(backup()),
-                        "All complete backups, newest first.").with_nested(&[("path", "Path of the backup below the cluster's folder, for `restore.from` of `etcd_cluster`."), ("cluster_id", "The `id` of the cluster that was backed up."), ("taken_at", "When the backup was taken, in RFC 3339 format."), ("size", "Size of the encrypted file in bytes."), ("rehearsed_at", "When the backup passed a restore test, in RFC 3339 format, or `null`."), ("rehearsal_failed", "Whether the backup failed a restore test. The `.unrestored` file beside it has the reason."), ("revision_at_least", "An etcd revision that the backup is known to contain. It is set only for the latest 100 backups, and only if their manifests can be read.")]),
+                        "All complete backups, newest first.",
+                    )
+                    .with_nested(&[
+                        (
+                            "path",
+                            "Path of the backup below the cluster's folder, for `restore.from` of \
+                             `etcd_cluster`.",
+                        ),
+                        ("cluster_id", "The `id` of the cluster that was backed up."),
+                        ("taken_at", "When the backup was taken, in RFC 3339 format."),
+                        ("size", "Size of the encrypted file in bytes."),
+                        (
+                            "rehearsed_at",
+                            "When the backup passed a restore test, in RFC 3339 format, or `null`.",
+                        ),
+                        (
+                            "rehearsal_failed",
+                            "Whether the backup failed a restore test. The `.unrestored` file \
+                             beside it has the reason.",
+                        ),
+                        (
+                            "revision_at_least",
+                            "An etcd revision that the backup is known to contain. It is set only \
+                             for the latest 100 backups, and only if their manifests can be read.",
+                        ),
+                    ]),
                     Attribute::computed(
                         "newest",
                         newest(),
-                        "Details of the latest backup, or `null` if there are no backups.").with_nested(&[("path", "Path of the backup below the cluster's folder, for `restore.from` of `etcd_cluster`."), ("taken_at", "When the backup was taken, in RFC 3339 format."), ("database_size", "Size of the database in bytes."), ("revision_at_least", "An etcd revision that the backup is known to contain. It may also contain later ones."), ("etcd_version", "The etcd version of the member that provided the snapshot."), ("sha256", "SHA-256 checksum of the database, excluding the snapshot's 32-byte trailer.")]),
+                        "Details of the latest backup, or `null` if there are no backups.",
+                    )
+                    .with_nested(&[
+                        (
+                            "path",
+                            "Path of the backup below the cluster's folder, for `restore.from` of \
+                             `etcd_cluster`.",
+                        ),
+                        ("taken_at", "When the backup was taken, in RFC 3339 format."),
+                        ("database_size", "Size of the database in bytes."),
+                        (
+                            "revision_at_least",
+                            "An etcd revision that the backup is known to contain. It may also \
+                             contain later ones.",
+                        ),
+                        (
+                            "etcd_version",
+                            "The etcd version of the member that provided the snapshot.",
+                        ),
+                        (
+                            "sha256",
+                            "SHA-256 checksum of the database, excluding the snapshot's 32-byte \
+                             trailer.",
+                        ),
+                    ]),
                 ],
                 blocks: vec![bucket::place()],
             },

@@ -209,7 +209,9 @@ impl Resource for EtcdSnapshot {
                 "nodes",
                 Type::Dynamic,
                 &attributes::describe_nodes(
-                    "The hosts through which to take the snapshot, under the cluster's node keys. They are tried in order until one is reachable. Default: the hosts of all members, with the provider's `ssh` settings.",
+                    "The hosts through which to take the snapshot, under the cluster's node keys. \
+                     They are tried in order until one is reachable. Default: the hosts of all \
+                     members, with their SSH settings.",
                     &[],
                 ),
             ),

@@ -35,6 +35,20 @@ use crate::{
     talos_artifact::{Claims, SchematicId, TalosArtifact},
 };
 
+const DESCRIPTION: &str = "Manages production etcd clusters on your own Linux hosts, together with \
+    their certificate authorities, client certificates and backups. It also builds and distributes \
+    Talos Linux images.\n\n\
+    Hosts need only SSH, systemd, and root or sudo. No agent runs between applies: systemd timers \
+    renew certificates and take backups. To create your first cluster, see \
+    [Getting started](guides/getting-started.md).\n\n\
+    ## Authentication\n\n\
+    The provider logs in to hosts with the settings in the `ssh` block: a private key, the SSH \
+    agent, a user certificate or a password. In CI, you can use environment variables such as \
+    `ETCD_SSH_USER`, `ETCD_SSH_PRIVATE_KEY` and `ETCD_SSH_KNOWN_HOSTS` instead. The \
+    [SSH guide](guides/ssh.md) lists all of them, and covers jump hosts and new VMs.\n\n\
+    ~> **Note:** Host keys are always verified. Add them to `known_hosts`, set `host_key` on each \
+    node, or enable `trust_on_first_use`.";
+
 /// The setup that all resources share.
 pub(crate) struct Shared(RwLock<Setup>);
 
@@ -244,10 +258,7 @@ impl Provider for EtcdProvider {
         Schema {
             version: 0,
             block: Block {
-                description:
-                    "Production etcd on your own hosts: certificate authorities and clusters, \
-                              reached by SSH."
-                        .to_owned(),
+                description: DESCRIPTION.to_owned(),
                 attributes: Vec::new(),
                 blocks,
             },

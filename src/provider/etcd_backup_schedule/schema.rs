@@ -63,8 +63,9 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "nodes",
             Type::Dynamic,
             &attributes::describe_nodes(
-                "The hosts that take backups, under the same node keys as in the cluster or CA. Default: all of its hosts. A cluster's hosts are then reached with the provider's `ssh` settings.",
-                &[IDENTIFYING_ADDRESS],
+                "The hosts that take backups, under the same node keys as in the cluster or CA. \
+                 Default: all of its hosts, with their SSH settings.",
+                &[IDENTIFYING_ADDRESS, attributes::MACHINE],
             ),
         ),
         text(

@@ -56,7 +56,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
                 "The hosts that get a certificate, by node key. A key has 1 to 16 lowercase letters \
                  and digits, and is independent of the cluster's node keys. Default: the cluster's \
                  hosts, with their SSH settings.",
-                &[IDENTIFYING_ADDRESS],
+                &[IDENTIFYING_ADDRESS, attributes::MACHINE],
             ),
         ),
         text(
@@ -111,7 +111,11 @@ pub(super) fn attributes() -> Vec<Attribute> {
              each connection, but it must be restarted when the roots in `ca_file` change.",
         ),
     ];
-    attributes.extend(attributes::deletion("certificate", "Has no effect on this resource: a destroy always deletes the certificate, its private key and its renewal timer, and never touches the cluster's data."));
+    attributes.extend(attributes::deletion(
+        "certificate",
+        "Has no effect on this resource: a destroy always deletes the certificate, its private \
+         key and its renewal timer, and never touches the cluster's data.",
+    ));
     attributes.push(Attribute::computed(
         "apiserver_flags",
         Type::list(Type::String),

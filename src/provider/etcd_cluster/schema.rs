@@ -80,12 +80,20 @@ pub(super) fn attributes() -> Vec<Attribute> {
 
 fn nodes_description() -> String {
     attributes::describe_nodes(
-        "The hosts that run the members, by node key. A key has 1 to 16 lowercase letters and digits. It is part of the member's name, unit and paths, and identifies the member for life. Add or remove an entry to [add or remove a member](../guides/change-members.md).",
+        "The hosts that run the members, by node key. A key has 1 to 16 lowercase letters and \
+         digits. It is part of the member's name, unit and paths, and identifies the member for \
+         life. Add or remove an entry to [add or remove a member](../guides/change-members.md).",
         &[
-            "- `address` (string): IP address that etcd listens on. Required if `host` is a DNS name. Default: `host`.",
-            "- `advertise` (string): DNS name or IP address that the member advertises to peers and clients. Default: `address`.",
-            "- `server_sans` (list of string): Additional subject alternative names for this member's server certificate.",
-            "- `machine` (string): Value that changes when the machine is replaced, such as the ID of its VM resource. With it, the plan refuses to replace more machines than the cluster can lose, and one apply can move several members to new machines.",
+            "- `address` (string): IP address that etcd listens on. Required if `host` is a DNS \
+             name. Default: `host`.",
+            "- `advertise` (string): DNS name or IP address that the member advertises to peers \
+             and clients. Default: `address`.",
+            "- `server_sans` (list of string): Additional subject alternative names for this \
+             member's server certificate.",
+            "- `machine` (string): Value that changes when the machine is replaced, such as the \
+             ID of its VM resource. After a change, the apply waits for the machine to boot and \
+             resets its pinned host key. It also lets the plan refuse to replace more machines \
+             than the cluster can lose, and lets one apply move several members to new machines.",
         ],
     )
 }
@@ -294,14 +302,47 @@ fn computed() -> Vec<Attribute> {
             "The backup from which the cluster was last restored, or `null` if it was never \
              restored.",
         ),
-        computed(
-            "members",
-            Type::map(member()),
-            "The members, by node key.").with_nested(&[("name", "Name of the member in etcd's member list."), ("host", "The `host` of the member's node."), ("address", "IP address that the member listens on."), ("client_url", "URL that the member advertises to clients."), ("peer_url", "URL that the member advertises to its peers."), ("unit", "Name of the member's systemd unit."), ("data_directory", "Path of the member's data directory."), ("configuration_file", "Path of the member's etcd configuration file."), ("client_certificate", "Paths of the client certificate on the member's host. It has the same attributes as the top-level `client_certificate`.")]),
+        computed("members", Type::map(member()), "The members, by node key.").with_nested(&[
+            ("name", "Name of the member in etcd's member list."),
+            ("host", "The `host` of the member's node."),
+            ("address", "IP address that the member listens on."),
+            ("client_url", "URL that the member advertises to clients."),
+            ("peer_url", "URL that the member advertises to its peers."),
+            ("unit", "Name of the member's systemd unit."),
+            ("data_directory", "Path of the member's data directory."),
+            (
+                "configuration_file",
+                "Path of the member's etcd configuration file.",
+            ),
+            (
+                "client_certificate",
+                "Paths of the client certificate on the member's host. It has the same attributes \
+                 as the top-level `client_certificate`.",
+            ),
+        ]),
         computed(
             "endpoints",
             Type::list(Type::String),
-            "Client URLs of all members, ordered by node key.").with_nested(&[("name", "Name of the member in etcd's member list."), ("host", "The `host` of the member's node."), ("address", "IP address that the member listens on."), ("client_url", "URL that the member advertises to clients."), ("peer_url", "URL that the member advertises to its peers."), ("unit", "Name of the member's systemd unit."), ("data_directory", "Path of the member's data directory."), ("configuration_file", "Path of the member's etcd configuration file."), ("client_certificate", "Paths of the client certificate on the member's host. It has the same attributes as the top-level `client_certificate`.")]),
+            "Client URLs of all members, ordered by node key.",
+        )
+        .with_nested(&[
+            ("name", "Name of the member in etcd's member list."),
+            ("host", "The `host` of the member's node."),
+            ("address", "IP address that the member listens on."),
+            ("client_url", "URL that the member advertises to clients."),
+            ("peer_url", "URL that the member advertises to its peers."),
+            ("unit", "Name of the member's systemd unit."),
+            ("data_directory", "Path of the member's data directory."),
+            (
+                "configuration_file",
+                "Path of the member's etcd configuration file.",
+            ),
+            (
+                "client_certificate",
+                "Paths of the client certificate on the member's host. It has the same attributes \
+                 as the top-level `client_certificate`.",
+            ),
+        ]),
         computed(
             "endpoints_joined",
             Type::String,
@@ -312,11 +353,39 @@ fn computed() -> Vec<Attribute> {
             "client_certificate",
             client_certificate(),
             "Paths of the client certificate on the first node's host. For the other hosts, see \
-             `members`.").with_nested(&[("ca_file", "Path of the trusted root certificates, for `etcdctl --cacert`."), ("certificate_file", "Path of the certificate, for `etcdctl --cert`."), ("key_file", "Path of the private key, for `etcdctl --key`.")]),
+             `members`.",
+        )
+        .with_nested(&[
+            (
+                "ca_file",
+                "Path of the trusted root certificates, for `etcdctl --cacert`.",
+            ),
+            (
+                "certificate_file",
+                "Path of the certificate, for `etcdctl --cert`.",
+            ),
+            ("key_file", "Path of the private key, for `etcdctl --key`."),
+        ]),
         computed(
             "cluster",
             cluster(),
             "Reference to this cluster, for the `cluster` argument of `etcd_backup_schedule`, \
-             `etcd_snapshot` and `etcd_client_certificate`. It contains no secrets.").with_nested(&[("name", "Name of the cluster."), ("id", "The `id` of this resource."), ("client_name", "DNS name that the members require in client certificates."), ("client_port", "Port on which the members serve clients."), ("peer_port", "Port on which the members serve their peers."), ("members", "The members, with the same attributes as the top-level `members`."), ("issuer", &format!("The cluster's CA. {ISSUER_REFERENCE}"))]),
+             `etcd_snapshot` and `etcd_client_certificate`. It contains no secrets.",
+        )
+        .with_nested(&[
+            ("name", "Name of the cluster."),
+            ("id", "The `id` of this resource."),
+            (
+                "client_name",
+                "DNS name that the members require in client certificates.",
+            ),
+            ("client_port", "Port on which the members serve clients."),
+            ("peer_port", "Port on which the members serve their peers."),
+            (
+                "members",
+                "The members, with the same attributes as the top-level `members`.",
+            ),
+            ("issuer", &format!("The cluster's CA. {ISSUER_REFERENCE}")),
+        ]),
     ]
 }

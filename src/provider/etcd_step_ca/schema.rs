@@ -37,11 +37,16 @@ pub(super) fn attributes() -> Vec<Attribute> {
             "nodes",
             Type::Dynamic,
             &attributes::describe_nodes(
-                "The hosts of the CA, by node key. A key has 1 to 16 lowercase letters and digits. Every node other than `active_node` is a standby.",
+                "The hosts of the CA, by node key. A key has 1 to 16 lowercase letters and \
+                 digits. Every node other than `active_node` is a standby.",
                 &[
-                    "- `address` (string): IP address of the host, which is included in step-ca's server certificate. Required if `host` is a DNS name. Default: `host`.",
-                    "- `advertise` (string): DNS name or IP address in this node's URL. Default: `address`.",
-                    "- `server_sans` (list of string): Additional subject alternative names for step-ca's server certificate.",
+                    "- `address` (string): IP address of the host, which is included in step-ca's \
+                     server certificate. Required if `host` is a DNS name. Default: `host`.",
+                    "- `advertise` (string): DNS name or IP address in this node's URL. Default: \
+                     `address`.",
+                    "- `server_sans` (list of string): Additional subject alternative names for \
+                     step-ca's server certificate.",
+                    attributes::MACHINE,
                 ],
             ),
         ),

@@ -14,6 +14,28 @@ const PINNED: &str = "pinned_host_key";
 /// Members of an entry that are also members of a node.
 const INHERITED: [&str; 5] = ["port", "user", "ssh_profile", "host_key", "machine"];
 
+const DESCRIPTIONS: [(&str, &str); 7] = [
+    (
+        SSH,
+        "SSH settings of the nodes by node key, which dependent resources inherit.",
+    ),
+    ("ssh.port", "SSH port, if set."),
+    ("ssh.user", "SSH user, if set."),
+    (
+        "ssh.ssh_profile",
+        "Name of the `ssh_profile` block, if set.",
+    ),
+    ("ssh.host_key", "The node's `host_key`, if set."),
+    (
+        "ssh.pinned_host_key",
+        "The host key that `trust_on_first_use` pinned, if any.",
+    ),
+    (
+        "ssh.machine",
+        "The node's `machine`, if its host key is pinned.",
+    ),
+];
+
 /// Adds `ssh` to the type of a `cluster` attribute. It is optional in inputs, which may come from an older state.
 pub(super) fn extend_type(attribute: &mut Attribute) {
     let Type::Object(handle) = &mut attribute.ty else {
@@ -35,7 +57,9 @@ pub(super) fn extend_type(attribute: &mut Attribute) {
         optional: Vec::new(),
     });
     handle.members.insert(SSH.to_owned(), Type::map(entry));
-    if attribute.mode != Mode::Computed {
+    if attribute.mode == Mode::Computed {
+        *attribute = attribute.clone().with_nested(&DESCRIPTIONS);
+    } else {
         handle.optional.push(SSH.to_owned());
     }
 }

@@ -3,7 +3,7 @@
 use tf_plugin::{Attribute, Block, Schema, Type};
 
 use super::{handle, shared};
-use crate::{common, timeouts};
+use crate::{attributes, timeouts};
 
 /// The outputs that are derived from `source`.
 pub(super) const FROM_SOURCE: [&str; 6] = [
@@ -26,7 +26,8 @@ pub(super) fn schema() -> Schema {
             "source",
             handle::source_ty(),
             "The `image` attribute of the `talos_artifact` to copy, from this configuration or \
-             from another state. Its `path` attribute may be omitted.",
+             from another state. It has the same attributes as \
+             [that output](talos_artifact.md#read-only), except that `path` may be omitted.",
         ),
     ];
     attributes.extend(shared::target_attributes());
@@ -41,7 +42,7 @@ pub(super) fn schema() -> Schema {
         "Kubernetes version from the source, without the `v` prefix.",
     ));
     attributes.extend(shared::outputs());
-    attributes.extend(common::account_attributes());
+    attributes.extend(attributes::reports());
     Schema {
         version: 0,
         block: Block {

@@ -2,13 +2,39 @@
 
 use std::collections::BTreeMap;
 
-use tf_plugin::{Object, Type, Value};
+use tf_plugin::{Attribute, Object, Type, Value};
 
-pub(super) const DESCRIPTION: &str = "Describes the image, for use as the `source` of a `talos_artifact_copy`. The object has the \
- attributes `artifact_id` (same as `talos_image_id`), `talos_version`, `kubernetes_version`, \
- `platform`, `architecture`, `format`, `file_name`, `url` (download URL at the factory), `oci` \
- (OCI artifact reference by digest), `path` (`local_file` on the machine that ran the apply), \
- `sha256`, `size_bytes`, `installer_image` and `installer_image_digest`.";
+pub(super) fn attribute() -> Attribute {
+    let description = "Reference to the image, for the `source` argument of `talos_artifact_copy`.";
+    Attribute::computed("image", ty(), description).with_nested(&[
+        ("artifact_id", "The same value as `talos_image_id`."),
+        ("talos_version", "The Talos version."),
+        (
+            "kubernetes_version",
+            "The Kubernetes version that goes with the image.",
+        ),
+        ("platform", "The platform that the image was built for."),
+        ("architecture", "The CPU architecture of the image."),
+        ("format", "The file format of the image."),
+        ("file_name", "File name of the image."),
+        ("url", "Download URL at the Image Factory, if any."),
+        (
+            "oci",
+            "Reference by digest to the OCI artifact that holds the image, if any.",
+        ),
+        (
+            "path",
+            "The `local_file` on the machine that ran the apply, if any.",
+        ),
+        ("sha256", "SHA-256 checksum of the image file."),
+        ("size_bytes", "Size of the image file in bytes."),
+        (
+            "installer_image",
+            "Reference to the matching installer image.",
+        ),
+        ("installer_image_digest", "Digest of the installer image."),
+    ])
+}
 
 /// The attributes of type string.
 const TEXTS: [&str; 13] = [

@@ -3,7 +3,7 @@
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
 use super::{handle, shared};
-use crate::{common, timeouts};
+use crate::{attributes, timeouts};
 
 /// Computed attributes that are known only after an apply.
 pub(super) const KNOWN_AFTER_APPLY: [&str; 4] =
@@ -127,12 +127,8 @@ fn attributes() -> Vec<Attribute> {
         "ID of the schematic, computed in the same way as by the Image Factory. Null in mode `imager`.",
     ));
     attributes.extend(shared::outputs());
-    attributes.push(Attribute::computed(
-        "image",
-        handle::ty(),
-        handle::DESCRIPTION,
-    ));
-    attributes.extend(common::account_attributes());
+    attributes.push(handle::attribute());
+    attributes.extend(attributes::reports());
     attributes
 }
 
