@@ -129,14 +129,6 @@ async fn round(terraform: &mut Terraform, faults: &[Fault]) -> Result<(), String
         if is_healed {
             record(terraform, Action::Heal);
             with(terraform, World::heal);
-            let is_down =
-                |world: &World, key: &NodeKey| world.is_unmanaged(key) && !world.serves(key);
-            if with(terraform, |world| {
-                world.keys().iter().any(|key| is_down(world, key))
-            }) {
-                // A takeover needs the members to be running again.
-                sleep(Duration::from_secs(30)).await;
-            }
         }
         with(terraform, |world| world.inject_random(faults));
         let seconds = draw(terraform, 3) as u64;
@@ -330,6 +322,13 @@ pub(super) async fn ensure_created(terraform: &mut Terraform) -> Result<(), Stri
         return Ok(());
     }
     with(terraform, World::heal);
+    let is_down = |world: &World, key: &NodeKey| world.is_unmanaged(key) && !world.serves(key);
+    if with(terraform, |world| {
+        world.keys().iter().any(|key| is_down(world, key))
+    }) {
+        // A takeover needs the members to be running again.
+        sleep(Duration::from_secs(30)).await;
+    }
     let result = terraform.apply(None).await;
     check_invariants(terraform)?;
     result.map_err(|reason| format!("the creation failed: {reason:?}"))
