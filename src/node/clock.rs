@@ -2,7 +2,6 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-pub(crate) use formats::timestamp::rfc3339 as text;
 use time::{OffsetDateTime, PrimitiveDateTime, macros::format_description};
 
 /// The current time in Unix milliseconds.

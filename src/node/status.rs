@@ -2,8 +2,10 @@
 
 use std::fmt::Write;
 
+use formats::timestamp::rfc3339;
+
 use crate::{
-    clock, ensure,
+    ensure,
     failure::Failed,
     files::{record, root::Root, tree::Tree},
     pki::x509,
@@ -42,7 +44,7 @@ fn text(root: &Root) -> Result<String, Failed> {
         for fact in unit::facts(&units)? {
             let next = match fact.next_elapse_ms {
                 0 => String::new(),
-                at => format!(", next run {}", clock::text(at)),
+                at => format!(", next run {}", rfc3339(at)),
             };
             line(
                 &mut out,
@@ -57,7 +59,7 @@ fn text(root: &Root) -> Result<String, Failed> {
             if item.kind == ItemKind::File && has_extension(path, "crt") && file.not_after_ms != 0 {
                 line(
                     &mut out,
-                    &format!("  {path} valid until {}", clock::text(file.not_after_ms)),
+                    &format!("  {path} valid until {}", rfc3339(file.not_after_ms)),
                 );
             } else if item.kind == ItemKind::Data
                 && Tree::open(&root.at(path)).is_ok_and(|data| data.holds_data())
@@ -67,7 +69,7 @@ fn text(root: &Root) -> Result<String, Failed> {
         }
     }
     for entry in journal::all(root)? {
-        let since = clock::text(entry.started_ms);
+        let since = rfc3339(entry.started_ms);
         let (owner, by) = (&entry.owner, &entry.by);
         line(
             &mut out,

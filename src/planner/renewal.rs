@@ -2,7 +2,7 @@
 //! overdue.
 
 use crate::{
-    backup::instant, duration, facts::CertificateFact, problem::Problems, rendered::RenderedFile,
+    duration, facts::CertificateFact, problem::Problems, rendered::RenderedFile, timestamp::rfc3339,
 };
 
 /// Path of the helper that timers run.
@@ -156,7 +156,7 @@ pub(crate) fn unrenewable(
     is_failing.then(|| {
         format!(
             "{what} could not be renewed since {}: {}",
-            instant(since_ms),
+            rfc3339(since_ms),
             certificate.renewal_error
         )
     })

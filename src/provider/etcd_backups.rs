@@ -5,12 +5,12 @@ use futures::future::join_all;
 use planner::{
     backup::{BackupName, Manifest, Rehearsed, complete, folder, rehearsed},
     name::Name,
+    timestamp::rfc3339,
 };
 use store::Bucket;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value, provider::DataSource,
 };
-use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 use crate::{attributes::AWS_CREDENTIALS, bucket, common::text, report::sentence};
 
@@ -43,12 +43,6 @@ fn newest() -> Type {
         ("etcd_version", Type::String),
         ("sha256", Type::String),
     ])
-}
-
-/// Formats a Unix timestamp in RFC 3339.
-pub(crate) fn instant(seconds: i64) -> String {
-    let at = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    at.format(&Rfc3339).unwrap_or_default()
 }
 
 #[async_trait]
@@ -186,13 +180,13 @@ async fn find(config: &Value) -> Result<(Vec<Value>, Value), Diagnostic> {
         });
         let rehearsed = rehearsed.get(name);
         let rehearsed_at = match rehearsed {
-            Some(Rehearsed::At(at_s)) => Some(instant(*at_s)),
+            Some(Rehearsed::At(at_s)) => Some(rfc3339(at_s * 1000)),
             _ => None,
         };
         Value::object([
             ("path", Value::string(name.snapshot())),
             ("cluster_id", Value::string(&name.cluster_id)),
-            ("taken_at", Value::string(instant(name.taken_s))),
+            ("taken_at", Value::string(rfc3339(name.taken_s * 1000))),
             (
                 "size",
                 Value::integer(i64::try_from(*size).unwrap_or(i64::MAX)),
@@ -221,7 +215,7 @@ async fn describe(bucket: &Bucket, folder: &str, name: &BackupName) -> Result<Va
     let size = i64::try_from(manifest.size).unwrap_or(i64::MAX);
     Ok(Value::object([
         ("path", Value::string(name.snapshot())),
-        ("taken_at", Value::string(instant(name.taken_s))),
+        ("taken_at", Value::string(rfc3339(name.taken_s * 1000))),
         ("database_size", Value::integer(size)),
         (
             "revision_at_least",

@@ -7,6 +7,7 @@ use planner::{
     backup::{Destination, Encryption, SNAPSHOT_NAME},
     name::NodeKey,
     problem::Problems,
+    timestamp::rfc3339,
 };
 use tf_plugin::{
     Attribute, Block, Diagnostics, Schema, Type, Value,
@@ -18,7 +19,6 @@ use crate::{
     bucket, cluster,
     common::{self, text},
     context::ready,
-    etcd_backups::instant,
     etcd_cluster::handle_type,
     hosts::Hosts,
     local_directory, nodes,
@@ -127,7 +127,7 @@ fn facts(taken: &Taken) -> [(&'static str, Value); 7] {
     [
         ("path", Value::string(name.snapshot())),
         ("location", Value::string(&taken.location)),
-        ("taken_at", Value::string(instant(name.taken_s))),
+        ("taken_at", Value::string(rfc3339(name.taken_s * 1000))),
         ("database_size", Value::integer(size)),
         (
             "revision_at_least",

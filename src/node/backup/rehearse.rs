@@ -16,6 +16,7 @@ use formats::{
         revision_flags,
     },
     name::Name,
+    timestamp::rfc3339,
 };
 use store::{Bucket, Checked, Guarded, Kms, Opened};
 use tokio::{process::Command, task::spawn_blocking, time::timeout};
@@ -241,7 +242,7 @@ async fn write_marker(
     let marker = serde_json::json!({
         "format": 1,
         "node": job.node,
-        "at": clock::text(clock::now_ms()),
+        "at": rfc3339(clock::now_ms()),
         "found": found,
     });
     let _ = bucket

@@ -10,6 +10,7 @@ use std::{
 use formats::{
     backup::{Job, RECORD_FORMAT, Record, Secrets, log_file},
     name::Name,
+    timestamp::rfc3339,
 };
 
 use super::{attempt::Done, job, metrics};
@@ -37,11 +38,7 @@ pub(super) fn log(root: &Root, name: &Name, text: &str) {
             .mode(0o755)
             .create(directory);
     }
-    let line = format!(
-        "{} {}\n",
-        clock::text(clock::now_ms()),
-        text.replace('\n', " ")
-    );
+    let line = format!("{} {}\n", rfc3339(clock::now_ms()), text.replace('\n', " "));
     // Errors are ignored, because the unit's journal has the same line.
     let _ = fs::OpenOptions::new()
         .create(true)

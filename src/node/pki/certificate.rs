@@ -6,6 +6,8 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, PublicKeyData
 use x509_parser::{certificate::X509Certificate, pem::Pem, prelude::FromDer};
 
 use super::x509;
+use formats::timestamp::rfc3339;
+
 use crate::{
     clock,
     ensure::{self, DesiredFile, Sharing},
@@ -179,9 +181,9 @@ pub(crate) fn check_period(leaf: &CertificateFact, now_ms: i64) -> Result<(), St
     Err(format!(
         "the new certificate is valid from {} to {}, but the time on this host is {}: one of the \
          clocks is wrong",
-        clock::text(leaf.not_before_ms),
-        clock::text(leaf.not_after_ms),
-        clock::text(now_ms)
+        rfc3339(leaf.not_before_ms),
+        rfc3339(leaf.not_after_ms),
+        rfc3339(now_ms)
     ))
 }
 

@@ -10,6 +10,8 @@ use std::{
 use serde::Serialize;
 
 use super::ledger;
+use formats::timestamp::rfc3339;
+
 use crate::{clock, files::root::Root};
 
 const FILE: &str = "/var/lib/etcd-node/log.jsonl";
@@ -44,7 +46,7 @@ pub(crate) fn add(root: &Root, line: &Line<'_>) {
 pub(crate) fn try_add(root: &Root, line: &Line<'_>) -> io::Result<()> {
     let stamped = Stamped {
         format: 1,
-        time: clock::text(clock::now_ms()),
+        time: rfc3339(clock::now_ms()),
         line,
     };
     let mut text = serde_json::to_string(&stamped).expect("plain data serializes to JSON");

@@ -7,11 +7,12 @@ use super::{
     step::{Manifest, Step},
 };
 use crate::{
-    backup::{RECORD_FORMAT, Record, instant, record_file, secrets_file},
+    backup::{RECORD_FORMAT, Record, record_file, secrets_file},
     facts::HostFacts,
     finding::{self, Finding},
     name::NodeKey,
     observed::Observed,
+    timestamp::rfc3339,
 };
 
 /// The number of consecutive failed runs that counts as drift. A store may be down briefly, and
@@ -142,7 +143,7 @@ fn backup(
         Some(newest_ms) => {
             let limit_ms = (interval_s(&desired.calendar) * MISSED + SLACK_S) * 1000;
             let is_old = host.now_ms - newest_ms > limit_ms;
-            is_old.then(|| format!("there has been no backup since {}", instant(newest_ms)))
+            is_old.then(|| format!("there has been no backup since {}", rfc3339(newest_ms)))
         }
     }
 }
@@ -162,7 +163,7 @@ fn rehearsal(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Strin
         0 => Some(String::new()),
         _ if record.fingerprint != job(desired, key)?.fingerprint() => Some(String::new()),
         rehearsed_ms => (age_ms > i64::from(days) * MISSED * DAY_MS).then(|| {
-            let since = instant(rehearsed_ms);
+            let since = rfc3339(rehearsed_ms);
             format!("no restore test has passed since {since}")
         }),
     }

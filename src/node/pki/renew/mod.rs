@@ -19,7 +19,10 @@ use std::{
     time::Duration,
 };
 
-use formats::issuer::{IssuerFile, name_of_ca};
+use formats::{
+    issuer::{IssuerFile, name_of_ca},
+    timestamp::rfc3339,
+};
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use serde::{Deserialize, Serialize};
 
@@ -126,7 +129,7 @@ pub async fn run(
                 .await;
         }
         Ok(response) => {
-            let until = clock::text(response.certificate.map_or(0, |fact| fact.not_after_ms));
+            let until = rfc3339(response.certificate.map_or(0, |fact| fact.not_after_ms));
             (
                 "updated".to_owned(),
                 Ok(format!("renewed {certificate}, valid until {until}\n")),
