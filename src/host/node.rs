@@ -557,11 +557,7 @@ impl NodeError {
             {
                 format!("wait for {} to finish.", failure.holder)
             }
-            // The helper does not know how others call its host.
-            NodeErrorKind::Failed(failure) => failure
-                .hint
-                .replace("on the host", &format!("on {}", self.host))
-                .replace("on the CA host", &format!("on {}", self.host)),
+            NodeErrorKind::Failed(failure) => failure.hint.clone(),
             NodeErrorKind::Lost { .. } => {
                 "run the command again; it continues where it stopped.".to_owned()
             }
