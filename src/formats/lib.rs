@@ -3,6 +3,11 @@
 //! The helper depends on this crate and not on the planner, so a change to the planner does not rebuild it. Like the
 //! planner, this crate must never do I/O, read a clock, draw randomness, log, or be async.
 
+#![expect(
+    missing_docs,
+    reason = "items whose name says everything have no doc comment"
+)]
+
 pub mod backup;
 pub mod ca;
 pub mod digest;
@@ -13,3 +18,4 @@ pub mod problem;
 pub mod role;
 pub mod system_user;
 pub mod text;
+pub mod timestamp;

@@ -1,16 +1,17 @@
 //! SSH sessions and the one gRPC channel to the helper on each host.
 //!
-//! [`Pool::node`] connects, checks the host key, logs in, starts the helper (sending it first where
-//! it is missing) and hands out a [`Node`] to call it by. All resources share one connection per
+//! [`Pool::node`] connects, checks the host key, logs in, starts the helper (uploading it first if
+//! it is missing) and returns a [`Node`] for calls to it. All resources share one connection per
 //! host and login.
 //!
-//! Absent: any knowledge of etcd, shell text beyond the one constant script that starts the helper,
-//! file transfer other than by the helper, and decisions on what to do when a host cannot be had.
+//! This crate knows nothing about etcd, runs no remote shell code except the constant launch script, and
+//! leaves it to the caller what to do about an unreachable host.
 
 mod auth;
 mod carrier;
 mod codec;
 mod error;
+mod first_use;
 mod helper;
 mod host_key;
 mod known_hosts;
@@ -20,7 +21,9 @@ mod loopback;
 mod node;
 mod pipe;
 mod pool;
+mod private_key;
 mod profile;
+mod proxy_command;
 mod refusal;
 mod resolve;
 mod session;
@@ -40,6 +43,7 @@ pub mod proto {
 
 pub use carrier::{Dial, Wire};
 pub use error::{Error, HostKeyError};
+pub use first_use::FirstUse;
 pub use helper::{Architecture, Error as HelperError, Helper, HelperSource};
 pub use host_key::{HostKey, ParseHostKeyError};
 pub use known_hosts::{Place, ReadError};
@@ -48,6 +52,7 @@ pub use pipe::Ending;
 pub use pool::Pool;
 pub use profile::{Bastion, Identity, KnownHosts, Profile, Target, Timing};
 pub use proto::Failure;
+pub use proxy_command::expand_tokens;
 pub use refusal::Refusal;
 pub use secret::Secret;
 pub use text::shown;

@@ -1,23 +1,24 @@
-//! What is on this host, for a person.
+//! `etcd-node status`: lists the managed resources on this host.
 
 use std::fmt::Write;
 
+use formats::timestamp::rfc3339;
+
 use crate::{
-    clock, departure, ensure,
+    ensure,
     failure::Failed,
-    journal,
-    ledger::{ItemKind, Ledger, has_extension},
-    lock, record,
-    root::Root,
-    tree::Tree,
-    unit, x509,
+    files::{record, root::Root, tree::Tree},
+    pki::x509,
+    state::{
+        journal,
+        ledger::{ItemKind, Ledger, has_extension},
+        lock, uninstall,
+    },
+    system::unit,
 };
 
-/// Everything that we made here, in words; secrets have none. Must be called from a thread for
-/// blocking work.
-///
-/// # Errors
-/// One sentence, if what we keep here cannot be read.
+/// Describes everything that is managed here, without secrets. Must be called from a blocking
+/// thread.
 pub fn status() -> Result<String, String> {
     text(&Root::host()).map_err(|failed| format!("{failed}. {}", failed.0.hint))
 }
@@ -28,8 +29,8 @@ fn text(root: &Root) -> Result<String, Failed> {
     if let Some(version) = ensure::timer_helper_version(root) {
         line(&mut out, &format!("timers use etcd-node {version}"));
     }
-    if ledger.owners.is_empty() && !departure::has_builds(root) {
-        line(&mut out, "nothing was made here");
+    if ledger.owners.is_empty() && !uninstall::has_builds(root) {
+        line(&mut out, "no managed resources on this host");
     }
     for (name, owner) in &ledger.owners {
         let ports: Vec<String> = owner.ports.iter().map(u16::to_string).collect();
@@ -43,7 +44,7 @@ fn text(root: &Root) -> Result<String, Failed> {
         for fact in unit::facts(&units)? {
             let next = match fact.next_elapse_ms {
                 0 => String::new(),
-                at => format!(", next {}", clock::text(at)),
+                at => format!(", next run {}", rfc3339(at)),
             };
             line(
                 &mut out,
@@ -58,25 +59,25 @@ fn text(root: &Root) -> Result<String, Failed> {
             if item.kind == ItemKind::File && has_extension(path, "crt") && file.not_after_ms != 0 {
                 line(
                     &mut out,
-                    &format!("  {path} good until {}", clock::text(file.not_after_ms)),
+                    &format!("  {path} valid until {}", rfc3339(file.not_after_ms)),
                 );
             } else if item.kind == ItemKind::Data
                 && Tree::open(&root.at(path)).is_ok_and(|data| data.holds_data())
             {
-                line(&mut out, &format!("  {path} holds its data"));
+                line(&mut out, &format!("  {path} contains data"));
             }
         }
     }
     for entry in journal::all(root)? {
-        let since = clock::text(entry.started_ms);
+        let since = rfc3339(entry.started_ms);
         let (owner, by) = (&entry.owner, &entry.by);
         line(
             &mut out,
             &if entry.phase == "made" {
-                format!("\nnew: {owner}, made at {since} by {by}; the next plan takes note of it")
+                format!("\nnew: {owner}, created at {since} by {by}; the next plan acknowledges it")
             } else {
                 format!(
-                    "\nunfinished: {owner} since {since}, {} by {by}",
+                    "\nunfinished: {owner} since {since}, phase {}, started by {by}",
                     entry.phase
                 )
             },
@@ -89,5 +90,5 @@ fn text(root: &Root) -> Result<String, Failed> {
 }
 
 fn line(out: &mut String, text: &str) {
-    writeln!(out, "{text}").expect("memory takes everything");
+    writeln!(out, "{text}").expect("writing to a String cannot fail");
 }

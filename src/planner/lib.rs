@@ -1,10 +1,8 @@
-//! Desired and observed state to a plan.
+//! Turns desired and observed state into a plan.
 //!
-//! Everything here is pure: the same input gives the same plan, on every machine, at any time. What
-//! a plan needs to know of the world comes in as facts; what it wants done goes out as data that can
-//! be printed, compared and checked.
-//!
-//! It must never do I/O, read a clock, draw randomness, log, or be async.
+//! The planner is pure: the same input gives the same plan on any machine at any time. It receives
+//! everything that it knows as facts, and returns steps as data that can be printed, compared and
+//! checked. It must never do I/O, read a clock, use randomness, log, or be async.
 
 mod access;
 pub mod address;
@@ -26,7 +24,6 @@ mod finding;
 mod fixture;
 pub mod issuer;
 pub mod item;
-pub mod monitoring;
 pub mod near;
 pub mod node;
 pub mod observed;
@@ -45,4 +42,4 @@ mod stored;
 pub mod talos_artifact;
 pub mod version;
 
-pub use formats::{backup, name, problem, system_user, text};
+pub use formats::{backup, name, problem, system_user, text, timestamp};

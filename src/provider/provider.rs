@@ -7,7 +7,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use host::{Dial, Pool, Profile};
+use host::{Dial, Pool};
 use planner::archives::Archives;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Schema, Type, Value,
@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use crate::{
     context::{Context, Names, Setup},
-    download::{Downloads, Source},
+    download::{Delivery, Downloads, Source},
     etcd_backup_key::EtcdBackupKey,
     etcd_backup_schedule::EtcdBackupSchedule,
     etcd_backups::EtcdBackups,
@@ -30,9 +30,24 @@ use crate::{
     helper,
     in_state::InState,
     on_hosts::HostResource,
-    services, ssh,
-    talos_artifact::{Places, SchematicId, TalosArtifact},
+    services,
+    ssh::{self, Logins, Role, WithSsh},
+    talos_artifact::{Claims, SchematicId, TalosArtifact},
 };
+
+const DESCRIPTION: &str = "Manages production etcd clusters on your own Linux hosts, together with \
+    their certificate authorities, client certificates and backups. It also builds and distributes \
+    Talos Linux images.\n\n\
+    Hosts need only SSH, systemd, and root or sudo. No agent runs between applies: systemd timers \
+    renew certificates and take backups. To create your first cluster, see \
+    [Getting started](guides/getting-started.md).\n\n\
+    ## Authentication\n\n\
+    The provider logs in to hosts with the settings in the `ssh` block: a private key, the SSH \
+    agent, a user certificate or a password. In CI, you can use environment variables such as \
+    `ETCD_SSH_USER`, `ETCD_SSH_PRIVATE_KEY` and `ETCD_SSH_KNOWN_HOSTS` instead. The \
+    [SSH guide](guides/ssh.md) lists all of them, and covers jump hosts and new VMs.\n\n\
+    ~> **Note:** Host keys are always verified. Add them to `known_hosts`, set `host_key` on each \
+    node, or enable `trust_on_first_use`.";
 
 /// The setup that all resources share.
 pub(crate) struct Shared(RwLock<Setup>);
@@ -74,22 +89,6 @@ impl EtcdProvider {
         if !config.is_wholly_known() {
             return Setup::Unknown;
         }
-        let default_profile = Arc::new(read_ssh(config, diagnostics));
-        let mut profiles = std::collections::BTreeMap::new();
-        for (index, block) in (0..).zip(config.get("ssh_profile").as_list().unwrap_or_default()) {
-            let place = Path::attribute("ssh_profile").index(index);
-            let name = block.get("name").as_str().unwrap_or_default().to_owned();
-            let profile = ssh::profile(block, &place, diagnostics);
-            if profiles.insert(name.clone(), Arc::new(profile)).is_some() {
-                diagnostics.push(
-                    Diagnostic::error(
-                        "Two profiles of one name",
-                        format!("ssh_profile \"{name}\" stands twice."),
-                    )
-                    .at(place.member("name")),
-                );
-            }
-        }
         let cache = config
             .get("download")
             .get("cache")
@@ -109,17 +108,18 @@ impl EtcdProvider {
                 Some(dial) => Pool::over(Arc::clone(dial), &operator),
                 None => Pool::new(helpers, &operator),
             },
-            downloads: Downloads::new(read_source(config), cache),
+            downloads: Downloads::new(read_source(config), cache)
+                .with_delivery(read_delivery(config, diagnostics)),
             archives: read_archives(config, diagnostics),
             services: services::read(config, diagnostics),
-            default_profile,
-            profiles,
+            logins: Logins::read(config, diagnostics),
+            waits_for_boot: self.dial.is_none(),
             operator,
             origin: origin(&user),
             stop: watch::Sender::new(false),
             names: Names::default(),
             in_state: InState::default(),
-            places: Places::default(),
+            claims: Claims::default(),
         }))
     }
 }
@@ -128,10 +128,6 @@ impl Default for EtcdProvider {
     fn default() -> Self {
         Self::new()
     }
-}
-
-fn read_ssh(config: &Value, diagnostics: &mut Diagnostics) -> Profile {
-    ssh::profile(config.get("ssh"), &Path::attribute("ssh"), diagnostics)
 }
 
 /// An attribute of `download`, or else its environment variable.
@@ -146,6 +142,20 @@ pub(crate) fn read_source(config: &Value) -> Source {
     mirror.map_or(Source::Upstream, |mirror| match Source::parse(&mirror) {
         Source::Directory(path) => Source::Directory(ssh::at_home(&path.display().to_string())),
         source => source,
+    })
+}
+
+/// How archives reach hosts.
+fn read_delivery(config: &Value, diagnostics: &mut Diagnostics) -> Delivery {
+    let text = of_download(config, "delivery", "ETCD_DOWNLOAD_DELIVERY");
+    let delivery = text.as_deref().unwrap_or("upload").parse();
+    delivery.unwrap_or_else(|detail: String| {
+        let error = Diagnostic::error(
+            "Invalid download.delivery or ETCD_DOWNLOAD_DELIVERY",
+            detail,
+        );
+        diagnostics.push(error.at(Path::attribute("download").member("delivery")));
+        Delivery::default()
     })
 }
 
@@ -230,6 +240,13 @@ impl Provider for EtcdProvider {
                          known is checked against the checksum file of the release. Default: `ETCD_DOWNLOAD_SHA256SUMS`.",
                     ),
                     text(
+                        "delivery",
+                        "How archives reach hosts. `upload` sends them to every host over SSH. `relay` sends each archive to \
+                         one host, and the others fetch it from that host. `direct` lets hosts download from the mirror or \
+                         the release pages. If a route fails, the one before it is used. Hosts always verify the SHA-256. \
+                         Default: `ETCD_DOWNLOAD_DELIVERY`, otherwise `upload`.",
+                    ),
+                    text(
                         "cache",
                         "Directory in which archives are kept. Default: \
                          `$XDG_CACHE_HOME/terraform-provider-etcd`.",
@@ -241,10 +258,7 @@ impl Provider for EtcdProvider {
         Schema {
             version: 0,
             block: Block {
-                description:
-                    "Production etcd on your own hosts: certificate authorities and clusters, \
-                              reached by SSH."
-                        .to_owned(),
+                description: DESCRIPTION.to_owned(),
                 attributes: Vec::new(),
                 blocks,
             },
@@ -252,17 +266,30 @@ impl Provider for EtcdProvider {
     }
 
     fn resources(&self) -> Vec<Arc<dyn Resource>> {
+        let shared = || Arc::clone(&self.shared);
         vec![
-            Arc::new(HostResource::<EtcdCluster>::new(Arc::clone(&self.shared))),
-            Arc::new(HostResource::<EtcdStepCa>::new(Arc::clone(&self.shared))),
-            Arc::new(HostResource::<EtcdBackupSchedule>::new(Arc::clone(
+            WithSsh::wrap(
+                HostResource::<EtcdCluster>::new(shared()),
+                Role::Cluster,
                 &self.shared,
-            ))),
-            Arc::new(HostResource::<EtcdClientCertificate>::new(Arc::clone(
+            ),
+            WithSsh::wrap(
+                HostResource::<EtcdStepCa>::new(shared()),
+                Role::Authority,
                 &self.shared,
-            ))),
+            ),
+            WithSsh::wrap(
+                HostResource::<EtcdBackupSchedule>::new(shared()),
+                Role::Dependent,
+                &self.shared,
+            ),
+            WithSsh::wrap(
+                HostResource::<EtcdClientCertificate>::new(shared()),
+                Role::Dependent,
+                &self.shared,
+            ),
             Arc::new(EtcdBackupKey),
-            Arc::new(EtcdSnapshot::new(Arc::clone(&self.shared))),
+            WithSsh::wrap(EtcdSnapshot::new(shared()), Role::Snapshot, &self.shared),
             Arc::new(TalosArtifact::new(Arc::clone(&self.shared))),
             Arc::new(TalosArtifact::copy(Arc::clone(&self.shared))),
         ]
@@ -287,7 +314,8 @@ impl Provider for EtcdProvider {
     async fn validate(&self, config: &Value) -> Diagnostics {
         let mut diagnostics = Diagnostics::new();
         if config.is_wholly_known() {
-            read_ssh(config, &mut diagnostics);
+            Logins::read(config, &mut diagnostics);
+            read_delivery(config, &mut diagnostics);
             services::read(config, &mut diagnostics);
         }
         diagnostics

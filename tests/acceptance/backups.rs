@@ -82,7 +82,7 @@ impl Age {
             &manifest,
             directory.join(manifest.file_name().ok_or("a name")?),
         )?;
-        let commands = code(GUIDE, "## Without this provider", "shell")?.concat()
+        let commands = code(GUIDE, "## Restore without the provider", "shell")?.concat()
             + &code(GUIDE, "## Verify a backup", "shell")?.concat();
         let etcd = Program::newest("etcd")?.ensure(&Home::open()?)?;
         let path = format!(
@@ -134,7 +134,7 @@ pub(crate) fn guide(heading: &str, bucket: &Bucket, age: &Age) -> Result<String,
 pub(crate) fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Error>> {
     // No timer interferes, whenever the test runs.
     let lines = "\n  schedule = \"monthly\"\n  secrets_version     = 1\n  deletion_protection = false\n\n  s3 {";
-    Ok(guide("## 3. Back up", bucket, age)?.replace("\n\n  s3 {", lines))
+    Ok(guide("## 3. Schedule backups", bucket, age)?.replace("\n\n  s3 {", lines))
 }
 
 /// Files of backups in the bucket with this ending, the oldest first.
@@ -183,7 +183,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     let bucket = Bucket::start_at(network.gateway(lab::Family::V4))?;
     let age = Age::new(site.directory())?;
     let cluster = fs::read_to_string(site.directory().join("main.tf"))?;
-    let rehearsal = code(GUIDE, "## 4. See that they can be restored", "terraform")?.concat();
+    let rehearsal = code(GUIDE, "## 4. Test restores", "terraform")?.concat();
     let deadman = Cloud::start_at(network.gateway(lab::Family::V4));
     deadman.put("rehearsal", Vec::new());
     let ping = format!(
@@ -206,7 +206,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     assert_eq!(rehearsed.len(), 1);
     assert!(
         fs::read_to_string(&rehearsed[0])?
-            .contains("a member served its data, at revision 1, with all 0 keys")
+            .contains("a temporary member served the data at revision 1, with all 0 keys")
     );
     let endpoint = format!("endpoint = \"{}\"\n prefix = \"etcd\"", bucket.endpoint());
     let list = code(GUIDE, "## List the backups", "terraform")?
@@ -235,12 +235,15 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
         ((&sealed[..sealed.len() / 2], good.1), ""),
         (
             (age.sealed_for_another(site.directory())?.as_slice(), good.1),
-            "not made for this identity",
+            "not encrypted to this identity",
         ),
-        ((good.0, of_another.as_str()), "it is of another cluster"),
+        (
+            (good.0, of_another.as_str()),
+            "the backup belongs to a different cluster",
+        ),
         (
             (good.0, with_more_keys.as_str()),
-            "it holds 0 keys, and its manifest promises 7",
+            "has 0 keys, but the manifest records 7",
         ),
     ] {
         fs::write(&backup, sealed)?;
@@ -343,7 +346,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     hosts[1].root_text(&["systemctl", "disable", "--now", "etcd-backup-demo.timer"])?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("backups fail: ");
+    plan.expect_says("backups are failing: ");
     plan.expect_says("NoSuchBucket");
     plan.expect_says("etcd-backup-demo.timer is inactive");
     let failed = site.apply()?;
@@ -358,7 +361,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     site.write("main.tf", &cluster)?;
     let gone = site.apply()?;
     gone.expect_ok();
-    gone.expect_says("Backups of cluster demo stay");
+    gone.expect_says("Backups of cluster demo are kept");
     assert_eq!(backups(&bucket, ".json").len(), kept);
     let left = "ls -d /etc/systemd/system/etcd-[br]* /etc/etcd-node/backup* /etc/etcd-node/secrets /var/log/etcd-backups \
                 2>/dev/null || true";

@@ -53,7 +53,7 @@ fn a_cluster_goes_to_another_ca_without_the_lost_one() -> Outcome {
     first.root_text(&["sh", "-ec", "systemctl stop step-ca; rm -r /etc/step-ca"])?;
 
     // As the guide says.
-    let parts = code(GUIDE, "## There is no copy of the keys", "terraform")?.concat();
+    let parts = code(GUIDE, "## Replace the CA", "terraform")?.concat();
     let (ca, _) = parts
         .split_once("resource \"etcd_cluster\"")
         .ok_or("a cluster")?;
@@ -65,7 +65,7 @@ fn a_cluster_goes_to_another_ca_without_the_lost_one() -> Outcome {
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
     let text = text.replace("etcd_step_ca.main.issuer", "etcd_step_ca.next.issuer");
     site.write("main.tf", &format!("{text}\n{ca}"))?;
-    let commands = code(GUIDE, "## There is no copy of the keys", "shell")?.concat();
+    let commands = code(GUIDE, "## Replace the CA", "shell")?.concat();
     let commands: Vec<String> = commands
         .lines()
         .map(|line| line.replace("k8s", "demo"))
@@ -271,12 +271,12 @@ resource "etcd_backup_schedule" "ca" {{
     let root = site.state("etcd_step_ca.main")?["root_fingerprint"].clone();
     let run = ["/opt/etcd-node/current/etcd-node", "backup", "ca"];
     let again = first.root_text(&run)?;
-    assert!(again.contains("nothing has changed since"), "{again}");
+    assert!(again.contains("the CA is unchanged since"), "{again}");
     // What is in it can sign.
     let rehearse = ["/opt/etcd-node/current/etcd-node", "rehearse", "ca"];
     let rehearsed = first.root_text(&rehearse)?;
     assert!(
-        rehearsed.contains("its keys sign, and lead to the root"),
+        rehearsed.contains("its keys can sign and chain to the root"),
         "{rehearsed}"
     );
     let saved = first.root_text(&["sh", "-c", "ls /srv/backups/ca-main/*/*/*.db.age"])?;
@@ -304,7 +304,7 @@ resource "etcd_cluster" "late" {{
 
     // As the guide says.
     let begun = Instant::now();
-    let command = code(GUIDE, "## There is a backup", "shell")?.concat();
+    let command = code(GUIDE, "## Restore the CA from a backup", "shell")?.concat();
     let login = format!(
         "ssh -i {} -o UserKnownHostsFile={} {}@{}",
         second.private_key_file().display(),

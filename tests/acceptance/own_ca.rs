@@ -41,7 +41,7 @@ resource "etcd_step_ca" "other" {{
     let root = first.root_text(&["sh", "-ec", SET_UP, "sh", &address])?;
 
     // As the guide says.
-    let cluster = code(GUIDE, "## Name it as the issuer", "terraform")?.concat();
+    let cluster = code(GUIDE, "## Configure the issuer", "terraform")?.concat();
     let (before, rest) = cluster
         .split_once("root_fingerprint = \"")
         .ok_or("a root")?;
@@ -56,11 +56,11 @@ resource "etcd_step_ca" "other" {{
     };
     let mistaken = cluster.replace(root.trim(), &"0".repeat(64));
     site.write("main.tf", &format!("{ca}{mistaken}"))?;
-    apply("s3cret")?.expect_says("See that urls and root_fingerprint of the issuer are right");
+    apply("s3cret")?.expect_says("Check urls and root_fingerprint in issuer");
     site.write("main.tf", &format!("{ca}{cluster}"))?;
     let refused = apply("wrong")?;
     assert_eq!(refused.code, 1, "{refused}");
-    refused.expect_says("the password does not open it");
+    refused.expect_says("the password does not decrypt its key");
     assert!(!refused.text.contains("consumers.json"), "{refused}");
     apply("s3cret")?.expect_ok();
     let stem = "/etc/etcd/ssl/etcd-k8s-1-client";

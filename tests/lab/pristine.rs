@@ -19,7 +19,7 @@ use crate::repository;
 const PASSED_ON: [&str; 5] = [
     "FREEZE",
     "RUST_BACKTRACE",
-    "SIMULATION_LIVES",
+    "SIMULATION_RUNS",
     "SIMULATION_SEED",
     "UPDATE_EXPECT",
 ];

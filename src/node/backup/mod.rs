@@ -1,21 +1,24 @@
-//! Backups, as timers run them: one host of a cluster takes each, and the store confirms it.
+//! Scheduled backups. One host of the cluster takes each backup, and the store confirms it.
 
+mod attempt;
 mod ca;
 mod claim;
-mod clean;
+mod destination;
 mod job;
 mod limits;
 mod metrics;
+mod prune;
 mod rehearse;
 mod report;
 mod run;
 mod send;
 mod snapshot;
 mod source;
+mod uninstall;
 
-pub(crate) use job::forget;
 pub(crate) use run::once;
 pub use run::{rehearse, run};
 pub(crate) use send::{Stream, send};
 pub(crate) use snapshot::read;
 pub(crate) use source::find;
+pub(crate) use uninstall::forget;

@@ -1,4 +1,4 @@
-//! Facts about the host. Nothing here changes anything.
+//! Collects facts about the host, without changing anything.
 
 mod ca;
 mod conflict;
@@ -6,33 +6,35 @@ mod dial;
 mod etcd;
 mod file;
 mod host;
-mod name;
-mod shown;
-mod stranger;
+mod processes;
+mod resolve;
+mod served_certificate;
+mod space;
 
 use tokio::task::{self, JoinError};
 
 use crate::{
-    account, ensure,
+    ensure,
     failure::Failed,
-    journal,
-    ledger::{ItemKind, Ledger, SharedKind},
-    log, port,
+    files::root::Root,
+    pki::{renew, x509},
     proto::{IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, UserFact},
-    renew,
-    root::Root,
-    space, unit, x509,
+    state::{
+        audit_log, journal,
+        ledger::{ItemKind, Ledger, SharedKind},
+    },
+    system::{account, port, unit},
 };
 
 pub(crate) use etcd::{Client, fact as member, failed as etcd_failed, member as etcd_member};
 
-/// Looks at everything that was asked for, side by side.
+/// Collects all requested facts concurrently.
 pub(crate) async fn observe(
     root: &Root,
     request: ObserveRequest,
 ) -> Result<ObserveResponse, Failed> {
     let ledger = Ledger::load(root)?;
-    ledger.remember_programs();
+    ledger.seed_hash_cache();
     let members =
         futures::future::join_all(request.etcd.iter().map(|query| etcd::fact(root, query)));
     let cas = futures::future::join_all(request.cas.iter().map(|query| ca::fact(root, query)));
@@ -60,14 +62,15 @@ pub(crate) async fn observe(
     });
     let local = task::spawn_blocking({
         let (root, request) = (root.clone(), request.clone());
-        move || look(&root, &request, &ledger)
+        move || local_facts(&root, &request, &ledger)
     });
     let dials = dial::all(&request.dials);
-    let names = name::unresolved(root, &request.names);
+    let names = resolve::unresolved(root, &request.names);
     let (etcd, cas, issuers, host, units, local, dials, unresolved) =
         tokio::join!(members, cas, issuers, host, units, local, dials, names);
     let mut response = local.map_err(|error| panicked(&error))??;
-    // What went wrong at the last trial may be mended by now. A refresh waits for that, and no change.
+    // The error of the last renewal dry run may be fixed by now, so retry it. Only a refresh, which
+    // asks for issuers, waits for this.
     let failing = response.certificates.iter_mut();
     let failing =
         failing.filter(|fact| !fact.renewal_error.is_empty() && !request.issuers.is_empty());
@@ -96,15 +99,19 @@ async fn issuer(root: &Root, path: &str) -> IssuerFact {
 fn panicked(error: &JoinError) -> Failed {
     Failed::internal(
         "Observe",
-        format!("looking at the host ended early: {error}"),
+        format!("observing the host was aborted: {error}"),
     )
 }
 
-/// What needs nothing but files.
-fn look(root: &Root, request: &ObserveRequest, ledger: &Ledger) -> Result<ObserveResponse, Failed> {
-    let is_wanted = |name: &String| request.whole_ledger || request.owners.contains(name);
+/// The facts that need only local, blocking reads.
+fn local_facts(
+    root: &Root,
+    request: &ObserveRequest,
+    ledger: &Ledger,
+) -> Result<ObserveResponse, Failed> {
+    let is_requested = |name: &String| request.whole_ledger || request.owners.contains(name);
     let others = if request.strangers {
-        stranger::all(root, ledger)?
+        processes::all(root, ledger)?
     } else {
         ObserveResponse::default()
     };
@@ -132,20 +139,20 @@ fn look(root: &Root, request: &ObserveRequest, ledger: &Ledger) -> Result<Observ
         owners: ledger
             .owners
             .keys()
-            .filter(|name| is_wanted(name))
+            .filter(|name| is_requested(name))
             .map(|name| owner(ledger, name))
             .collect(),
         journal: journal::all(root)?
             .into_iter()
-            .filter(|entry| is_wanted(&entry.owner))
+            .filter(|entry| is_requested(&entry.owner))
             .collect(),
         sources: host::sources(&request.peers),
         processes: others.processes,
         stopped: others.stopped,
         ca_units: others.ca_units,
         jobs: others.jobs,
-        log: log::last(root, request.log_lines),
-        shown: shown::fingerprints(&request.shown),
+        log: audit_log::last(root, request.log_lines),
+        shown: served_certificate::fingerprints(&request.shown),
         space: request
             .space
             .iter()

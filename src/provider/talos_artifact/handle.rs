@@ -1,15 +1,42 @@
-//! `image`: what another unit needs to know to bring the same image elsewhere.
+//! The `image` attribute, which holds everything that a copy needs to fetch the image.
 
 use std::collections::BTreeMap;
 
-use tf_plugin::{Object, Type, Value};
+use tf_plugin::{Attribute, Object, Type, Value};
 
-pub(super) const DESCRIPTION: &str = "The image for `source` of `talos_artifact_copy`: an object with \
-    `artifact_id`, `talos_version`, `kubernetes_version`, `platform`, `architecture`, `format`, \
-    `file_name`, `url` (at a factory), `oci` (artifact by digest), `path` (`local_file`, on the machine that \
-    applied it), `sha256`, `size_bytes`, `installer_image` and `installer_image_digest`.";
+pub(super) fn attribute() -> Attribute {
+    let description = "Reference to the image, for the `source` argument of `talos_artifact_copy`.";
+    Attribute::computed("image", ty(), description).with_nested(&[
+        ("artifact_id", "The same value as `talos_image_id`."),
+        ("talos_version", "The Talos version."),
+        (
+            "kubernetes_version",
+            "The Kubernetes version that goes with the image.",
+        ),
+        ("platform", "The platform that the image was built for."),
+        ("architecture", "The CPU architecture of the image."),
+        ("format", "The file format of the image."),
+        ("file_name", "File name of the image."),
+        ("url", "Download URL at the Image Factory, if any."),
+        (
+            "oci",
+            "Reference by digest to the OCI artifact that holds the image, if any.",
+        ),
+        (
+            "path",
+            "The `local_file` on the machine that ran the apply, if any.",
+        ),
+        ("sha256", "SHA-256 checksum of the image file."),
+        ("size_bytes", "Size of the image file in bytes."),
+        (
+            "installer_image",
+            "Reference to the matching installer image.",
+        ),
+        ("installer_image_digest", "Digest of the installer image."),
+    ])
+}
 
-/// Members that are text.
+/// The attributes of type string.
 const TEXTS: [&str; 13] = [
     "artifact_id",
     "talos_version",
@@ -43,7 +70,7 @@ fn object(optional: Vec<String>) -> Type {
     Type::Object(Object { members, optional })
 }
 
-/// A handle; what is not given is null.
+/// Builds the object. Attributes that are not in `members` are null.
 pub(super) fn value(members: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
     let empty = TEXTS.into_iter().chain(["size_bytes"]);
     let mut handle = Value::object(empty.map(|name| (name, Value::Null)));

@@ -1,18 +1,18 @@
-//! `talos_artifact` and `talos_artifact_copy`: images of Talos Linux, made once and brought to where
-//! they are booted and installed from.
+//! `talos_artifact` and `talos_artifact_copy`: build Talos Linux images once, and distribute them
+//! to Proxmox storages, registries and local files.
 
 mod build;
+mod cache;
+mod claims;
 mod config;
 mod copy;
+mod error;
 pub(crate) mod factory;
-mod fault;
 mod function;
 mod handle;
-mod images;
-mod life;
+mod lifecycle;
 mod local_file;
 mod observe;
-mod places;
 mod progress;
 mod publish;
 mod schema;
@@ -29,12 +29,12 @@ use tf_plugin::{
 };
 
 use crate::{provider::Shared, timeouts};
-use life::Kind;
+use lifecycle::Kind;
 
+pub(crate) use claims::Claims;
 pub(crate) use function::SchematicId;
-pub(crate) use places::Places;
 
-/// Either resource.
+/// Implements both resource types.
 pub(crate) struct TalosArtifact {
     shared: Arc<Shared>,
     kind: Kind,
@@ -82,26 +82,26 @@ impl Resource for TalosArtifact {
     }
 
     async fn read(&self, current: Current) -> Outcome {
-        life::read(self.kind, &self.shared.get(), current).await
+        lifecycle::read(self.kind, &self.shared.get(), current).await
     }
 
     async fn plan(&self, change: Change) -> Plan {
-        life::plan(self.kind, &self.shared.get(), change).await
+        lifecycle::plan(self.kind, &self.shared.get(), change).await
     }
 
     async fn plan_delete(&self, current: Current) -> (Vec<u8>, Diagnostics) {
-        life::plan_delete(&self.shared.get(), current)
+        lifecycle::plan_delete(&self.shared.get(), current)
     }
 
     async fn create(&self, change: Change) -> Outcome {
-        life::create(self.kind, &self.shared.get(), change).await
+        lifecycle::create(self.kind, &self.shared.get(), change).await
     }
 
     async fn update(&self, change: Change) -> Outcome {
-        life::update(self.kind, &self.shared.get(), change).await
+        lifecycle::update(self.kind, &self.shared.get(), change).await
     }
 
     async fn delete(&self, current: Current) -> Outcome {
-        life::delete(self.kind, &self.shared.get(), current).await
+        lifecycle::delete(self.kind, &self.shared.get(), current).await
     }
 }

@@ -66,8 +66,8 @@ resource "etcd_backup_schedule" "demo" {{
          --pending-window-in-days 7"
     ))?;
     let plan = site.plan()?;
-    plan.expect_says("the key will be deleted");
-    plan.expect_says("alias/etcd-backup does not name this key");
+    plan.expect_says("the key is pending deletion");
+    plan.expect_says("alias/etcd-backup does not point to this key");
     site.apply()?.expect_ok();
     site.run(&["state", "rm", "etcd_backup_key.main"])?
         .expect_ok();
@@ -77,7 +77,10 @@ resource "etcd_backup_schedule" "demo" {{
     site.expect_no_change()?;
 
     shell("aws s3 sync s3://acme/demo all; cp all/20*/*/* .")?;
-    for heading in ["## The same with a KMS key", "## Without this provider"] {
+    for heading in [
+        "## Decrypt with a KMS key",
+        "## Restore without the provider",
+    ] {
         shell(&code(GUIDE, heading, "shell")?.concat())?;
     }
     shell("test -s restored/member/snap/db")?;

@@ -1,45 +1,48 @@
-//! The helper on a host, as node.proto has it: each call does to the model what the real one does to a host.
+//! The helper's gRPC service (`node.proto`). Each call changes the model as the real helper changes a host.
 
 use std::time::Duration;
 
+use formats::name::NodeKey;
 use node::proto::{
     self as wire, Outcome, control_unit_request::Verb, failure::Kind, maintain_request::Work,
     node_server::Node,
 };
-use planner::{etcd_cluster::names, name::NodeKey, rendered::sha256};
+use planner::rendered::sha256;
 use prost::Message;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{
-    effects::{ensure_item, leading, outcome, owner},
-    world::{self, Done, File, Lock, Shared, Stop, World, broken, failed, held},
+    effects::{ensure_item, link_to, outcome, owner},
+    names,
+    pki::{Authority, Ca, Certificate},
+    world::{self, CallError, CallResult, File, Lock, Shared, World, failed, locked, violation},
 };
 
 type Answer<T> = Result<Response<T>, Status>;
 
-/// Whose host it is.
+/// The host that a helper runs on.
 #[derive(Clone, Debug)]
-pub(crate) enum Place {
+pub(crate) enum Location {
     Member(NodeKey),
-    Ca,
+    Ca(Authority),
 }
 
-/// One connection's view of a host.
+/// The helper of one connection.
 pub(crate) struct Helper {
     pub(crate) world: Shared,
-    pub(crate) place: Place,
+    pub(crate) location: Location,
     pub(crate) connection: u64,
 }
 
 impl Drop for Helper {
-    /// Locks end with their holder.
+    /// A lock is released when its holder exits.
     fn drop(&mut self) {
-        let Place::Member(key) = &self.place else {
+        let Location::Member(key) = &self.location else {
             return;
         };
-        let mut world = held(&self.world);
-        world.ended.insert(self.connection);
+        let mut world = locked(&self.world);
+        world.closed_connections.insert(self.connection);
         let lock = &mut world.host(key).lock;
         if lock
             .as_ref()
@@ -51,13 +54,13 @@ impl Drop for Helper {
 }
 
 impl World {
-    /// How long the next call to a host takes: no chance of the world's, so that hosts that are called side by side
-    /// do the same in every run.
-    fn latency(&mut self, place: &Place) -> Duration {
-        let seed = self.seed;
-        let (calls, name) = match place {
-            Place::Member(key) => (&mut self.host(key).calls, key.to_string()),
-            Place::Ca => (&mut self.ca.calls, "ca".to_owned()),
+    /// The latency of the next call to a host. It does not use the random source, so the order of parallel calls cannot change
+    /// the outcome of a run.
+    fn latency(&mut self, location: &Location) -> Duration {
+        let seed = self.scenario.setup.latency_seed;
+        let (calls, name) = match location {
+            Location::Member(key) => (&mut self.host(key).calls, key.to_string()),
+            Location::Ca(authority) => (&mut self.ca(*authority).calls, "ca".to_owned()),
         };
         *calls += 1;
         let drawn = sha256(format!("{seed} {name} {calls}").as_bytes());
@@ -65,24 +68,28 @@ impl World {
         Duration::from_millis(30 + drawn % 700)
     }
 
-    fn answers(&self, place: &Place) -> Done {
-        let answers = match place {
-            Place::Member(key) => self.hosts[key].answers(),
-            Place::Ca => self.ca.is_reachable,
+    fn answers(&self, location: &Location) -> CallResult {
+        let answers = match location {
+            Location::Member(key) => self.hosts[key].answers(),
+            Location::Ca(authority) => self.cas[authority].is_reachable,
         };
-        if answers { Ok(()) } else { Err(Stop::Gone) }
+        if answers {
+            Ok(())
+        } else {
+            Err(CallError::Unreachable)
+        }
     }
 }
 
-fn status(world: &Shared, stop: Stop) -> Status {
-    let (kind, message) = match stop {
-        // As a stream that breaks reads.
-        Stop::Gone => return Status::unknown("h2 protocol error: the host is gone"),
-        Stop::Broken(why) => {
-            held(world).accuse(why.clone());
-            (Kind::Internal, why)
+fn status(world: &Shared, error: CallError) -> Status {
+    let (kind, message) = match error {
+        // This is how a broken stream is reported.
+        CallError::Unreachable => return Status::unknown("h2 protocol error: the host is gone"),
+        CallError::Violation(reason) => {
+            locked(world).report_violation(reason.clone());
+            (Kind::Internal, reason)
         }
-        Stop::Failed(kind, why) => (kind, why),
+        CallError::Failed(kind, reason) => (kind, reason),
     };
     let failure = wire::Failure {
         kind: kind.into(),
@@ -93,23 +100,23 @@ fn status(world: &Shared, stop: Stop) -> Status {
 }
 
 impl Helper {
-    /// Does something on the host after the time that it takes. What was begun is finished whoever has gone.
+    /// Runs `work` after the call's latency. It runs even if the caller is killed meanwhile.
     async fn perform<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut World) -> Done<T> + Send + 'static,
+        work: impl FnOnce(&mut World) -> CallResult<T> + Send + 'static,
     ) -> Answer<T> {
-        let (world, place) = (self.world.clone(), self.place.clone());
+        let (world, location) = (self.world.clone(), self.location.clone());
         let task = tokio::spawn(async move {
-            let latency = held(&world).latency(&place);
+            let latency = locked(&world).latency(&location);
             sleep(latency).await;
             let result = {
-                let mut world = held(&world);
-                let passed = world.pass();
+                let mut world = locked(&world);
+                let passed = world.advance();
                 passed
-                    .and_then(|()| world.answers(&place))
+                    .and_then(|()| world.answers(&location))
                     .and_then(|()| work(&mut world))
             };
-            result.map_err(|stop| status(&world, stop))
+            result.map_err(|error| status(&world, error))
         });
         task.await.expect("no call panics").map(Response::new)
     }
@@ -117,12 +124,32 @@ impl Helper {
     /// The same on the host of a member.
     async fn on_member<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&mut World, &NodeKey) -> Done<T> + Send + 'static,
+        work: impl FnOnce(&mut World, &NodeKey) -> CallResult<T> + Send + 'static,
     ) -> Answer<T> {
-        let Place::Member(key) = self.place.clone() else {
-            return Err(Status::unimplemented("there is no member here"));
+        let Location::Member(key) = self.location.clone() else {
+            return self.unexpected("a member's call on the host of a CA");
         };
         self.perform(move |world| work(world, &key)).await
+    }
+
+    /// The same on the host of a CA.
+    async fn on_ca<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Ca, Authority) -> CallResult<T> + Send + 'static,
+    ) -> Answer<T> {
+        let Location::Ca(authority) = self.location else {
+            return self.unexpected("a CA's call on the host of a member");
+        };
+        self.perform(move |world| work(world.ca(authority), authority))
+            .await
+    }
+
+    /// Fails the run: creating or updating a cluster has no reason to make this call.
+    fn unexpected<T>(&self, call: &str) -> Answer<T> {
+        Err(status(
+            &self.world,
+            CallError::Violation(format!("unexpected call: {call}")),
+        ))
     }
 }
 
@@ -133,14 +160,14 @@ impl Node for Helper {
         request: Request<wire::ObserveRequest>,
     ) -> Answer<wire::ObserveResponse> {
         let request = request.into_inner();
-        let place = self.place.clone();
+        let location = self.location.clone();
         self.perform(move |world| {
-            Ok(match place {
-                Place::Member(key) => {
+            Ok(match location {
+                Location::Member(key) => {
                     let answer = world.observe(&key, &request);
-                    world.with_own_clock(&key, answer)
+                    world.with_clock_skew(&key, answer)
                 }
-                Place::Ca => world.observe_ca(&request),
+                Location::Ca(authority) => world.observe_ca(authority, &request),
             })
         })
         .await
@@ -153,10 +180,10 @@ impl Node for Helper {
         loop {
             let token = request.token.clone();
             let answer = self.on_member(move |world, key| {
-                let has_ended = world.ended.contains(&connection);
+                let is_closed = world.closed_connections.contains(&connection);
                 let lock = &mut world.host(key).lock;
                 let is_free = lock.as_ref().is_none_or(|lock| lock.token == token);
-                if is_free && !has_ended {
+                if is_free && !is_closed {
                     *lock = Some(Lock { token, connection });
                 }
                 Ok(is_free)
@@ -165,8 +192,8 @@ impl Node for Helper {
                 return Ok(Response::new(wire::LockResponse {}));
             }
             if Instant::now() >= until {
-                let stop = Stop::Failed(Kind::Locked, "the lock is held".to_owned());
-                return Err(status(&self.world, stop));
+                let error = CallError::Failed(Kind::Locked, "the lock is held".to_owned());
+                return Err(status(&self.world, error));
             }
             sleep(Duration::from_secs(1)).await;
         }
@@ -200,12 +227,12 @@ impl Node for Helper {
             Ok(())
         })
         .await?;
-        // The machine may stop between any two.
+        // The host may fail between any two items.
         let mut outcomes = Vec::new();
         for item in items.into_iter().filter_map(|item| item.item) {
             let done = self.on_member(move |world, key| {
                 let is_changed = ensure_item(world, key, item)?;
-                world.must_be_whole()?;
+                world.check_ownership()?;
                 Ok(is_changed)
             });
             outcomes.push(outcome(done.await?.into_inner()));
@@ -247,11 +274,11 @@ impl Node for Helper {
             }
             host.recorded
                 .insert(header.directory.clone(), header.archive_sha256.clone());
-            for wanted in &header.programs {
-                let path = format!("{}/{}", header.directory, wanted.name);
+            for binary in &header.programs {
+                let path = format!("{}/{}", header.directory, binary.name);
                 is_changed |= host.write(&path, program(world::Kind::File, &path));
-                for link in &wanted.links {
-                    is_changed |= host.write(&link.path, leading(link.target.clone()));
+                for link in &binary.links {
+                    is_changed |= host.write(&link.path, link_to(link.target.clone()));
                 }
             }
             Ok(wire::InstallResponse {
@@ -274,7 +301,7 @@ impl Node for Helper {
             world.control(key, &request).map(|done| (done, is_member))
         });
         let (is_changed, is_member) = changed.await?.into_inner();
-        // A member is up when it serves.
+        // The start job is done when the member serves.
         loop {
             let started = self
                 .on_member(move |world, key| Ok(!waits || !is_member || world.has_started(key)?));
@@ -282,8 +309,8 @@ impl Node for Helper {
                 break;
             }
             if Instant::now() >= until {
-                let stop = Stop::Failed(Kind::Deadline, "the job is not done yet".to_owned());
-                return Err(status(&self.world, stop));
+                let error = CallError::Failed(Kind::Deadline, "the job is not done yet".to_owned());
+                return Err(status(&self.world, error));
             }
         }
         Ok(Response::new(wire::ControlUnitResponse {
@@ -333,8 +360,7 @@ impl Node for Helper {
         let request = request.into_inner();
         self.on_member(move |world, key| {
             let now_ms = world.now_ms;
-            let host = world.host(key);
-            owner(host, &request.id)?;
+            owner(world.host(key), &request.id)?;
             let lines: Vec<Vec<String>> = request
                 .chain_pem
                 .lines()
@@ -344,7 +370,7 @@ impl Node for Helper {
                 let names = lines[line].iter().filter(|name| !name.is_empty());
                 names.cloned().collect::<Vec<_>>()
             };
-            let life_s: i64 = lines[3][0].parse().expect("a lifetime");
+            let lifetime_s: i64 = lines[3][0].parse().expect("a lifetime");
             let fact = wire::CertificateFact {
                 path: request.path.clone(),
                 present: true,
@@ -352,7 +378,8 @@ impl Node for Helper {
                 dns_names: names(1),
                 ip_addresses: names(2),
                 not_before_ms: now_ms,
-                not_after_ms: now_ms + life_s * 1000,
+                not_after_ms: now_ms + lifetime_s * 1000,
+                fingerprint: world.next_fingerprint(),
                 key_present: true,
                 key_matches: true,
                 key_mode: 0o400,
@@ -361,8 +388,8 @@ impl Node for Helper {
                 user: request.user,
                 ..wire::CertificateFact::default()
             };
-            host.certificates.insert(request.path, fact);
-            world.must_be_whole()?;
+            let issuer = Authority::named(&lines[4][0]).expect("the name of a CA");
+            world.install_certificate(key, Certificate { issuer, fact })?;
             Ok(wire::InstallCertificateResponse {
                 outcome: Outcome::Updated.into(),
                 certificate: None,
@@ -373,41 +400,44 @@ impl Node for Helper {
 
     async fn sign(&self, request: Request<wire::SignRequest>) -> Answer<wire::SignResponse> {
         let request = request.into_inner();
-        self.perform(move |world| {
-            let consumer = request.consumer.unwrap_or_default();
-            let known = world
-                .ca
-                .consumers
-                .entry(consumer.name)
-                .or_insert_with(|| consumer.id.clone());
-            if *known != consumer.id {
-                return failed(Kind::NamesRefused, "another cluster has that name");
-            }
+        self.on_ca(move |ca, authority| {
+            ca.register(request.consumer.unwrap_or_default())?;
             Ok(wire::SignResponse {
-                chain_pem: format!("{}\n{}", request.csr_pem, request.lifetime_seconds),
-                root_pem: world::ROOT.to_owned(),
+                chain_pem: format!(
+                    "{}\n{}\n{}",
+                    request.csr_pem,
+                    request.lifetime_seconds,
+                    authority.name()
+                ),
+                root_pem: authority.root_pem(),
             })
         })
         .await
     }
 
     async fn offer_key(&self, _: Request<wire::OfferKeyRequest>) -> Answer<wire::OfferKeyResponse> {
-        Err(Status::unimplemented("the CA has one host"))
+        self.unexpected("OfferKey")
     }
 
     async fn seal_ca(&self, _: Request<wire::SealCaRequest>) -> Answer<wire::SealCaResponse> {
-        Err(Status::unimplemented("the CA has one host"))
+        self.unexpected("SealCa")
     }
 
     async fn place_ca(&self, _: Request<wire::PlaceCaRequest>) -> Answer<wire::PlaceCaResponse> {
-        Err(Status::unimplemented("the CA has one host"))
+        self.unexpected("PlaceCa")
     }
 
     async fn enter_consumer(
         &self,
-        _: Request<wire::EnterConsumerRequest>,
+        request: Request<wire::EnterConsumerRequest>,
     ) -> Answer<wire::EnterConsumerResponse> {
-        Err(Status::unimplemented("the CA has one host"))
+        let consumer = request.into_inner().consumer.unwrap_or_default();
+        self.on_ca(move |ca, _| {
+            Ok(wire::EnterConsumerResponse {
+                outcome: outcome(ca.register(consumer)?),
+            })
+        })
+        .await
     }
 
     async fn forget_consumer(
@@ -415,8 +445,8 @@ impl Node for Helper {
         request: Request<wire::ForgetConsumerRequest>,
     ) -> Answer<wire::ForgetConsumerResponse> {
         let consumer = request.into_inner().consumer.unwrap_or_default();
-        self.perform(move |world| {
-            let consumers = &mut world.ca.consumers;
+        self.on_ca(move |ca, _| {
+            let consumers = &mut ca.consumers;
             let is_it = consumers.get(&consumer.name) == Some(&consumer.id);
             if is_it {
                 consumers.remove(&consumer.name);
@@ -466,8 +496,12 @@ impl Node for Helper {
         &self,
         request: Request<wire::AddLearnerRequest>,
     ) -> Answer<wire::AddLearnerResponse> {
-        let urls = request.into_inner().peer_urls;
+        let wire::AddLearnerRequest {
+            peer_urls: urls,
+            etcd,
+        } = request.into_inner();
         self.on_member(move |world, via| {
+            world.require_connection(via, etcd.as_ref())?;
             Ok(wire::AddLearnerResponse {
                 member_id: world.add_learner(via, &urls[0])?,
                 members: Vec::new(),
@@ -480,17 +514,22 @@ impl Node for Helper {
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let id = request.into_inner().member_id;
+        let wire::MemberRequest {
+            member_id: id,
+            etcd,
+            ..
+        } = request.into_inner();
         self.on_member(move |world, via| {
+            world.require_connection(via, etcd.as_ref())?;
             let joining = world.keys().into_iter().find(|key| {
                 let data = world.hosts[key].data;
                 data.is_some_and(|data| data.member_id == id)
-                    && world.hosts[key]
-                        .files
-                        .contains_key(&names::joining(&world.desired.name, key))
+                    && world.hosts[key].files.contains_key(&names::joining(key))
             });
             if let Some(key) = joining {
-                return broken(format!("{key} votes, and could start without its data"));
+                return violation(format!(
+                    "{key} is promoted while it can still start without data"
+                ));
             }
             Ok(wire::MemberResponse {
                 outcome: outcome(world.promote(via, id)?),
@@ -503,12 +542,17 @@ impl Node for Helper {
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let id = request.into_inner().member_id;
+        let wire::MemberRequest {
+            member_id: id,
+            etcd,
+            ..
+        } = request.into_inner();
         self.on_member(move |world, via| {
-            let kept = world.quorum_of_keepers();
+            world.require_connection(via, etcd.as_ref())?;
+            let kept = world.has_quorum_of_data();
             let is_changed = world.remove_member(via, id)?;
-            if kept && !world.quorum_of_keepers() && !world.is_excused() {
-                return broken("a quorum with data vanished");
+            if kept && !world.has_quorum_of_data() && !world.is_excused() {
+                return violation("the voters with data are no longer a quorum");
             }
             Ok(wire::MemberResponse {
                 outcome: outcome(is_changed),
@@ -521,8 +565,13 @@ impl Node for Helper {
         &self,
         request: Request<wire::MemberRequest>,
     ) -> Answer<wire::MemberResponse> {
-        let id = request.into_inner().member_id;
+        let wire::MemberRequest {
+            member_id: id,
+            etcd,
+            ..
+        } = request.into_inner();
         self.on_member(move |world, from| {
+            world.require_connection(from, etcd.as_ref())?;
             Ok(wire::MemberResponse {
                 outcome: outcome(world.move_leader(from, id)?),
             })
@@ -536,6 +585,7 @@ impl Node for Helper {
     ) -> Answer<wire::MemberResponse> {
         let request = request.into_inner();
         self.on_member(move |world, via| {
+            world.require_connection(via, request.etcd.as_ref())?;
             let is_changed = world.update_member(via, request.member_id, &request.peer_urls[0])?;
             Ok(wire::MemberResponse {
                 outcome: outcome(is_changed),
@@ -559,10 +609,14 @@ impl Node for Helper {
             };
             let minor = minor.and_then(|minor| minor.parse().ok());
             Ok(wire::MemberResponse {
-                outcome: outcome(world.change_format(via, minor)?),
+                outcome: outcome(world.set_downgrade(via, minor)?),
             })
         })
         .await
+    }
+
+    async fn compact(&self, _: Request<wire::CompactRequest>) -> Answer<wire::CompactResponse> {
+        self.unexpected("Compact")
     }
 
     async fn find_v2_content(
@@ -586,29 +640,59 @@ impl Node for Helper {
         .await
     }
 
-    async fn take_over(&self, _: Request<wire::TakeOverRequest>) -> Answer<wire::TakeOverResponse> {
-        Err(Status::unimplemented("no other tool runs members"))
+    async fn take_over(
+        &self,
+        request: Request<wire::TakeOverRequest>,
+    ) -> Answer<wire::TakeOverResponse> {
+        let request = request.into_inner();
+        let (stops, unit, prepared) = (request.stops, request.unit.clone(), request.clone());
+        let is_changed = self
+            .on_member(move |world, key| world.prepare_takeover(key, &prepared))
+            .await?
+            .into_inner();
+        if stops {
+            // The host may lose power between any two of these.
+            let stopped = unit.clone();
+            self.on_member(move |world, key| world.stop_unmanaged_unit(key, &stopped))
+                .await?;
+            self.on_member(move |world, key| {
+                world.retire_unmanaged_unit(key, &unit);
+                Ok(())
+            })
+            .await?;
+            self.on_member(move |world, key| world.move_unmanaged_data(key, &request))
+                .await?;
+        }
+        Ok(Response::new(wire::TakeOverResponse {
+            outcome: outcome(is_changed || stops),
+        }))
     }
 
     async fn retire_job(
         &self,
-        _: Request<wire::RetireJobRequest>,
+        request: Request<wire::RetireJobRequest>,
     ) -> Answer<wire::TakeOverResponse> {
-        Err(Status::unimplemented("no other tool runs jobs"))
+        let job = request.into_inner().job;
+        self.on_member(move |world, key| {
+            Ok(wire::TakeOverResponse {
+                outcome: outcome(world.host(key).jobs.remove(&job)),
+            })
+        })
+        .await
     }
 
     async fn renew_certificate(
         &self,
         _: Request<wire::RenewCertificateRequest>,
     ) -> Answer<wire::RenewCertificateResponse> {
-        Err(Status::unimplemented("timers renew"))
+        self.unexpected("RenewCertificate")
     }
 
     async fn initialise_ca(
         &self,
         _: Request<wire::InitialiseCaRequest>,
     ) -> Answer<wire::InitialiseCaResponse> {
-        Err(Status::unimplemented("the CA is there"))
+        self.unexpected("InitialiseCa")
     }
 
     type ReadSnapshotStream = tokio_stream::Empty<Result<wire::ReadSnapshotResponse, Status>>;
@@ -617,11 +701,11 @@ impl Node for Helper {
         &self,
         _: Request<wire::ReadSnapshotRequest>,
     ) -> Answer<Self::ReadSnapshotStream> {
-        Err(Status::unimplemented("nobody takes backups"))
+        self.unexpected("ReadSnapshot")
     }
 
     async fn back_up(&self, _: Request<wire::BackUpRequest>) -> Answer<wire::BackUpResponse> {
-        Err(Status::unimplemented("nobody takes backups"))
+        self.unexpected("BackUp")
     }
 
     async fn keep_snapshot(
@@ -631,7 +715,7 @@ impl Node for Helper {
         let request = request.into_inner();
         let path = request.header.unwrap_or_default().path;
         self.on_member(move |world, key| {
-            world.must_serve(key)?;
+            world.require_quorum(key)?;
             let modified_ms = world.now_ms;
             let host = world.host(key);
             host.files
@@ -668,7 +752,7 @@ impl Node for Helper {
         self.on_member(move |world, key| {
             Ok(wire::StageSnapshotResponse {
                 storage_version: String::new(),
-                outcome: outcome(world.stage(key, &path, &snapshot)),
+                outcome: outcome(world.stage_snapshot(key, &path, &snapshot)),
             })
         })
         .await
@@ -691,7 +775,7 @@ impl Node for Helper {
         &self,
         _: Request<wire::ProbeEngineRequest>,
     ) -> Answer<wire::ProbeEngineResponse> {
-        Err(Status::unimplemented("there are no containers"))
+        self.unexpected("ProbeEngine")
     }
 
     type BuildImageStream = tokio_stream::Empty<Result<wire::BuildImageEvent, Status>>;
@@ -700,6 +784,6 @@ impl Node for Helper {
         &self,
         _: Request<wire::BuildImageRequest>,
     ) -> Answer<Self::BuildImageStream> {
-        Err(Status::unimplemented("there are no containers"))
+        self.unexpected("BuildImage")
     }
 }

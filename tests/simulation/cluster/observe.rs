@@ -1,29 +1,29 @@
-//! What a look at a host answers.
+//! The answers to `Observe`.
 
+use formats::name::NodeKey;
 use node::proto::{
-    CaFact, CertificateFact, CertificateQuery, EtcdFact, EtcdMember, EtcdQuery, FileFact,
-    FileQuery, Host as Machine, IssuerFact, ObserveRequest, ObserveResponse, OwnerFact, PortFact,
-    SpaceFact, UnitFact, UserFact, file_fact,
+    CaFact, EtcdFact, EtcdMember, EtcdQuery, FileFact, FileQuery, Host as Machine, IssuerFact,
+    ObserveRequest, ObserveResponse, OwnerFact, PortFact, SpaceFact, UnitFact, UserFact, file_fact,
 };
-use planner::{
-    etcd_cluster::{Role, names},
-    name::NodeKey,
-    rendered::sha256,
+use planner::rendered::sha256;
+
+use super::{
+    names,
+    pki::{Authority, Ca},
+    world::{Host, Kind, Member, World},
 };
 
-use super::world::{Host, Kind, Member, ROOT, World, addresses};
-
-/// Who has a number that no user has any more.
-const NOBODY: &str = "998";
+/// The owner that is reported for the files of a deleted user.
+const ORPHANED_UID: &str = "998";
 
 impl World {
-    /// Turns an answer into that of a host whose clock is ahead: by up to an hour, in every fourth life.
-    pub(crate) fn with_own_clock(
+    /// Shifts the times in an answer by the host's clock skew, which is at most an hour.
+    pub(crate) fn with_clock_skew(
         &self,
         key: &NodeKey,
         mut answer: ObserveResponse,
     ) -> ObserveResponse {
-        if self.seed % 4 != 3 {
+        if !self.scenario.setup.clock_skew {
             return answer;
         }
         let number: usize = self.nodes[key].host.bytes().map(usize::from).sum();
@@ -43,17 +43,17 @@ impl World {
         answer
     }
 
-    /// Answers what is asked of a member's host.
+    /// Observes the host of a member.
     pub(crate) fn observe(&mut self, key: &NodeKey, request: &ObserveRequest) -> ObserveResponse {
         if !request.files.is_empty() {
-            self.host(key).is_news = false;
+            self.host(key).has_unobserved_fault = false;
         }
         let host = &self.hosts[key];
-        let owner = names::owner(&self.desired.name);
+        let owner = names::OWNER.to_owned();
         let node = &self.nodes[key];
         let address = node.host.clone();
-        let is_asked = |of: &str| request.owners.iter().any(|owner| owner == of);
-        let owners = host.owner.iter().filter(|_| is_asked(&owner));
+        let is_requested = |of: &str| request.owners.iter().any(|owner| owner == of);
+        let owners = host.owner.iter().filter(|_| is_requested(&owner));
         let journal = host.journal.iter();
         ObserveResponse {
             host: Some(Machine {
@@ -62,7 +62,7 @@ impl World {
                 init: "systemd".to_owned(),
                 systemd_version: 252,
                 now_ms: self.now_ms,
-                addresses: addresses(node).to_vec(),
+                addresses: node.addresses().to_vec(),
                 ..Machine::default()
             }),
             files: request
@@ -74,12 +74,12 @@ impl World {
             certificates: request
                 .certificates
                 .iter()
-                .map(|query| self.certificate(host, query))
+                .map(|query| host.certificate_fact(query))
                 .collect(),
             etcd: request
                 .etcd
                 .iter()
-                .map(|query| self.ask(key, query))
+                .map(|query| self.query_etcd(key, query))
                 .collect(),
             ports: request
                 .ports
@@ -105,7 +105,7 @@ impl World {
                 })
                 .collect(),
             journal: journal
-                .filter(|entry| is_asked(&entry.owner))
+                .filter(|entry| is_requested(&entry.owner))
                 .cloned()
                 .collect(),
             space: request
@@ -128,15 +128,50 @@ impl World {
                 .iter()
                 .map(|path| IssuerFact {
                     path: path.clone(),
-                    ..IssuerFact::default()
+                    error: self.issuer_error(host, path),
                 })
+                .collect(),
+            shown: request
+                .shown
+                .iter()
+                .filter_map(|address| {
+                    Some((address.clone(), self.presented_fingerprint(key, address)?))
+                })
+                .collect(),
+            processes: request
+                .strangers
+                .then(|| self.etcd_process(key))
+                .flatten()
+                .into_iter()
+                .collect(),
+            jobs: host
+                .jobs
+                .iter()
+                .filter(|_| request.strangers)
+                .cloned()
                 .collect(),
             ..ObserveResponse::default()
         }
     }
 
-    /// Answers what is asked of the CA's host.
-    pub(crate) fn observe_ca(&self, request: &ObserveRequest) -> ObserveResponse {
+    /// Why the CA of the issuer file `path` does not answer a renewal. Empty if it does.
+    fn issuer_error(&self, host: &Host, path: &str) -> String {
+        let is_lost = |(authority, ca): (&Authority, &Ca)| {
+            ca.is_lost && path.ends_with(&format!("/{}.json", authority.name()))
+        };
+        if self.cas.iter().any(is_lost) && host.files.contains_key(path) {
+            "no route to host".to_owned()
+        } else {
+            String::new()
+        }
+    }
+
+    /// Observes the host of a CA.
+    pub(crate) fn observe_ca(
+        &self,
+        authority: Authority,
+        request: &ObserveRequest,
+    ) -> ObserveResponse {
         let consumer = |(name, id): (&String, &String)| node::proto::Consumer {
             name: name.clone(),
             id: id.clone(),
@@ -145,10 +180,14 @@ impl World {
         let ca = |query: &node::proto::CaQuery| CaFact {
             directory: query.directory.clone(),
             present: true,
-            root_fingerprint: sha256(b"root"),
-            root_pem: ROOT.to_owned(),
+            root_fingerprint: authority.fingerprint(),
+            root_pem: authority.root_pem(),
             healthy: true,
-            consumers: self.ca.consumers.iter().map(consumer).collect(),
+            consumers: self.cas[&authority]
+                .consumers
+                .iter()
+                .map(consumer)
+                .collect(),
             ..CaFact::default()
         };
         ObserveResponse {
@@ -158,11 +197,10 @@ impl World {
     }
 
     fn file(&self, key: &NodeKey, query: &FileQuery) -> FileFact {
-        let (host, name) = (&self.hosts[key], &self.desired.name);
-        let owner = names::owner(name);
+        let (host, owner) = (&self.hosts[key], names::OWNER.to_owned());
         let user = |user: &str| {
             let is_known = user == "root" || host.users.contains(user);
-            if is_known { user } else { NOBODY }.to_owned()
+            if is_known { user } else { ORPHANED_UID }.to_owned()
         };
         let directory = |mode: u32, populated| FileFact {
             path: query.path.clone(),
@@ -175,7 +213,7 @@ impl World {
             made: true,
             ..FileFact::default()
         };
-        let [data, wal] = &host.data_place;
+        let [data, wal] = &host.data_paths;
         if let Some(mode) = host.directories.get(&query.path) {
             return directory(*mode, host.data.is_some() && query.path == *data);
         }
@@ -212,27 +250,9 @@ impl World {
             content,
             recorded_sha256: recorded.cloned().unwrap_or_default(),
             owner: recorded.map(|_| owner).unwrap_or_default(),
-            made: true,
+            made: recorded.is_some(),
             ..FileFact::default()
         }
-    }
-
-    fn certificate(&self, host: &Host, query: &CertificateQuery) -> CertificateFact {
-        if query.path == self.desired.issuer.root_path() {
-            return CertificateFact {
-                path: query.path.clone(),
-                present: host.files.contains_key(&query.path),
-                fingerprint: sha256(b"root"),
-                ..CertificateFact::default()
-            };
-        }
-        let mut fact = host
-            .certificates
-            .get(&query.path)
-            .cloned()
-            .unwrap_or_default();
-        fact.path.clone_from(&query.path);
-        fact
     }
 
     fn port(&self, key: &NodeKey, port: u32) -> PortFact {
@@ -240,7 +260,7 @@ impl World {
         PortFact {
             port,
             claimed_by: if is_ours {
-                names::owner(&self.desired.name)
+                names::OWNER.to_owned()
             } else {
                 String::new()
             },
@@ -250,8 +270,8 @@ impl World {
         }
     }
 
-    /// What a member tells the helper on the host of `from`: its own one, or one that leaves.
-    fn ask(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
+    /// Answers a query of the helper on `from`, for its local member or for one on another host.
+    fn query_etcd(&self, from: &NodeKey, query: &EtcdQuery) -> EtcdFact {
         let endpoint = &query.endpoint;
         let is_local = endpoint.contains("//127.0.0.1:");
         let is_there = |key: &&NodeKey| {
@@ -262,8 +282,6 @@ impl World {
         };
         let other = self.nodes.keys().find(|key| !is_local && is_there(key));
         let key = other.unwrap_or(from);
-        let asks = self.has_certificates(from, &[Role::Client])
-            && self.has_certificates(key, &[Role::Server]);
         let process = self.process(key).filter(|process| {
             let listens = &process.options["listen-client-urls"];
             let file = self.hosts[key].files.get(&query.configuration_path);
@@ -272,9 +290,11 @@ impl World {
                 !query.former_endpoint.is_empty() && listens.contains(&query.former_endpoint);
             process.since_ms != 0 && (listens.contains(endpoint) || is_written || is_former)
         });
-        // In some lives every answer takes a second.
-        let is_too_slow = self.seed % 32 == 31 && (1..1000).contains(&query.timeout_ms);
-        let Some(process) = process.filter(|_| asks && !is_too_slow) else {
+        // With `slow_etcd`, every answer takes a second.
+        let is_too_slow = self.scenario.setup.slow_etcd && (1..1000).contains(&query.timeout_ms);
+        let Some(process) = process.filter(|process| {
+            !is_too_slow && self.hosts[from].can_handshake(query, &self.hosts[key], process)
+        }) else {
             return EtcdFact {
                 endpoint: endpoint.to_owned(),
                 error: "connection refused".to_owned(),
@@ -283,7 +303,7 @@ impl World {
         };
         let serves = self.serves(key);
         let is_learner = !self.votes(process.member_id);
-        let settled = format!("3.{}.0", self.settled_minor);
+        let cluster_version = format!("3.{}.0", self.cluster_minor);
         let mut fact = EtcdFact {
             endpoint: endpoint.to_owned(),
             reachable: true,
@@ -294,17 +314,17 @@ impl World {
             storage_version: if process.version.minor < 6 {
                 String::new()
             } else {
-                settled.clone()
+                cluster_version.clone()
             },
-            cluster_version: settled,
+            cluster_version,
             downgrade_target: self
-                .downgrades_to
+                .downgrade_target
                 .map_or_else(String::new, |minor| format!("3.{minor}.0")),
             is_learner,
             linearizable: serves && !is_learner,
             ..EtcdFact::default()
         };
-        if fact.linearizable && !self.hosts[key].is_mute {
+        if fact.linearizable && !self.hosts[key].denies_member_list {
             let member = |member: &Member| EtcdMember {
                 id: member.id,
                 name: member.name.clone(),
@@ -312,7 +332,7 @@ impl World {
                 is_learner: member.is_learner,
                 ..EtcdMember::default()
             };
-            fact.members = self.list.iter().map(member).collect();
+            fact.members = self.member_list.iter().map(member).collect();
         } else {
             "member list: permission denied".clone_into(&mut fact.error);
         }
@@ -328,7 +348,7 @@ fn absent(path: &str) -> FileFact {
 }
 
 fn unit(host: &Host, name: &str) -> UnitFact {
-    let file = host.files.get(&format!("/etc/systemd/system/{name}"));
+    let file = host.files.get(&names::unit_file(name));
     let known = host.units.get(name);
     let process = known.and_then(|unit| unit.process.as_ref());
     let known = known.filter(|_| file.is_some() || process.is_some());

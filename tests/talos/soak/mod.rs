@@ -1,14 +1,14 @@
-//! Stories that take long or need much: `cargo lab soak` runs them.
+//! Slow or resource-intensive scenarios, which `cargo lab soak` runs.
 
 mod builders;
 mod builds;
-mod elsewhere;
+mod cluster_identity;
+mod concurrency;
 mod faults;
 mod formats;
 mod imager;
 mod killed;
 mod logins;
-mod refusals;
-mod saved;
+mod rejections;
+mod saved_plans;
 mod sharing;
-mod turns;

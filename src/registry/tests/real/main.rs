@@ -1,9 +1,9 @@
-//! Against the real registry: what it accepts, refuses and keeps.
+//! Tests against the real registry.
 
 mod artifacts;
 mod copies;
-mod cuts;
 mod files;
+mod interruptions;
 mod logins;
-mod site;
+mod support;
 mod tags;

@@ -1,0 +1,180 @@
+//! Scheduled defragmentation. Each host defragments its own member, if enough space can be
+//! reclaimed and all other voters are healthy.
+
+use std::time::Duration;
+
+use formats::member::{self, Placed, placed};
+use tokio::task::spawn_blocking;
+
+use super::membership::{connect, move_leader};
+use crate::{
+    failure::Failed,
+    files::{bounded, root::Root},
+    observe,
+    proto::{EtcdFact, EtcdQuery, MemberRequest, failure::Kind},
+    state::{audit_log, lock},
+};
+
+/// A defragmentation must reclaim at least a third of the file, and at least 64 MiB.
+const MIN_FREE_DIVISOR: i64 = 3;
+const MIN_FREE_BYTES: i64 = 64 << 20;
+
+/// A large database takes minutes to defragment.
+const TIMEOUT_MS: u32 = 10 * 60 * 1000;
+
+/// Defragments the member with the configuration file `configuration`, if needed. A postponement is
+/// not an error.
+pub async fn run(configuration: &str) -> Result<String, String> {
+    let root = Root::host();
+    let text = root
+        .checked_path(configuration)
+        .and_then(|path| bounded::read(&path).map_err(|error| Failed::io("reading", &path, &error)))
+        .map_err(|failed| failed.0.message)?;
+    let text = String::from_utf8_lossy(&text.bytes);
+    let placed = placed(&text)
+        .ok_or_else(|| format!("{configuration} is not the configuration of a managed member"))?;
+    let result = attempt(&root, &placed).await;
+    let (Ok(summary) | Err(summary)) = &result;
+    audit_log::add(
+        &root,
+        &audit_log::Line {
+            operator: "timer",
+            call: "defragment",
+            owner: &member::owner(&placed.cluster),
+            subject: &placed.member,
+            outcome: summary,
+        },
+    );
+    result.map(|summary| summary + "\n")
+}
+
+async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
+    let own = EtcdQuery {
+        endpoint: placed.endpoint.clone(),
+        ca_path: placed.ca_path.clone(),
+        certificate_path: format!("{}.crt", placed.client_stem),
+        key_path: format!("{}.key", placed.client_stem),
+        server_name: placed.server_name.clone(),
+        ..EtcdQuery::default()
+    };
+    let fact = observe::member(root, &own).await;
+    if let Some(why) = skip_reason(&fact) {
+        return Ok(why);
+    }
+    // An apply holds this lock on all hosts of the cluster.
+    let (at, name) = (root.clone(), member::owner(&placed.cluster));
+    let taken = spawn_blocking(move || lock::take(&at, &name, "defragmentation", Duration::ZERO));
+    let _lock = match taken.await.map_err(|error| error.to_string())? {
+        Ok(lock) => lock,
+        Err(failed) if failed.0.kind() == Kind::Locked => {
+            return Ok("postponed: the cluster is being changed".to_owned());
+        }
+        Err(failed) => return Err(failed.0.message),
+    };
+    let mut healthy = Vec::new();
+    for member in fact.members.iter().filter(|member| !member.is_learner) {
+        if member.id == fact.member_id {
+            continue;
+        }
+        let query = EtcdQuery {
+            endpoint: member.client_urls.first().cloned().unwrap_or_default(),
+            ..own.clone()
+        };
+        let other = observe::member(root, &query).await;
+        if !is_healthy(&other) || other.leader_id != fact.leader_id {
+            return Ok(format!("postponed: {} is not healthy", member.name));
+        }
+        healthy.push(member.id);
+    }
+    if fact.leader_id == fact.member_id
+        && let Some(successor) = healthy.first()
+    {
+        let request = MemberRequest {
+            etcd: Some(own.clone()),
+            member_id: *successor,
+            ..MemberRequest::default()
+        };
+        let moved = move_leader(root, &request).await;
+        moved.map_err(|failed| failed.0.message)?;
+    }
+    let long_query = EtcdQuery {
+        timeout_ms: TIMEOUT_MS,
+        ..own.clone()
+    };
+    defragment(root, &long_query)
+        .await
+        .map_err(|failed| failed.0.message)?;
+    let after = observe::member(root, &own).await;
+    Ok(format!(
+        "defragmented from {} MiB to {} MiB",
+        fact.database_size_bytes >> 20,
+        after.database_size_bytes >> 20
+    ))
+}
+
+async fn defragment(root: &Root, query: &EtcdQuery) -> Result<(), Failed> {
+    let (mut client, failed) = connect(root, Some(query)).await?;
+    client.defragment().await.map(|_| ()).map_err(failed)
+}
+
+/// Whether the member is a voter with quorum and no CORRUPT alarm.
+fn is_healthy(fact: &EtcdFact) -> bool {
+    let is_corrupt = fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT");
+    fact.reachable && fact.linearizable && !fact.is_learner && !is_corrupt
+}
+
+/// The reason to skip the defragmentation, if there is one.
+fn skip_reason(fact: &EtcdFact) -> Option<String> {
+    if !is_healthy(fact) {
+        return Some("postponed: the local member is not healthy".to_owned());
+    }
+    if !fact.error.is_empty() {
+        return Some(format!("postponed: {}", fact.error));
+    }
+    let (size, used) = (fact.database_size_bytes, fact.database_size_in_use_bytes);
+    let free = size - used;
+    let is_worth_it = free >= MIN_FREE_BYTES && free >= size / MIN_FREE_DIVISOR;
+    (!is_worth_it).then(|| {
+        format!(
+            "not needed: only {} of {} MiB can be reclaimed",
+            free >> 20,
+            size >> 20
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn defragments_only_if_enough_space_is_reclaimed() {
+        let summary = |size_mib: i64, used_mib: i64, linearizable| {
+            skip_reason(&EtcdFact {
+                reachable: true,
+                linearizable,
+                database_size_bytes: size_mib << 20,
+                database_size_in_use_bytes: used_mib << 20,
+                ..EtcdFact::default()
+            })
+        };
+        assert_eq!(summary(900, 500, true), None);
+        for (size, used) in [(60, 1), (900, 700)] {
+            let summary = summary(size, used, true).expect("nothing to do");
+            assert!(summary.starts_with("not needed"), "{summary}");
+        }
+        assert!(summary(900, 500, false).is_some_and(|summary| summary.starts_with("postponed")));
+    }
+
+    #[test]
+    fn nothing_is_defragmented_without_the_member_list() {
+        let summary = skip_reason(&EtcdFact {
+            reachable: true,
+            linearizable: true,
+            database_size_bytes: 900 << 20,
+            error: "member list: timed out".to_owned(),
+            ..EtcdFact::default()
+        });
+        assert!(summary.is_some_and(|summary| summary.starts_with("postponed")));
+    }
+}

@@ -1,0 +1,298 @@
+//! Restores a member's data directory from a snapshot.
+//!
+//! The member's user owns the data directory and could plant symbolic links in it, so all work
+//! inside it is done by commands that run as that user.
+
+use std::{
+    fs::{self, OpenOptions},
+    io::Write,
+    os::unix::fs::OpenOptionsExt,
+    path::Path,
+    time::Duration,
+};
+
+use formats::backup::revision_flags;
+use store::Checked;
+
+use crate::{
+    backup, disk_space,
+    failure::Failed,
+    files::{atomic, ownership::Ids, root::Root},
+    install::{self, Chunks},
+    proto::{
+        KeepSnapshotRequest, Outcome, RestoreDataRequest, RestoreDataResponse, StageHeader,
+        StageSnapshotResponse, failure::Kind,
+    },
+    state::{
+        ledger::{ItemKind, Ledger, Ownership},
+        lock,
+    },
+    system::{account, command, unit},
+};
+
+/// Enough to process 8 GB twice on a slow disk.
+const TIMEOUT: Duration = Duration::from_hours(1);
+
+/// The space that etcd preallocates for its first WAL segment (`SegmentSizeBytes` in `wal.go`).
+const WAL_BYTES: u64 = 64 << 20;
+
+/// The subdirectory in which the data is restored before it is renamed into place.
+const UNFINISHED: &str = "restoring";
+
+/// The hint for files that are often mistaken for snapshots.
+const NOT_A_SNAPSHOT_HINT: &str = "If the file is compressed, decompress it. A copy of member/snap/db has no checksum; append one \
+ with `{ cat db; openssl dgst -sha256 -binary db; } > snapshot.db`. Otherwise, choose another \
+ backup.";
+
+/// Receives a snapshot, and keeps it only if it passes verification.
+pub(crate) fn stage(
+    root: &Root,
+    header: &StageHeader,
+    mut chunks: Chunks,
+    operator: &str,
+) -> Result<StageSnapshotResponse, Failed> {
+    let place = root.checked_path(&header.path)?;
+    let ids = account::ids(root, &header.user, &header.group)?;
+    let part = place.with_added_extension("part");
+    track(root, header, operator)?;
+    let failed = |error: &std::io::Error| Failed::io("writing", &place, error);
+    // The snapshot contains all of the cluster's data, so it is private from the start.
+    let mut options = OpenOptions::new();
+    let options = options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = options.open(&part).map_err(|error| failed(&error))?;
+    atomic::protect_file(&part, ids, 0o400)?;
+    let mut content = Checked::default();
+    let written = loop {
+        match chunks.blocking_recv() {
+            None => break Ok(()),
+            Some(Err(error)) => break Err(error),
+            Some(Ok(chunk)) => {
+                content.take(&chunk);
+                if let Err(error) = file.write_all(&chunk) {
+                    break Err(error);
+                }
+            }
+        }
+    };
+    let checked = written
+        .and_then(|()| file.sync_all())
+        .map_err(|error| failed(&error));
+    let checked = checked.and_then(|()| check(root, header, content));
+    let checked = checked.and_then(|()| storage_version(&header.program, ids, &part));
+    if checked.is_err() {
+        let _ = fs::remove_file(&part);
+    }
+    let storage_version = checked?;
+    fs::rename(&part, &place).map_err(|error| failed(&error))?;
+    Ok(StageSnapshotResponse {
+        outcome: Outcome::Added.into(),
+        storage_version,
+    })
+}
+
+/// Has etcdutl read the whole snapshot, because the checksum also matches a database that was
+/// already corrupt when it was saved. Returns the storage version.
+fn storage_version(etcdutl: &str, ids: Ids, snapshot: &Path) -> Result<String, Failed> {
+    if etcdutl.is_empty() {
+        return Ok(String::new());
+    }
+    let words = [
+        "snapshot",
+        "status",
+        "--write-out=json",
+        &snapshot.to_string_lossy(),
+    ];
+    let status = command::run_as(ids, etcdutl, &words, TIMEOUT).map_err(|failed| {
+        failed.hint("If etcdutl reports that the database is corrupt, choose another backup.")
+    })?;
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap_or_default();
+    Ok(status["version"].as_str().unwrap_or_default().to_owned())
+}
+
+/// Takes a snapshot from a member and stores it on this host. Earlier snapshots are deleted only
+/// after the new one is verified.
+pub(crate) async fn keep(
+    root: &Root,
+    request: KeepSnapshotRequest,
+    operator: String,
+) -> Result<StageSnapshotResponse, Failed> {
+    let source = backup::find(root, &request.source.unwrap_or_default()).await?;
+    let (sender, chunks) = install::channel();
+    let (place, header) = (root.clone(), request.header.unwrap_or_default());
+    let staging = tokio::task::spawn_blocking(move || {
+        let staged = stage(&place, &header, chunks, &operator)?;
+        delete_previous(&place, &header, &request.former, &operator)?;
+        Ok(staged)
+    });
+    let reading = backup::read(root, &source, sender, |chunk| Ok(chunk.into()));
+    let (read, staged) = tokio::join!(reading, staging);
+    read?;
+    staged.map_err(|error| Failed::internal("KeepSnapshot", error))?
+}
+
+/// Deletes the earlier snapshots whose paths start with `former`.
+fn delete_previous(
+    root: &Root,
+    header: &StageHeader,
+    former: &str,
+    operator: &str,
+) -> Result<(), Failed> {
+    let _lock = lock::host(root, operator)?;
+    let mut ledger = Ledger::load(root)?;
+    let items = &mut ledger.owner_mut(&header.owner, &header.id)?.items;
+    let is_former = |path: &str| {
+        !former.is_empty() && path.starts_with(former) && !path.starts_with(&header.path)
+    };
+    for path in items.keys().filter(|path| is_former(path)) {
+        let place = root.at(path);
+        match fs::remove_file(&place) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                return Err(Failed::io("removing", &place, &error));
+            }
+            _ => {}
+        }
+    }
+    items.retain(|path, _| !is_former(path));
+    ledger.save(root)
+}
+
+/// Records the snapshot in the ledger, so that it is removed with its owner even if the restore
+/// fails.
+fn track(root: &Root, header: &StageHeader, operator: &str) -> Result<(), Failed> {
+    let _lock = lock::host(root, operator)?;
+    let mut ledger = Ledger::load(root)?;
+    if let Ownership::Other(other) = ledger.ownership(&header.path, &header.owner) {
+        return Err(Failed::conflict(&header.path, other));
+    }
+    ledger.owner_mut(&header.owner, &header.id)?;
+    for path in [header.path.clone(), format!("{}.part", header.path)] {
+        ledger.track(root, &header.owner, &path, ItemKind::File, None);
+    }
+    ledger.save(root)
+}
+
+fn check(root: &Root, header: &StageHeader, content: Checked) -> Result<(), Failed> {
+    let damaged = |why: String| Failed::new(Kind::ChecksumMismatch, &header.path, why);
+    let content = content.finish().map_err(|why| {
+        damaged(format!("the snapshot is corrupt: {why}")).hint(NOT_A_SNAPSHOT_HINT)
+    })?;
+    if !header.sha256.is_empty() && header.sha256 != content.sha256 {
+        return Err(damaged(
+            "the snapshot's checksum does not match its manifest".to_owned(),
+        ));
+    }
+    // Check the space while the members are still running. etcdutl writes a copy of the database
+    // and one WAL segment.
+    let (needed, free) = (
+        content.size + WAL_BYTES,
+        disk_space::free_bytes(&root.at(&header.data_path)),
+    );
+    if free < needed {
+        let (needed, free) = (needed >> 20, free >> 20);
+        let message = format!(
+            "the restored data needs {needed} MiB in {}, but only {free} MiB are free",
+            header.data_path
+        );
+        return Err(Failed::new(Kind::DiskFull, &header.data_path, message)
+            .hint("Free up space there, for example in the `deleted` directory beside it."));
+    }
+    Ok(())
+}
+
+/// Restores the data directory, unless the member already has data.
+pub(crate) fn restore(
+    root: &Root,
+    request: &RestoreDataRequest,
+) -> Result<RestoreDataResponse, Failed> {
+    let response = |outcome: Outcome| RestoreDataResponse {
+        outcome: outcome.into(),
+    };
+    let ledger = Ledger::load(root)?;
+    let owner = ledger.owners.get(&request.owner);
+    let is_data = owner
+        .and_then(|owner| owner.items.get(&request.path))
+        .is_some_and(|item| item.kind == ItemKind::Data);
+    if !is_data {
+        let message = format!(
+            "{} is not a managed data directory of {}",
+            request.path, request.owner
+        );
+        return Err(Failed::new(Kind::Foreign, &request.path, message));
+    }
+    let fact = unit::facts(std::slice::from_ref(&request.unit))?.remove(0);
+    if unit::is_up(&fact) {
+        return Err(Failed::invalid(
+            &request.unit,
+            format!(
+                "{} must be stopped, but is {}",
+                request.unit, fact.active_state
+            ),
+        ));
+    }
+    let directory = root.checked_path(&request.path)?;
+    if directory.join("member").exists() {
+        return Ok(response(Outcome::NotNeeded));
+    }
+    let ids = account::ids(root, &request.user, &request.group)?;
+    let unfinished = directory.join(UNFINISHED);
+    run_restore(request, ids, &directory, &unfinished)?;
+    Ok(response(Outcome::Added))
+}
+
+fn run_restore(
+    request: &RestoreDataRequest,
+    ids: Ids,
+    directory: &Path,
+    unfinished: &Path,
+) -> Result<(), Failed> {
+    let text = |path: &Path| path.to_string_lossy().into_owned();
+    let (directory, unfinished) = (text(directory), text(unfinished));
+    let as_user = |words: &[&str]| command::run_as(ids, words[0], &words[1..], TIMEOUT);
+    let has_separate_wal = !request.wal_path.is_empty();
+    let wal = if has_separate_wal {
+        format!("{}.{UNFINISHED}", request.wal_path)
+    } else {
+        format!("{unfinished}/member/wal")
+    };
+    let clear = || as_user(&["rm", "-rf", "--", &unfinished, &wal]);
+    clear()?;
+    let [bump, compact] = revision_flags(request.revision_bump);
+    let restored = as_user(&[
+        &request.program,
+        "snapshot",
+        "restore",
+        &request.snapshot,
+        "--data-dir",
+        &unfinished,
+        "--wal-dir",
+        &wal,
+        "--name",
+        &request.member,
+        "--initial-cluster",
+        &request.initial_cluster,
+        "--initial-cluster-token",
+        &request.token,
+        "--initial-advertise-peer-urls",
+        &request.peer_url,
+        &bump,
+        &compact,
+    ]);
+    if restored.is_err() {
+        clear()?;
+    }
+    restored?;
+    if has_separate_wal {
+        // A WAL without a database is left over from an interrupted restore.
+        as_user(&["rm", "-rf", "--", &request.wal_path])?;
+        as_user(&["mv", "-T", "--", &wal, &request.wal_path])?;
+    }
+    // Rename last, so that `member` is always complete and an interrupted restore starts over.
+    as_user(&[
+        "mv",
+        "-T",
+        "--",
+        &format!("{unfinished}/member"),
+        &format!("{directory}/member"),
+    ])?;
+    clear().map(|_| ())
+}

@@ -1,0 +1,91 @@
+//! Lets root safely read files that a service user owns.
+//!
+//! That user could replace a file with a symbolic link, an endless pipe or a huge file, so only
+//! regular files up to a size limit are read.
+
+use std::{
+    fs::{File, Metadata, OpenOptions},
+    io::{self, Read},
+    os::unix::fs::OpenOptionsExt,
+    path::Path,
+};
+
+use rustix::fs::OFlags;
+
+/// A certificate chain has only a few kilobytes.
+const MAX_BYTES: u64 = 1 << 20;
+
+/// A file's content and metadata, both from the same file descriptor.
+pub(crate) struct Content {
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) found: Metadata,
+}
+
+/// Reads a regular file. Fails for symbolic links, special files and files over the limit.
+pub(crate) fn read(path: &Path) -> io::Result<Content> {
+    // Without `NONBLOCK`, opening a pipe that has no writer would block.
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
+    let opened = OpenOptions::new().read(true).custom_flags(flags).open(path);
+    content(opened.map_err(|error| {
+        if error.raw_os_error() == Some(rustix::io::Errno::LOOP.raw_os_error()) {
+            io::Error::other("it is a symbolic link, which is not followed")
+        } else {
+            error
+        }
+    })?)
+}
+
+/// Like [`read`], as lossy UTF-8, because cron and systemd accept comments in other encodings.
+/// Returns `None` on any error.
+pub(crate) fn text(path: &Path) -> Option<String> {
+    Some(String::from_utf8_lossy(&read(path).ok()?.bytes).into_owned())
+}
+
+/// Like [`read`], for a file that is already open.
+pub(crate) fn content(file: File) -> io::Result<Content> {
+    let found = file.metadata()?;
+    if !found.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    // Allocate once, so that no reallocation leaves a copy of a key in memory.
+    let size = usize::try_from(found.len().min(MAX_BYTES)).unwrap_or_default();
+    let mut bytes = Vec::with_capacity(size + 1);
+    // The file may grow while it is being read.
+    file.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_BYTES {
+        return Err(io::Error::other("it is larger than 1 MiB"));
+    }
+    Ok(Content { bytes, found })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, os::unix::fs::symlink};
+
+    use rustix::fs::{CWD, FileType, Mode, mknodat};
+
+    use super::*;
+
+    #[test]
+    fn reads_only_small_regular_files() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = |name: &str| directory.path().join(name);
+        let why = |name: &str| match read(&path(name)) {
+            Ok(content) => format!("{} bytes", content.bytes.len()),
+            Err(error) => error.to_string(),
+        };
+        fs::write(path("key"), "x").expect("written");
+        assert_eq!(why("key"), "1 bytes");
+        symlink(path("key"), path("link")).expect("a link");
+        assert_eq!(why("link"), "it is a symbolic link, which is not followed");
+        mknodat(CWD, path("pipe"), FileType::Fifo, Mode::RUSR, 0).expect("a pipe");
+        assert_eq!(why("pipe"), "it is not a regular file");
+        let endless = File::create(path("endless")).expect("a file");
+        endless.set_len(1 << 40).expect("a sparse file");
+        assert_eq!(why("endless"), "it is larger than 1 MiB");
+        assert_eq!(
+            read(&path("none")).err().map(|error| error.kind()),
+            Some(io::ErrorKind::NotFound)
+        );
+    }
+}

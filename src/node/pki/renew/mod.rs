@@ -1,0 +1,547 @@
+//! Certificate renewal, which a timer runs every 15 minutes.
+//!
+//! Until two thirds of the lifetime have passed, the check is cheap and local. Then the current
+//! certificate authenticates a renewal at each URL of the issuer file, starting with the last one
+//! that worked. The key is reused.
+//!
+//! Renewal is tested long before it is due ([`dry_run`]), so that a newly blocked port is noticed
+//! early.
+//!
+//! A CA's certificate has a reserved name that no cluster can get. A CA that an older version
+//! created gets it only at its next apply, so each run checks for the name. Once it has been seen,
+//! it is required.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use formats::{
+    issuer::{IssuerFile, name_of_ca},
+    timestamp::rfc3339,
+};
+use futures::{StreamExt as _, stream::FuturesUnordered};
+use serde::{Deserialize, Serialize};
+
+mod dry_run;
+
+pub(crate) use dry_run::{confirm, recall};
+
+use super::{ca, certificate, x509};
+use crate::{
+    clock,
+    failure::{Failed, chain},
+    files::{atomic, bounded, ownership::Ids, record, root::Root},
+    proto::{
+        CertificateFact, Outcome, RenewCertificateRequest, RenewCertificateResponse, failure::Kind,
+    },
+    secret::Secret,
+    state::{
+        audit_log, ledger,
+        lock::{self, Lock},
+    },
+};
+
+const FORMAT: u32 = 1;
+
+/// The CA URL that last worked.
+#[derive(Serialize, Deserialize)]
+struct LastUrl {
+    format: u32,
+    written_by: String,
+    url: String,
+}
+
+/// Records that a CA has presented its reserved name.
+#[derive(Serialize, Deserialize)]
+struct NameSeen {
+    format: u32,
+    written_by: String,
+    /// The fingerprint of its root.
+    root: String,
+}
+
+/// Renews the certificate if it is due or the request forces it.
+pub(crate) async fn renew(
+    root: &Root,
+    request: RenewCertificateRequest,
+    operator: &str,
+) -> Result<RenewCertificateResponse, Failed> {
+    learn_name(root, &request.issuer_path).await;
+    let prepared = on_a_thread({
+        let (root, request, operator) = (root.clone(), request.clone(), operator.to_owned());
+        move || prepare(&root, &request, &operator)
+    });
+    let prepared = prepared.await?;
+    let due = match prepared {
+        Prepared::NotDue(present) => {
+            return Ok(RenewCertificateResponse {
+                outcome: Outcome::NotNeeded.into(),
+                certificate: Some(*present),
+            });
+        }
+        Prepared::Due(due) => due,
+    };
+    let renewed = request_renewal(&due).await;
+    let (text, url) = renewed.map_err(|why| renewal_failed(&request.path, &due, &why))?;
+    let root = root.clone();
+    let installed = on_a_thread(move || {
+        replace_certificate(&request.path, &due, &text)?;
+        remember(&root, &due.issuer.name, &url);
+        Ok(RenewCertificateResponse {
+            outcome: Outcome::Updated.into(),
+            certificate: Some(x509::fact(&root, &request.path, &request.key_path)),
+        })
+    });
+    installed.await
+}
+
+/// Runs blocking work on a blocking thread.
+async fn on_a_thread<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Failed> + Send + 'static,
+) -> Result<T, Failed> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| Failed::internal("renew", format!("the renewal was aborted: {error}")))?
+}
+
+/// The timer's entry point: runs [`renew`] and writes the result to the audit log. If no renewal is
+/// due, runs a dry run instead.
+pub async fn run(
+    certificate: &str,
+    key: &str,
+    issuer: &str,
+    force: bool,
+) -> Result<String, String> {
+    let root = Root::host();
+    let request = RenewCertificateRequest {
+        path: certificate.to_owned(),
+        key_path: key.to_owned(),
+        issuer_path: issuer.to_owned(),
+        force,
+    };
+    let result = renew(&root, request.clone(), "timer").await;
+    let (outcome, answer) = match result {
+        Ok(response) if response.outcome() == Outcome::NotNeeded => {
+            return dry_run::by_timer(&root, &request, &response.certificate.unwrap_or_default())
+                .await;
+        }
+        Ok(response) => {
+            let until = rfc3339(response.certificate.map_or(0, |fact| fact.not_after_ms));
+            (
+                "updated".to_owned(),
+                Ok(format!("renewed {certificate}, valid until {until}\n")),
+            )
+        }
+        Err(failed) => {
+            let sentence = format!("{failed}. {}", failed.0.hint);
+            (failed.to_string(), Err(sentence.trim().to_owned()))
+        }
+    };
+    let line = audit_log::Line {
+        operator: "timer",
+        call: "renew",
+        owner: "",
+        subject: certificate,
+        outcome: &outcome,
+    };
+    audit_log::add(&root, &line);
+    answer
+}
+
+enum Prepared {
+    NotDue(Box<CertificateFact>),
+    Due(Box<Due>),
+}
+
+struct Due {
+    /// Serializes the timer and an apply.
+    _lock: Lock,
+    place: PathBuf,
+    key_place: PathBuf,
+    before: CertificateFact,
+    issuer: IssuerFile,
+    client: reqwest::Client,
+    urls: Vec<String>,
+}
+
+fn prepare(
+    root: &Root,
+    request: &RenewCertificateRequest,
+    operator: &str,
+) -> Result<Prepared, Failed> {
+    let RenewCertificateRequest {
+        path,
+        key_path,
+        issuer_path,
+        force,
+    } = request;
+    let (place, key_place) = (root.checked_path(path)?, root.checked_path(key_path)?);
+    let lock = lock::take(
+        root,
+        &certificate::lock_name(path),
+        operator,
+        lock::CERTIFICATE_WAIT,
+    )?;
+    let present = x509::fact(root, path, key_path);
+    if !present.present || !present.error.is_empty() || !present.key_matches {
+        let why = match present.error.as_str() {
+            "" => "one is missing, or they do not match",
+            why => why,
+        };
+        return Err(Failed::new(
+            Kind::NotFound,
+            path,
+            format!("{path} and {key_path} are not a usable key pair: {why}"),
+        )
+        .hint("The next apply issues a new certificate."));
+    }
+    if !force && !is_due(&present, clock::now_ms()) {
+        return Ok(Prepared::NotDue(Box::new(present)));
+    }
+    let issuer = issuer(root, issuer_path)?.ok_or_else(|| {
+        Failed::new(
+            Kind::NotFound,
+            issuer_path,
+            format!("the issuer file {issuer_path} does not exist"),
+        )
+    })?;
+    let read = |place: &Path| {
+        let read = bounded::read(place).map_err(|error| Failed::io("reading", place, &error))?;
+        Ok(Secret::new(read.bytes))
+    };
+    let (chain, key) = (read(&place)?, read(&key_place)?);
+    // Both were parsed as PEM above.
+    let text = |secret: &'_ Secret| {
+        std::str::from_utf8(secret.expose())
+            .unwrap_or_default()
+            .to_owned()
+    };
+    let name = known_name(root, &issuer);
+    let identity = (text(&chain), text(&key));
+    let identity = Some((identity.0.as_str(), identity.1.as_str()));
+    let client = ca::client(&issuer.root_pem, identity, name.as_deref())?;
+    let urls = urls(root, &issuer);
+    Ok(Prepared::Due(Box::new(Due {
+        _lock: lock,
+        place,
+        key_place,
+        before: present,
+        issuer,
+        client,
+        urls,
+    })))
+}
+
+/// Loads the issuer file, if it exists, and verifies its root against its fingerprint.
+fn issuer(root: &Root, path: &str) -> Result<Option<IssuerFile>, Failed> {
+    let issuer: Option<IssuerFile> = record::read(&root.checked_path(path)?, FORMAT)?;
+    let is_corrupt =
+        |issuer: &IssuerFile| x509::fingerprint(&issuer.root_pem) != issuer.fingerprint;
+    if issuer.as_ref().is_some_and(is_corrupt) {
+        return Err(Failed::new(
+            Kind::ChecksumMismatch,
+            path,
+            format!("the root certificate in {path} does not match the fingerprint in that file"),
+        )
+        .hint("The next apply rewrites the file."));
+    }
+    Ok(issuer)
+}
+
+/// A CA's URLs, starting with the last one that worked.
+fn urls(root: &Root, issuer: &IssuerFile) -> Vec<String> {
+    let last_good = record::read::<LastUrl>(&last_url_path(root, &issuer.name), FORMAT)
+        .ok()
+        .flatten()
+        .map(|last_url| last_url.url);
+    let mut urls = issuer.urls.clone();
+    urls.sort_by_key(|url| last_good.as_ref() != Some(url));
+    urls
+}
+
+/// Allows for two lost packets, which are retransmitted after one and two more seconds.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Checks that a renewal could reach the CA of an issuer file. A missing or corrupt file is
+/// reported elsewhere, and is not an error here.
+pub(crate) async fn reach(root: &Root, path: &str) -> Result<(), String> {
+    let Ok(Some(issuer)) = issuer(root, path) else {
+        return Ok(());
+    };
+    if issuer.urls.is_empty() {
+        return Ok(());
+    }
+    probe(root, &issuer, known_name(root, &issuer).as_deref()).await
+}
+
+/// Checks that at least one URL of a CA is healthy, and presents `name` if one is given.
+async fn probe(root: &Root, issuer: &IssuerFile, name: Option<&str>) -> Result<(), String> {
+    let client = ca::client(&issuer.root_pem, None, name).map_err(|failed| failed.to_string())?;
+    let mut probes: FuturesUnordered<_> = urls(root, issuer)
+        .into_iter()
+        .map(|url| {
+            let health = client.get(format!("{}/health", url.trim_end_matches('/')));
+            async move {
+                let answer = health.timeout(PROBE_TIMEOUT).send().await;
+                let answer = answer.and_then(reqwest::Response::error_for_status);
+                match answer {
+                    Ok(_) => Ok(()),
+                    Err(error) if error.is_timeout() => Err(format!(
+                        "{url} did not respond within {} s",
+                        PROBE_TIMEOUT.as_secs()
+                    )),
+                    Err(error) => Err(format!("{url}: {}", chain(&error.without_url()))),
+                }
+            }
+        })
+        .collect();
+    let mut errors = Vec::new();
+    while let Some(answer) = probes.next().await {
+        match answer {
+            Ok(()) => return Ok(()),
+            Err(why) => errors.push(why),
+        }
+    }
+    // Keep the message deterministic.
+    errors.sort();
+    Err(errors.join("; "))
+}
+
+/// The CA's reserved name, if it has ever presented it.
+fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
+    let named: Option<NameSeen> = record::read(&named_path(root, &issuer.name), FORMAT)
+        .ok()
+        .flatten();
+    named
+        .filter(|named| named.root == issuer.fingerprint)
+        .map(|_| name_of_ca(&issuer.name))
+}
+
+/// Checks whether the CA now presents its reserved name, and records that. An unreachable CA is
+/// reported when a renewal is due.
+async fn learn_name(root: &Root, path: &str) {
+    let Ok(Some(issuer)) = issuer(root, path) else {
+        return;
+    };
+    let is_known = known_name(root, &issuer).is_some() || !root.at(ledger::HOME).is_dir();
+    let name = name_of_ca(&issuer.name);
+    if is_known || probe(root, &issuer, Some(&name)).await.is_err() {
+        return;
+    }
+    let named = NameSeen {
+        format: FORMAT,
+        written_by: record::VERSION.to_owned(),
+        root: issuer.fingerprint,
+    };
+    let _ = record::write(&named_path(root, &issuer.name), &named);
+}
+
+/// Whether two thirds of the lifetime have passed.
+fn is_due(present: &CertificateFact, now_ms: i64) -> bool {
+    let lifetime_ms = x509::expires_ms(present) - present.not_before_ms;
+    now_ms >= present.not_before_ms + lifetime_ms / 3 * 2
+}
+
+/// Tries each URL. Returns the new chain and the URL that issued it, or all errors.
+async fn request_renewal(due: &Due) -> Result<(String, String), String> {
+    let mut errors = Vec::new();
+    for url in &due.urls {
+        match renew_at(due, url).await {
+            Ok(text) => return Ok((text, url.clone())),
+            Err(why) => errors.push(format!("{url}: {why}")),
+        }
+    }
+    if errors.is_empty() {
+        return Err("the issuer file lists no URLs".to_owned());
+    }
+    Err(errors.join("; "))
+}
+
+fn renewal_failed(path: &str, due: &Due, why: &str) -> Failed {
+    let left_ms = x509::expires_ms(&due.before) - clock::now_ms();
+    let hint = if left_ms > 0 {
+        format!(
+            "The certificate is valid for {} more hours. Check step-ca on the CA hosts.",
+            left_ms / 3_600_000
+        )
+    } else {
+        "The certificate has expired; the next apply issues a new one.".to_owned()
+    };
+    Failed::new(
+        Kind::CaUnavailable,
+        path,
+        format!(
+            "{path} is due for renewal, but renewing it failed at every URL of CA {}: {why}",
+            due.issuer.name
+        ),
+    )
+    .hint(hint)
+}
+
+async fn renew_at(due: &Due, url: &str) -> Result<String, String> {
+    let response = due
+        .client
+        .post(format!("{}/1.0/renew", url.trim_end_matches('/')))
+        .send()
+        .await
+        .map_err(|error| chain(&error))?;
+    let status = response.status();
+    let text = ca::text(response).await.map_err(|error| chain(&error))?;
+    if !status.is_success() {
+        return Err(format!("{status} {}", text.trim()));
+    }
+    let signed: ca::Signed = serde_json::from_str(&text)
+        .map_err(|error| format!("its response cannot be parsed: {error}"))?;
+    let chain_pem = signed.chain_pem();
+    // An old certificate is better than one that does not match its key.
+    certificate::check_chain(&chain_pem, &due.key_place)?;
+    check_renewed(
+        &due.before,
+        &due.issuer.root_pem,
+        &chain_pem,
+        clock::now_ms(),
+    )?;
+    Ok(chain_pem)
+}
+
+/// Checks that the new certificate has the same root and names, because a server that impersonates
+/// the CA could return any certificate. It must also be valid now: under clock skew, the current
+/// one is safer.
+fn check_renewed(
+    before: &CertificateFact,
+    root_pem: &str,
+    chain_pem: &str,
+    now_ms: i64,
+) -> Result<(), String> {
+    let root = x509::first_in_pem(root_pem).ok_or("the CA's root certificate cannot be parsed")?;
+    x509::verify_chain(chain_pem.as_bytes(), &root)?;
+    let mut after = CertificateFact::default();
+    x509::describe(&mut after, chain_pem.as_bytes(), None);
+    certificate::check_period(&after, now_ms)?;
+    let names = |fact: &CertificateFact| {
+        let all = fact.dns_names.iter().chain(&fact.ip_addresses);
+        all.chain([&fact.common_name])
+            .cloned()
+            .collect::<BTreeSet<_>>()
+    };
+    let (before, after) = (names(before), names(&after));
+    if before == after {
+        return Ok(());
+    }
+    let after: Vec<String> = after.into_iter().collect();
+    Err(format!(
+        "it returned a certificate for different names: {}",
+        after.join(", ")
+    ))
+}
+
+/// Replaces the certificate, keeping its ownership and mode.
+fn replace_certificate(path: &str, due: &Due, text: &str) -> Result<(), Failed> {
+    let found = fs::symlink_metadata(&due.place)
+        .map_err(|error| Failed::io("reading", &due.place, &error))?;
+    if !found.is_file() {
+        return Err(Failed::unmanaged(path));
+    }
+    atomic::write(
+        &due.place,
+        text.as_bytes(),
+        Ids::of(&found),
+        found.mode() & 0o7777,
+    )
+}
+
+fn last_url_path(root: &Root, ca: &str) -> PathBuf {
+    path_of(root, ca, "json")
+}
+
+fn named_path(root: &Root, ca: &str) -> PathBuf {
+    path_of(root, ca, "name.json")
+}
+
+fn path_of(root: &Root, ca: &str, kind: &str) -> PathBuf {
+    let plain = |character: char| {
+        if character.is_ascii_alphanumeric() || "-_".contains(character) {
+            character
+        } else {
+            '_'
+        }
+    };
+    let name: String = ca.chars().map(plain).collect();
+    root.at(ledger::HOME)
+        .join("renew")
+        .join(format!("{name}.{kind}"))
+}
+
+/// Records the URL that worked. This only saves time, so errors are ignored.
+fn remember(root: &Root, ca: &str, url: &str) {
+    if root.at(ledger::HOME).is_dir() {
+        let last_url = LastUrl {
+            format: FORMAT,
+            written_by: record::VERSION.to_owned(),
+            url: url.to_owned(),
+        };
+        let _ = record::write(&last_url_path(root, ca), &last_url);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
+
+    use super::*;
+
+    /// A root, and a certificate for `name` that it signed.
+    fn issued(name: &str) -> (String, String) {
+        let key = || KeyPair::generate().expect("a key");
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let root_key = key();
+        let root = params.self_signed(&root_key).expect("a root").pem();
+        let leaf = CertificateParams::new([name.to_owned()]).expect("a name");
+        let leaf = leaf.signed_by(&key(), &Issuer::new(params, root_key));
+        (root, leaf.expect("a certificate").pem())
+    }
+
+    #[test]
+    fn a_renewed_certificate_must_have_the_same_root_and_names() {
+        let (root, chain) = issued("k8s.peer.etcd.internal");
+        let (other_root, other) = issued("k8s.peer.etcd.internal");
+        let mut before = CertificateFact::default();
+        x509::describe(&mut before, chain.as_bytes(), None);
+        let now_ms = clock::now_ms();
+        let check = |root: &str, chain: &str| check_renewed(&before, root, chain, now_ms);
+        assert_eq!(check(&root, &chain), Ok(()));
+        let other_ca = check(&root, &other).expect_err("another CA's");
+        assert!(other_ca.contains("is not signed by"), "{other_ca}");
+        assert_eq!(check(&other_root, &other), Ok(()), "the names are the same");
+        let (root, chain) = issued("k8s.client.etcd.internal");
+        let names = check(&root, &chain).expect_err("another role's");
+        assert!(names.contains("k8s.client.etcd.internal"), "{names}");
+        // A clock that is behind the CA's, or far ahead of it.
+        for now_ms in [0, i64::MAX / 2] {
+            let clock = check_renewed(&before, &root, &chain, now_ms).expect_err("a wrong clock");
+            assert!(clock.contains("one of the clocks is wrong"), "{clock}");
+        }
+    }
+
+    #[test]
+    fn is_due_after_two_thirds_of_the_lifetime() {
+        let present = CertificateFact {
+            not_before_ms: 1_000,
+            not_after_ms: 4_000,
+            ..CertificateFact::default()
+        };
+        assert!(!is_due(&present, 2_999));
+        assert!(is_due(&present, 3_000));
+        assert!(is_due(&present, 9_000));
+        // The intermediate expires first.
+        let signed_late = CertificateFact {
+            chain_not_after_ms: 2_500,
+            ..present
+        };
+        assert!(is_due(&signed_late, 2_000));
+    }
+}

@@ -1,0 +1,54 @@
+//! The `Lock` and `Unlock` calls.
+
+use std::time::Duration;
+
+use super::{call::panicked, service::Service};
+use crate::{
+    failure::Failed,
+    proto::{LockRequest, UnlockRequest},
+    state::{ledger, lock},
+};
+
+pub(super) async fn lock(service: &Service, request: LockRequest) -> Result<(), Failed> {
+    let (root, held) = (service.root.clone(), service.held_locks());
+    let LockRequest {
+        name,
+        holder,
+        wait_ms,
+        token,
+    } = request;
+    let task = tokio::task::spawn_blocking(move || {
+        let wait = Duration::from_millis(wait_ms.into());
+        held.take(&root, &name, &holder, &token, wait)
+    });
+    task.await.map_err(|error| panicked("Lock", error))?
+}
+
+pub(super) async fn unlock(service: &Service, request: UnlockRequest) -> Result<(), Failed> {
+    let (root, held, in_flight) = (
+        service.root.clone(),
+        service.held_locks(),
+        service.in_flight(),
+    );
+    let UnlockRequest { name, token } = request;
+    if in_flight.is_running(&name) {
+        // The caller stopped waiting for a call that is still running. Keep the lock until it ends,
+        // so that no other run starts.
+        tokio::spawn(async move {
+            in_flight.wait_for(&name).await;
+            held.release(&name, &token);
+        });
+        return Ok(());
+    }
+    let task = tokio::task::spawn_blocking(move || {
+        held.release(&name, &token);
+        // If the helper was uninstalled while this lock was held, the lock file is still there.
+        if root.at(ledger::HOME).exists() {
+            return Ok(());
+        }
+        let _lock = lock::host(&root, &name)?;
+        lock::remove_files(&root);
+        Ok::<_, Failed>(())
+    });
+    task.await.map_err(|error| panicked("Unlock", error))?
+}

@@ -1,0 +1,138 @@
+//! Summarizes successful calls for the audit log. Calls that changed nothing are not logged.
+
+use crate::{
+    backup,
+    imager::Built,
+    proto::{
+        AddLearnerResponse, BackUpResponse, ClearJournalResponse, CompactResponse,
+        ControlUnitResponse, CreateCertificateRequestResponse, EnsureResponse,
+        EnterConsumerResponse, ForgetConsumerResponse, InitialiseCaResponse,
+        InstallCertificateResponse, InstallResponse, MemberResponse, Outcome, PlaceCaResponse,
+        RemoveResponse, RenewCertificateResponse, RestoreDataResponse, SealCaResponse,
+        SetDataAsideResponse, SignResponse, StageSnapshotResponse, TakeOverResponse,
+        WriteJournalResponse,
+    },
+};
+
+pub(crate) trait Summary {
+    /// The call's outcome; `None` if nothing changed.
+    fn summary(&self) -> Option<String>;
+}
+
+fn describe(outcome: Outcome) -> Option<String> {
+    match outcome {
+        Outcome::NotNeeded => None,
+        Outcome::Added => Some("added".to_owned()),
+        Outcome::Updated => Some("updated".to_owned()),
+    }
+}
+
+macro_rules! by_outcome {
+    ($($response:ty),* $(,)?) => {
+        $(impl Summary for $response {
+            fn summary(&self) -> Option<String> {
+                describe(self.outcome())
+            }
+        })*
+    };
+}
+
+by_outcome!(
+    InstallResponse,
+    ControlUnitResponse,
+    InstallCertificateResponse,
+    RenewCertificateResponse,
+    InitialiseCaResponse,
+    EnterConsumerResponse,
+    ForgetConsumerResponse,
+    ClearJournalResponse,
+    MemberResponse,
+    StageSnapshotResponse,
+    RestoreDataResponse,
+    PlaceCaResponse,
+    TakeOverResponse,
+);
+
+impl Summary for SealCaResponse {
+    fn summary(&self) -> Option<String> {
+        Some("sealed".to_owned())
+    }
+}
+
+impl Summary for backup::Stream {
+    fn summary(&self) -> Option<String> {
+        Some("sent a snapshot".to_owned())
+    }
+}
+
+impl Summary for CompactResponse {
+    fn summary(&self) -> Option<String> {
+        describe(self.outcome()).map(|_| format!("compacted to revision {}", self.revision))
+    }
+}
+
+impl Summary for BackUpResponse {
+    fn summary(&self) -> Option<String> {
+        Some(format!("wrote {}", self.path))
+    }
+}
+
+impl Summary for Built {
+    fn summary(&self) -> Option<String> {
+        let Self { output, size_bytes } = self;
+        Some(format!("built {output}, {size_bytes} bytes"))
+    }
+}
+
+impl Summary for EnsureResponse {
+    fn summary(&self) -> Option<String> {
+        let count = |expected: Outcome| {
+            self.outcomes()
+                .filter(|outcome| *outcome == expected)
+                .count()
+        };
+        let (added, updated) = (count(Outcome::Added), count(Outcome::Updated));
+        (added + updated > 0).then(|| format!("{added} added, {updated} updated"))
+    }
+}
+
+impl Summary for CreateCertificateRequestResponse {
+    fn summary(&self) -> Option<String> {
+        describe(self.key())
+    }
+}
+
+impl Summary for SignResponse {
+    fn summary(&self) -> Option<String> {
+        Some("signed".to_owned())
+    }
+}
+
+impl Summary for WriteJournalResponse {
+    fn summary(&self) -> Option<String> {
+        Some("written".to_owned())
+    }
+}
+
+impl Summary for AddLearnerResponse {
+    fn summary(&self) -> Option<String> {
+        Some(format!("learner {:x}", self.member_id))
+    }
+}
+
+impl Summary for SetDataAsideResponse {
+    fn summary(&self) -> Option<String> {
+        (!self.moved_to.is_empty()).then(|| format!("moved to {}", self.moved_to))
+    }
+}
+
+impl Summary for RemoveResponse {
+    fn summary(&self) -> Option<String> {
+        let kept = if self.kept.is_empty() {
+            String::new()
+        } else {
+            format!(", kept {}", self.kept.join(" "))
+        };
+        describe(self.outcome()).map(|_| format!("removed{kept}"))
+    }
+}

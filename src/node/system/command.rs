@@ -1,0 +1,154 @@
+//! Runs system commands without a shell, with a clean environment and a timeout.
+
+use std::{
+    io,
+    process::{Output, Stdio},
+    time::Duration,
+};
+
+use tokio::{
+    io::{AsyncRead, AsyncReadExt},
+    process::Command,
+    runtime::Handle,
+    time::timeout,
+};
+
+use crate::{failure::Failed, files::ownership::Ids, proto::failure::Kind};
+
+/// A fixed search path, regardless of what sudo sets.
+pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// For commands that only query or update a table.
+const DEFAULT_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// A service controls its own log, and a single line can have megabytes.
+const MAX_OUTPUT_BYTES: u64 = 8 << 20;
+
+/// Runs a command and returns its standard output. Must be called from a blocking thread.
+pub(crate) fn run(program: &str, arguments: &[&str]) -> Result<String, Failed> {
+    run_with(program, arguments, &[], DEFAULT_TIMEOUT)
+}
+
+/// Like [`run`], as another user and with a custom timeout.
+pub(crate) fn run_as(
+    ids: Ids,
+    program: &str,
+    arguments: &[&str],
+    limit: Duration,
+) -> Result<String, Failed> {
+    spawn(program, arguments, &[], limit, Some(ids))
+}
+
+/// Like [`run`], with extra environment variables and a custom timeout, after which the command is
+/// killed.
+pub(crate) fn run_with(
+    program: &str,
+    arguments: &[&str],
+    environment: &[(&str, &str)],
+    limit: Duration,
+) -> Result<String, Failed> {
+    spawn(program, arguments, environment, limit, None)
+}
+
+fn spawn(
+    program: &str,
+    arguments: &[&str],
+    environment: &[(&str, &str)],
+    limit: Duration,
+    ids: Option<Ids>,
+) -> Result<String, Failed> {
+    let failed = |message: String| Failed::new(Kind::ProgramFailed, program, message);
+    let work = async {
+        let mut command = Command::new(program);
+        if let Some(ids) = ids {
+            command.uid(ids.uid).gid(ids.gid);
+        }
+        let mut child = command
+            .args(arguments)
+            .env_clear()
+            .env("PATH", PATH)
+            // Timestamps in the output are parsed.
+            .env("TZ", "UTC")
+            .env("LC_ALL", "C")
+            .envs(environment.iter().copied())
+            .current_dir("/")
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()?;
+        let (stdout, stderr) = (read(child.stdout.take()), read(child.stderr.take()));
+        let (stdout, stderr) = tokio::try_join!(stdout, stderr)?;
+        let status = child.wait().await?;
+        io::Result::Ok(Output {
+            status,
+            stdout,
+            stderr,
+        })
+    };
+    let work = async { timeout(limit, work).await };
+    let command_line = || format!("{program} {}", arguments.join(" "));
+    let output = Handle::current()
+        .block_on(work)
+        .map_err(|_| {
+            let seconds = limit.as_secs();
+            Failed::new(
+                Kind::Deadline,
+                program,
+                format!("{} timed out after {seconds} s", command_line()),
+            )
+        })?
+        .map_err(|error| failed(format!("starting {program} failed: {error}")))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    Err(
+        failed(format!("{} failed with {}", command_line(), output.status))
+            .output(&String::from_utf8_lossy(&output.stderr)),
+    )
+}
+
+/// Reads output up to the size limit. A command that writes more is terminated by the closed pipe.
+async fn read(from: Option<impl AsyncRead + Unpin>) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    if let Some(from) = from {
+        from.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes).await?;
+    }
+    Ok(bytes)
+}
+
+/// Runs `work` on a blocking thread of a new runtime.
+#[cfg(test)]
+pub(crate) fn on_a_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    runtime
+        .block_on(async { tokio::task::spawn_blocking(work).await })
+        .expect("no panic")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn returns_stdout_or_the_end_of_stderr() {
+        let output = on_a_thread(|| run("sh", &["-c", "echo $TZ $HOME"]));
+        assert_eq!(output.expect("a success"), "UTC\n");
+        let failed = on_a_thread(|| run("sh", &["-c", "echo why >&2; exit 3"])).expect_err("3");
+        assert_eq!(failed.0.kind(), Kind::ProgramFailed);
+        assert_eq!(failed.0.output, ["why"]);
+    }
+
+    #[test]
+    fn terminates_a_command_with_endless_output() {
+        let failed = on_a_thread(|| run("cat", &["/dev/zero"])).expect_err("endless output");
+        assert!(failed.0.message.contains("signal: 13"), "{failed}");
+    }
+
+    #[test]
+    fn kills_a_command_that_times_out() {
+        let limit = Duration::from_millis(50);
+        let failed = on_a_thread(move || run_with("sleep", &["60"], &[], limit)).expect_err("late");
+        assert_eq!(failed.0.kind(), Kind::Deadline);
+    }
+}

@@ -1,0 +1,140 @@
+//! Extracts the journal lines that explain why a service exited or failed to start.
+
+use serde_json::Value;
+
+/// The number of lines shown from an unstructured log.
+const MAX_LINES: usize = 15;
+
+/// The number of errors shown from a structured log.
+const MAX_ERRORS: usize = 4;
+
+/// The relevant lines of a log, without duplicates from repeated starts. For etcd's verbose JSON
+/// log, these are the errors, or else the warnings that have a cause. For other logs, they are the
+/// last lines.
+pub(super) fn relevant_lines(log: &str) -> String {
+    let lines: Vec<&str> = log.lines().collect();
+    // Use the latest start that logged a reason. systemd logs "Starting" for each.
+    for start in lines.rsplit(|line| line.starts_with("Starting ")) {
+        let of = |levels: &[&str]| {
+            start
+                .iter()
+                .filter_map(|line| message(line, levels))
+                .collect()
+        };
+        // bbolt panics bypass the logger. The stack trace is not useful.
+        let is_crash =
+            |line: &&&str| line.starts_with("panic: ") || line.starts_with("fatal error: ");
+        let crashes = start
+            .iter()
+            .filter(is_crash)
+            .map(|line| (*line).to_owned())
+            .collect();
+        for found in [
+            of(&["error", "dpanic", "panic", "fatal"]),
+            crashes,
+            of(&["warn"]),
+        ] {
+            let found = distinct(found, MAX_ERRORS);
+            if !found.is_empty() {
+                return found;
+            }
+        }
+    }
+    let is_plain = |line: &&str| !line.starts_with("Starting ") && !line.starts_with('{');
+    let plain = lines.into_iter().filter(is_plain);
+    distinct(plain.map(str::to_owned).collect(), MAX_LINES)
+}
+
+/// What systemd logged when it could not set up a process: the failed operation, then the step.
+pub(super) fn setup_failure(log: &str) -> String {
+    let lines: Vec<&str> = log.lines().collect();
+    let step = lines
+        .iter()
+        .rposition(|line| line.contains("Failed at step "));
+    step.map(|step| lines[step.saturating_sub(1)..=step].join("\n"))
+        .unwrap_or_default()
+}
+
+/// The last distinct lines, at most `limit`.
+fn distinct(lines: Vec<String>, limit: usize) -> String {
+    let mut last: Vec<String> = Vec::new();
+    for line in lines.into_iter().rev() {
+        if last.len() < limit && !last.contains(&line) {
+            last.push(line);
+        }
+    }
+    last.reverse();
+    last.join("\n")
+}
+
+/// The message and cause of a zap log line with one of these levels. etcd logs many harmless
+/// warnings, so a warning counts only if it has an `error` field.
+fn message(line: &str, levels: &[&str]) -> Option<String> {
+    let line: Value = serde_json::from_str(line).ok()?;
+    let text = |name: &str| line[name].as_str().unwrap_or_default().trim();
+    let has_level = levels.contains(&text("level"));
+    if !has_level || (text("level") == "warn" && text("error").is_empty()) {
+        return None;
+    }
+    let parts = [text("msg"), text("error")];
+    let parts: Vec<&str> = parts.into_iter().filter(|part| !part.is_empty()).collect();
+    Some(parts.join(": "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PANIC: &str = r#"Starting etcd member etcd-k8s-3...
+{"level":"info","ts":"2026-01-01T00:00:00Z","caller":"a","msg":"starting an etcd server"}
+{"level":"warn","ts":"2026-01-01T00:00:00Z","caller":"a","msg":"slow","error":"disk"}
+{"level":"panic","ts":"2026-01-01T00:00:00Z","caller":"b","msg":"failed to read WAL","error":"walpb: crc mismatch"}
+panic: failed to read WAL
+goroutine 1 [running]:
+etcd-k8s-3.service: Main process exited, code=exited, status=2/INVALIDARGUMENT
+"#;
+
+    #[test]
+    fn shows_the_errors_of_a_structured_log() {
+        assert_eq!(
+            relevant_lines(PANIC),
+            "failed to read WAL: walpb: crc mismatch"
+        );
+        assert_eq!(relevant_lines(&PANIC.repeat(3)).lines().count(), 1);
+    }
+
+    #[test]
+    fn uses_the_latest_start_that_logged_a_reason() {
+        let flags = r#"Starting etcd member etcd-k8s-3...
+{"level":"warn","msg":"memory-mlock is deprecated"}
+{"level":"warn","msg":"failed to verify flags","error":"expected IP in URL for binding"}
+etcd-k8s-3.service: Main process exited, code=exited, status=1/FAILURE
+"#;
+        let log = format!(
+            "{PANIC}{}Starting etcd member etcd-k8s-3...\n",
+            flags.repeat(9)
+        );
+        let why = "failed to verify flags: expected IP in URL for binding";
+        assert_eq!(relevant_lines(&log), why);
+    }
+
+    #[test]
+    fn shows_the_distinct_last_lines_of_an_unstructured_log() {
+        let log: Vec<String> = (0..20).map(|line| format!("line {line}")).collect();
+        let shown = relevant_lines(&log.join("\n"));
+        assert_eq!(shown.lines().next(), Some("line 5"));
+        assert_eq!(shown.lines().count(), MAX_LINES);
+        assert_eq!(relevant_lines("a\nb\na\nb\n"), "a\nb");
+        // A service that has just started has no reason yet.
+        assert_eq!(
+            relevant_lines("Starting etcd...\n{\"level\":\"info\",\"msg\":\"on its way\"}"),
+            ""
+        );
+    }
+
+    #[test]
+    fn shows_a_raw_panic_without_its_stack() {
+        let log = PANIC.replace(r#""level":"panic""#, r#""level":"info""#);
+        assert_eq!(relevant_lines(&log), "panic: failed to read WAL");
+    }
+}

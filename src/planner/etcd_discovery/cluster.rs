@@ -1,0 +1,290 @@
+//! Groups unmanaged members into clusters, and derives the configuration that takes each one over.
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use super::member::UnmanagedMember;
+use crate::{
+    address,
+    etcd_cluster::Config,
+    facts::{EtcdFact, MemberFact},
+    name::{Name, NodeKey},
+    node::NodeConfig,
+    options::found::configured,
+    version,
+};
+
+/// A cluster that this provider does not manage.
+#[derive(Debug)]
+pub struct UnmanagedCluster<'a> {
+    /// The members that responded, each with its host and its status.
+    members: Vec<(&'a str, &'a UnmanagedMember, &'a EtcdFact)>,
+}
+
+/// Groups members by cluster ID. Names and tokens are often identical across clusters.
+pub fn clusters(members: &[(String, UnmanagedMember)]) -> Vec<UnmanagedCluster<'_>> {
+    let mut clusters: Vec<UnmanagedCluster<'_>> = Vec::new();
+    for (host, unmanaged) in members {
+        let Some(status) = unmanaged.status.as_ref().filter(|status| status.reachable) else {
+            continue;
+        };
+        let member = (host.as_str(), unmanaged, status);
+        match clusters
+            .iter_mut()
+            .find(|cluster| cluster.members[0].2.cluster_id == status.cluster_id)
+        {
+            // The same host was given under two names.
+            Some(cluster) if cluster.has(status.member_id) => {}
+            Some(cluster) => cluster.members.push(member),
+            None => clusters.push(UnmanagedCluster {
+                members: vec![member],
+            }),
+        }
+    }
+    clusters
+}
+
+/// The hosts of members that are in a member list but have not been discovered yet.
+pub fn undiscovered_hosts(members: &[(String, UnmanagedMember)]) -> Vec<String> {
+    let clusters = clusters(members);
+    let urls = clusters
+        .iter()
+        .flat_map(UnmanagedCluster::missing)
+        .filter_map(|member| member.peer_urls.first());
+    urls.filter_map(|url| Some(host_and_port(url)?.0.to_owned()))
+        .collect()
+}
+
+fn host_and_port(url: &str) -> Option<(&str, i64)> {
+    let (host, port) = url
+        .split_once("://")?
+        .1
+        .trim_end_matches('/')
+        .rsplit_once(':')?;
+    let host = host.trim_matches(['[', ']']);
+    (host.parse::<IpAddr>().is_ok() || address::is_name(host)).then_some((host, port.parse().ok()?))
+}
+
+/// The cluster name and node key in a unit name of the form `etcd-CLUSTER-KEY.service`.
+fn names_in_unit(unmanaged: &UnmanagedMember) -> Option<(&str, &str)> {
+    let (name, key) = unmanaged
+        .unit
+        .strip_prefix("etcd-")?
+        .strip_suffix(".service")?
+        .rsplit_once('-')?;
+    (Name::parse(name).is_ok() && NodeKey::parse(key).is_ok()).then_some((name, key))
+}
+
+impl UnmanagedCluster<'_> {
+    fn has(&self, id: u64) -> bool {
+        self.members
+            .iter()
+            .any(|(_, _, status)| status.member_id == id)
+    }
+
+    fn missing(&self) -> impl Iterator<Item = &MemberFact> {
+        self.members[0]
+            .2
+            .members
+            .iter()
+            .filter(|member| !self.has(member.id))
+    }
+
+    /// The name in the unit names, or else the cluster token.
+    fn name(&self) -> String {
+        let first = self.members[0].1;
+        let from_unit = names_in_unit(first).map(|(name, _)| name.to_owned());
+        let token = first
+            .options
+            .get("initial-cluster-token")
+            .map(|token| token.to_lowercase().replace('_', "-"));
+        // A long token is probably random.
+        let token = token.filter(|token| token.len() <= 20 && Name::parse(token).is_ok());
+        from_unit.or(token).unwrap_or_else(|| "etcd".to_owned())
+    }
+
+    /// The configuration that takes the cluster over unchanged, with the options of its first member.
+    ///
+    /// # Errors
+    /// A sentence that explains reason no configuration can be generated.
+    pub fn config(&self) -> Result<Config, String> {
+        let (name, (host, first, status)) = (self.name(), self.members[0]);
+        let refusal = |reason: &str| {
+            format!("cannot generate a configuration for cluster {name} on {host}: {reason}")
+        };
+        let missing: Vec<String> = self
+            .missing()
+            .map(|member| member.peer_urls.join(","))
+            .collect();
+        if status.members.is_empty() {
+            return Err(refusal(
+                "the member list is unavailable. Restore quorum first",
+            ));
+        }
+        if !missing.is_empty() {
+            let missing = missing.join(", ");
+            return Err(refusal(&format!(
+                "no member responded for {missing}. Start those members, or add their hosts to the list"
+            )));
+        }
+        let versions = self
+            .members
+            .iter()
+            .filter_map(|(_, _, status)| version::plain(&status.version));
+        let Some(version) = versions
+            .max()
+            .filter(|version| version::line(version).is_some())
+        else {
+            let (running, known) = (&status.version, version::lines_in_words());
+            return Err(refusal(&format!(
+                "it running etcd {running}, but this provider supports {known}. Upgrade it with the tool that deployed it"
+            )));
+        };
+        let nodes = self.nodes().ok_or_else(|| {
+            refusal("its peer connections do not use TLS. Migrate its data with a snapshot")
+        })?;
+        let port = |option, default| {
+            Some(host_and_port(first.url(option)?)?.1).filter(|port| *port != default)
+        };
+        let metrics = first
+            .options
+            .get("listen-metrics-urls")
+            .into_iter()
+            .flat_map(|urls| urls.split(','));
+        let metrics: Vec<_> = metrics.filter_map(host_and_port).collect();
+        let is_public = metrics
+            .iter()
+            .any(|(host, _)| !["127.0.0.1", "::1", "localhost"].contains(host));
+        let (options, extra_options) = configured(first.options.clone(), &version);
+        Ok(Config {
+            name,
+            version: Some(version.to_string()),
+            nodes,
+            client_port: port("advertise-client-urls", 2379),
+            peer_port: port("initial-advertise-peer-urls", 2380),
+            metrics_port: metrics.first().map(|(_, port)| *port),
+            metrics_address: is_public.then(|| "node".to_owned()),
+            options,
+            extra_options,
+            takes_over: true,
+            ..Config::default()
+        })
+    }
+
+    /// Uses the node keys in the unit names, so that the units keep their names. Otherwise the nodes are numbered.
+    fn nodes(&self) -> Option<BTreeMap<String, NodeConfig>> {
+        let (mut named, mut numbered) = (BTreeMap::new(), BTreeMap::new());
+        for (index, (host, unmanaged, _)) in self.members.iter().enumerate() {
+            let (advertise, _) = host_and_port(unmanaged.url("initial-advertise-peer-urls")?)?;
+            let listens = unmanaged
+                .url("listen-peer-urls")
+                .and_then(host_and_port)
+                .map(|(address, _)| address);
+            let is_address = |text: &&str| {
+                text.parse()
+                    .is_ok_and(|parsed| address::unusable(parsed).is_none())
+            };
+            let address = listens
+                .into_iter()
+                .chain([advertise])
+                .find(is_address)
+                .unwrap_or(host);
+            let node = NodeConfig {
+                host: (*host).to_owned(),
+                address: (address != *host).then(|| address.to_owned()),
+                advertise: (advertise != address || !is_address(&address))
+                    .then(|| advertise.to_owned()),
+                ..NodeConfig::default()
+            };
+            named.extend(names_in_unit(unmanaged).map(|(_, key)| (key.to_owned(), node.clone())));
+            numbered.insert((index + 1).to_string(), node);
+        }
+        Some(if named.len() == numbered.len() {
+            named
+        } else {
+            numbered
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::facts::Process;
+
+    /// Member `id` of three, as etcd-ansible sets it up.
+    fn member(cluster_id: u64, id: u64, version: &str) -> (String, UnmanagedMember) {
+        let url = |id| format!("https://e{id}.example:2480");
+        let process = Process {
+            unit: format!("etcd-k8s-{}.service", id - 1),
+            configuration: format!(
+                "initial-advertise-peer-urls: {}\nlisten-peer-urls: https://10.0.1.{id}:2480\nheartbeat-interval: 250\n\
+                 election-timeout: 5000\nquota-backend-bytes: 0\nmax-wals: 7\nproxy: 'off'\nlog-outputs: [stdout]\n",
+                url(id)
+            ),
+            ..Process::default()
+        };
+        let listed = |id| MemberFact {
+            id,
+            peer_urls: vec![url(id)],
+            ..MemberFact::default()
+        };
+        let status = Some(EtcdFact {
+            reachable: true,
+            cluster_id,
+            member_id: id,
+            version: version.to_owned(),
+            members: (1..=3).map(listed).collect(),
+            ..EtcdFact::default()
+        });
+        (
+            format!("host{id}"),
+            UnmanagedMember {
+                status,
+                ..UnmanagedMember::new(&process)
+            },
+        )
+    }
+
+    #[test]
+    fn the_configuration_preserves_names_urls_and_options() {
+        let found = [1, 2, 3, 3].map(|id| member(7, id, "3.5.21"));
+        let config = clusters(&found)[0].config().expect("a complete cluster");
+        assert_eq!((&*config.name, config.peer_port), ("k8s", Some(2480)));
+        assert_eq!(config.nodes.keys().collect::<Vec<_>>(), ["0", "1", "2"]);
+        let node = &config.nodes["0"];
+        assert_eq!(
+            (node.address.as_deref(), node.advertise.as_deref()),
+            (Some("10.0.1.1"), Some("e1.example"))
+        );
+        assert_eq!(
+            format!("{:?}", config.options),
+            r#"{"auto_compaction_retention": "0", "snapshot_count": "100000"}"#
+        );
+        assert_eq!(
+            format!("{:?}", config.extra_options),
+            r#"{"log-outputs": "stdout", "max-wals": "7"}"#
+        );
+    }
+
+    #[test]
+    fn rejects_incomplete_clusters_and_unsupported_versions() {
+        let found = [
+            member(7, 1, "3.5.21"),
+            member(7, 2, "3.5.21"),
+            member(8, 3, "3.5.21"),
+        ];
+        assert_eq!(undiscovered_hosts(&found[..2]), ["e3.example"]);
+        let reason = clusters(&found)[0]
+            .config()
+            .expect_err("an incomplete cluster");
+        assert!(
+            reason.contains("no member responded for https://e3.example:2480"),
+            "{reason}"
+        );
+        let old = [1, 2, 3].map(|id| member(7, id, "3.4.23"));
+        let reason = clusters(&old)[0]
+            .config()
+            .expect_err("an unsupported version");
+        assert!(reason.contains("it running etcd 3.4.23"), "{reason}");
+    }
+}

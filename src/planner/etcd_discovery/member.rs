@@ -1,0 +1,290 @@
+//! An unmanaged etcd member, as its process describes it.
+
+use std::collections::BTreeMap;
+
+use super::tool::Tool;
+use crate::{
+    etcd_cluster::options_of,
+    facts::{EtcdFact, Process},
+};
+
+/// An etcd member that this provider does not manage.
+#[derive(Clone, Debug, PartialEq)]
+pub struct UnmanagedMember {
+    /// The member name.
+    pub name: String,
+    /// The systemd unit. Empty if there is none.
+    pub unit: String,
+    /// The tool that deployed the member.
+    pub tool: Tool,
+    /// The value of `data-dir`.
+    pub data_directory: String,
+    /// A client listen URL, preferably on loopback.
+    pub endpoint: String,
+    /// The paths of the trusted CA, the server certificate and its key. `None` without TLS.
+    pub tls: Option<[String; 3]>,
+    /// All configured options, by flag name.
+    pub options: BTreeMap<String, String>,
+    /// Whether the member has a unit but is not running.
+    pub is_stopped: bool,
+    /// The status and member list that it reported, if it was queried.
+    pub status: Option<EtcdFact>,
+}
+
+impl UnmanagedMember {
+    /// Reads the options as etcd does: a configuration file overrides all flags and environment variables.
+    pub fn new(process: &Process) -> Self {
+        let options = options_of(process);
+        let get = |name: &str| options.get(name).cloned();
+        let urls = get("listen-client-urls").unwrap_or_else(|| "http://localhost:2379".to_owned());
+        let is_local = |url: &&str| url.contains("127.0.0.1") || url.contains("localhost");
+        let mut all = urls.split(',').map(str::trim);
+        let endpoint = all.clone().find(is_local).or_else(|| all.next());
+        let server_option = |name: &str| {
+            let nested = format!("client-transport-security.{name}");
+            get(&nested).or_else(|| get(name))
+        };
+        let tls = server_option("trusted-ca-file")
+            .zip(server_option("cert-file"))
+            .zip(server_option("key-file"))
+            .map(|((ca, certificate), key)| [ca, certificate, key]);
+        Self {
+            name: get("name").unwrap_or_else(|| "default".to_owned()),
+            unit: process.unit.clone(),
+            tool: tool(process, &options),
+            data_directory: get("data-dir").unwrap_or_default(),
+            endpoint: endpoint.unwrap_or_default().to_owned(),
+            tls,
+            is_stopped: false,
+            status: None,
+            options,
+        }
+    }
+
+    /// The URL to query, if the member is a candidate for a takeover in place.
+    pub fn client_url(&self) -> Option<&str> {
+        let is_service =
+            !self.unit.is_empty() && !matches!(self.tool, Tool::Kubeadm | Tool::Container);
+        self.url("advertise-client-urls")
+            .filter(|_| is_service && !self.is_stopped)
+    }
+
+    /// The first HTTPS URL in an option.
+    pub(super) fn url(&self, option: &str) -> Option<&str> {
+        let mut urls = self.options.get(option)?.split(',').map(str::trim);
+        urls.find(|url| url.starts_with("https://"))
+    }
+
+    /// Describes the member in one sentence, without a final period.
+    pub fn describe(&self, host: &str) -> String {
+        let unit = match self.unit.as_str() {
+            "" => String::new(),
+            unit => format!(" ({unit})"),
+        };
+        let state = if self.is_stopped {
+            " and is stopped"
+        } else {
+            ""
+        };
+        format!(
+            "unmanaged etcd member {} on {host}{unit} was deployed by {}{state}",
+            self.name, self.tool
+        )
+    }
+
+    /// Lines that explain how to migrate the member to this provider, or why that is not possible.
+    pub fn migration_advice(&self) -> Vec<String> {
+        match self.tool {
+            Tool::Kubeadm => vec![
+                "A static pod cannot be taken over: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.".to_owned(),
+                "To migrate, create a new cluster and point the API servers at it. See the guide \"API servers\".".to_owned(),
+            ],
+            _ if self.is_stopped => {
+                vec!["If it is still a cluster member, start it and run discovery again.".to_owned()]
+            }
+            Tool::Container => vec!["A member in a container cannot be taken over.".to_owned()],
+            _ => {
+                let method = if self.tls.is_some() {
+                    "To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. \
+                     If the plan rejects that, migrate its data to a new cluster."
+                } else {
+                    "It does not use TLS, so it cannot be taken over in place. Migrate its data to a new cluster."
+                };
+                vec![
+                    method.to_owned(),
+                    "To migrate the data, stop all writers and take a snapshot as root on that host:".to_owned(),
+                    self.snapshot_command(),
+                    "Then create the new cluster with restore { from = \"./snapshot.db\" }.".to_owned(),
+                ]
+            }
+        }
+    }
+
+    fn snapshot_command(&self) -> String {
+        let tls = self.tls.as_ref().map(|[ca, certificate, key]| {
+            let [ca, certificate, key] = [ca, certificate, key].map(|path| shell_quote(path));
+            format!(" --cacert {ca} --cert {certificate} --key {key}")
+        });
+        format!(
+            "  ETCDCTL_API=3 etcdctl --endpoints {}{} snapshot save snapshot.db",
+            shell_quote(&self.endpoint),
+            tls.unwrap_or_default()
+        )
+    }
+}
+
+/// Quotes a value for a shell. Any user of the host can start a process with arbitrary arguments.
+fn shell_quote(text: &str) -> String {
+    let is_plain =
+        |character: char| character.is_ascii_alphanumeric() || "/._:@,=+-[]".contains(character);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', "'\\''"))
+}
+
+fn tool(process: &Process, options: &BTreeMap<String, String>) -> Tool {
+    let has_path_under = |path: &str| options.values().any(|value| value.starts_with(path));
+    let unit = process
+        .unit
+        .strip_suffix(".service")
+        .unwrap_or(&process.unit);
+    if process.is_contained {
+        let is_kubeadm = has_path_under("/etc/kubernetes/pki/etcd");
+        return if is_kubeadm {
+            Tool::Kubeadm
+        } else {
+            Tool::Container
+        };
+    }
+    let is_member_config = |file: &String| file.ends_with(&format!("/etc/etcd/{unit}-conf.yaml"));
+    if unit.starts_with("etcd-") && process.arguments.iter().any(is_member_config) {
+        return Tool::EtcdAnsible;
+    }
+    if unit == "etcd" && has_path_under("/etc/ssl/etcd/ssl/") {
+        return Tool::Kubespray;
+    }
+    if unit == "etcd" && process.executable == "/usr/bin/etcd" {
+        return Tool::Debian;
+    }
+    Tool::Unknown
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::{Expect, expect};
+
+    use super::*;
+
+    fn words(line: &str) -> Vec<String> {
+        line.split_whitespace().map(str::to_owned).collect()
+    }
+
+    fn check(process: &Process, expected: &Expect) {
+        let member = UnmanagedMember::new(process);
+        let mut lines = vec![member.describe("10.0.1.21")];
+        lines.extend(member.migration_advice());
+        expected.assert_eq(&lines.join("\n"));
+    }
+
+    #[test]
+    fn a_kubeadm_static_pod_cannot_be_taken_over() {
+        let process = Process {
+            executable: "/usr/local/bin/etcd".to_owned(),
+            arguments: words(
+                "etcd --advertise-client-urls=https://10.0.1.21:2379 --cert-file=/etc/kubernetes/pki/etcd/server.crt \
+                 --data-dir=/var/lib/etcd --listen-client-urls=https://127.0.0.1:2379,https://10.0.1.21:2379 --name=cp1",
+            ),
+            is_contained: true,
+            ..Process::default()
+        };
+        check(
+            &process,
+            &expect![[r#"
+            unmanaged etcd member cp1 on 10.0.1.21 was deployed by kubeadm
+            A static pod cannot be taken over: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.
+            To migrate, create a new cluster and point the API servers at it. See the guide "API servers"."#]],
+        );
+    }
+
+    #[test]
+    fn the_snapshot_command_uses_the_tls_files_of_kubespray() {
+        let variables = [
+            ("ETCD_NAME", "etcd1"),
+            ("ETCD_DATA_DIR", "/var/lib/etcd"),
+            (
+                "ETCD_LISTEN_CLIENT_URLS",
+                "https://10.0.1.21:2379,https://127.0.0.1:2379",
+            ),
+            ("ETCD_TRUSTED_CA_FILE", "/etc/ssl/etcd/ssl/ca.pem"),
+            ("ETCD_CERT_FILE", "/etc/ssl/etcd/ssl/member-node1.pem"),
+            ("ETCD_KEY_FILE", "/etc/ssl/etcd/ssl/member-node1-key.pem"),
+        ];
+        let process = Process {
+            unit: "etcd.service".to_owned(),
+            executable: "/usr/local/bin/etcd".to_owned(),
+            arguments: words("/usr/local/bin/etcd"),
+            environment: variables
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into(),
+            ..Process::default()
+        };
+        check(
+            &process,
+            &expect![[r#"
+                unmanaged etcd member etcd1 on 10.0.1.21 (etcd.service) was deployed by Kubespray
+                To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. If the plan rejects that, migrate its data to a new cluster.
+                To migrate the data, stop all writers and take a snapshot as root on that host:
+                  ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-node1.pem --key /etc/ssl/etcd/ssl/member-node1-key.pem snapshot save snapshot.db
+                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
+        );
+    }
+
+    #[test]
+    fn a_configuration_file_overrides_flags() {
+        let process = Process {
+            unit: "etcd-k8s-1.service".to_owned(),
+            executable: "/opt/bin/etcd".to_owned(),
+            arguments: words("/opt/bin/etcd --config-file /etc/etcd/etcd-k8s-1-conf.yaml --name other"),
+            configuration: "name: 'etcd-k8s-1'\ndata-dir: /var/lib/etcd/etcd-k8s-1\n\
+                            listen-client-urls: https://10.0.1.21:2379\nclient-transport-security:\n  \
+                            cert-file: /etc/etcd/ssl/etcd-k8s-server.crt\n  key-file: /etc/etcd/ssl/etcd-k8s-server.key\n  \
+                            trusted-ca-file: /etc/etcd/ssl/client-ca.crt\n"
+                .to_owned(),
+            ..Process::default()
+        };
+        check(
+            &process,
+            &expect![[r#"
+                unmanaged etcd member etcd-k8s-1 on 10.0.1.21 (etcd-k8s-1.service) was deployed by etcd-ansible
+                To take it over in place, declare an etcd_cluster with all its hosts as nodes and take_over = true. If the plan rejects that, migrate its data to a new cluster.
+                To migrate the data, stop all writers and take a snapshot as root on that host:
+                  ETCDCTL_API=3 etcdctl --endpoints https://10.0.1.21:2379 --cacert /etc/etcd/ssl/client-ca.crt --cert /etc/etcd/ssl/etcd-k8s-server.crt --key /etc/etcd/ssl/etcd-k8s-server.key snapshot save snapshot.db
+                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
+        );
+    }
+
+    #[test]
+    fn recognizes_a_manually_started_member() {
+        let process = Process {
+            arguments: words("./etcd --data-dir x --listen-client-urls http://127.0.0.1:12379"),
+            ..Process::default()
+        };
+        check(
+            &process,
+            &expect![[r#"
+                unmanaged etcd member default on 10.0.1.21 was deployed by an unknown tool
+                It does not use TLS, so it cannot be taken over in place. Migrate its data to a new cluster.
+                To migrate the data, stop all writers and take a snapshot as root on that host:
+                  ETCDCTL_API=3 etcdctl --endpoints http://127.0.0.1:12379 snapshot save snapshot.db
+                Then create the new cluster with restore { from = "./snapshot.db" }."#]],
+        );
+        assert_eq!(shell_quote("a'; reboot"), r"'a'\''; reboot'");
+        let debian = Process {
+            unit: "etcd.service".to_owned(),
+            executable: "/usr/bin/etcd".to_owned(),
+            ..Process::default()
+        };
+        assert_eq!(UnmanagedMember::new(&debian).tool, Tool::Debian);
+    }
+}

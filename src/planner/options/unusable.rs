@@ -1,0 +1,113 @@
+//! Well-formed option values with which a member would fail to start or be unusable.
+
+use semver::Version;
+
+use super::{Options, Source, find, token::Token};
+use crate::problem::Problems;
+
+/// The suite that members need for TLS 1.2: HTTP/2 requires AES-128-GCM, and the keys are ECDSA.
+const NEEDED_SUITE: &str = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256";
+
+impl Options {
+    /// Collects the options that this patch release of 3.5 would silently ignore.
+    pub(crate) fn check_patch(&self, version: &Version, problems: &mut Problems) {
+        for option in self.chosen().filter_map(|(name, _)| find(name)) {
+            let (name, first) = (option.name, Version::new(3, 5, option.first_patch));
+            if *version < first {
+                problems.error(
+                    &["extra_options", name],
+                    "Option requires a later etcd version",
+                    format!(
+                        "etcd {version} ignores {name} in its configuration file. Set version to {first} or later, or \
+                         remove the option."
+                    ),
+                );
+            }
+        }
+    }
+
+    /// Reports each unusable value at its key in `extra_options`.
+    pub(crate) fn check_use(&self, problems: &mut Problems) {
+        let mut refuse = |name: &str, summary: &str, detail: String| {
+            problems.error(&["extra_options", name], summary, detail);
+        };
+        for (name, literal) in self.chosen() {
+            let Some(option) = find(name).filter(|option| option.source == Source::Extra) else {
+                continue;
+            };
+            if let Some(limit) = option.value.exceeded(literal) {
+                let detail = format!(
+                    "{literal} is not allowed: the value must be {limit}. {}",
+                    option.about
+                );
+                refuse(name, "Value out of range", detail);
+            }
+        }
+        if self.get("enable-grpc-gateway") == "true" {
+            refuse(
+                "enable-grpc-gateway",
+                "The gRPC gateway is not supported",
+                "The gateway connects to its own member as a client and fails the certificate \
+                 check that isolates clusters, so every request through it would fail. Programs \
+                 that use only etcd's HTTP API, such as Patroni and APISIX, cannot use this \
+                 cluster. gRPC clients are not affected."
+                    .to_owned(),
+            );
+        }
+        let suites = self.get("cipher-suites");
+        if !suites.is_empty() {
+            let starts = suites.contains("_WITH_AES_128_GCM_SHA256");
+            let is_old = self.get("tls-max-version").contains("TLS1.2");
+            // The helper offers no suite with CBC, and HTTP/2 forbids them.
+            let is_usable = |suite: &str| suite.contains("_ECDSA_") && !suite.contains("_CBC_");
+            if !starts {
+                let detail = format!(
+                    "HTTP/2 requires a TLS 1.2 suite with AES-128-GCM, and etcd does not start \
+                     without one. Add {NEEDED_SUITE}."
+                );
+                refuse(
+                    "cipher-suites",
+                    "Members cannot start with these cipher suites",
+                    detail,
+                );
+            } else if is_old && !suites.split(',').any(is_usable) {
+                let detail = format!(
+                    "The members have ECDSA keys, these suites use RSA or CBC, and \
+                     tls-max-version excludes TLS 1.3. Add {NEEDED_SUITE}."
+                );
+                refuse(
+                    "cipher-suites",
+                    "Clients cannot connect with these cipher suites",
+                    detail,
+                );
+            }
+        }
+        let token = self.token();
+        if let Some(why) = Token::parse(&token).and_then(|token| token.startup_error()) {
+            let detail = format!("{why}.");
+            refuse(
+                "auth-token",
+                "Members cannot start with this auth-token",
+                detail,
+            );
+        }
+        if self.get("LeaseCheckpointPersist") == "true" && self.get("LeaseCheckpoint") != "true" {
+            refuse(
+                "LeaseCheckpointPersist",
+                "Members cannot start with this feature gate",
+                "LeaseCheckpointPersist requires LeaseCheckpoint=true.".to_owned(),
+            );
+        }
+    }
+
+    /// Files on the hosts that `auth-token` names.
+    pub fn token_files(&self) -> Vec<String> {
+        let token = self.token();
+        let files = Token::parse(&token).map(|token| token.files());
+        files.into_iter().flatten().map(str::to_owned).collect()
+    }
+
+    fn token(&self) -> String {
+        serde_json::from_str(self.get("auth-token")).unwrap_or_default()
+    }
+}

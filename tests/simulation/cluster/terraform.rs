@@ -1,0 +1,225 @@
+//! Plays the part of Terraform Core: refresh, plan and apply, each with a new provider instance.
+
+use std::{
+    fs,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use planner::{
+    release::{Architecture, Program, Release},
+    rendered::sha256,
+    version,
+};
+use provider::EtcdProvider;
+use semver::Version;
+use tests::client::conforms_to_plan;
+use tf_plugin::{
+    Diagnostics, Severity, Value,
+    provider::{Change, Current, Outcome, Provider, Resource},
+};
+use tokio::time::timeout;
+
+use super::{
+    network::Network,
+    world::{Shared, locked},
+};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ApplyError {
+    /// The provider process was killed.
+    Killed,
+    /// The provider returned these errors.
+    Refused(String),
+}
+
+/// The resource's entry in the state file, and the network to its hosts.
+pub(crate) struct Terraform {
+    pub(crate) world: Shared,
+    network: Arc<Network>,
+    /// Null until the resource is created.
+    pub(crate) state: Value,
+    private: Vec<u8>,
+}
+
+/// A mirror of placeholder archives. The modelled helper never unpacks them.
+fn archives() -> &'static PathBuf {
+    static ARCHIVES: OnceLock<PathBuf> = OnceLock::new();
+    ARCHIVES.get_or_init(|| {
+        let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("simulation");
+        let versions =
+            ["3.5.35", "3.6.16", "3.7.3"].map(|text| Version::parse(text).expect("a version"));
+        let etcd = versions.map(|version| (Program::Etcd, version));
+        let mut sums = String::new();
+        for (program, version) in etcd.into_iter().chain([(Program::Step, version::STEP)]) {
+            let release = Release {
+                program,
+                version,
+                architecture: Architecture::Amd64,
+            };
+            let (name, path) = (release.file_name(), directory.join(release.mirror_path()));
+            fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
+            // Do not rewrite a file that a parallel run may be reading.
+            if fs::read(&path).ok().as_deref() != Some(name.as_bytes()) {
+                fs::write(path, &name).expect("an archive");
+            }
+            sums.extend([&sha256(name.as_bytes()), "  ", &name, "\n"]);
+        }
+        let path = directory.join("SHA256SUMS");
+        if fs::read_to_string(&path).ok().as_ref() != Some(&sums) {
+            fs::write(path, sums).expect("checksums");
+        }
+        directory
+    })
+}
+
+/// Fails with the error diagnostics, one per line.
+fn errors(diagnostics: &Diagnostics) -> Result<(), ApplyError> {
+    let errors = diagnostics.iter();
+    let errors = errors.filter(|found| found.severity == Severity::Error);
+    let errors: Vec<String> = errors
+        .map(|found| format!("{}: {}", found.summary, found.detail))
+        .collect();
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(ApplyError::Refused(errors.join("\n")))
+    }
+}
+
+/// The proposed new state: the configuration, with the prior values of computed attributes that it does not set.
+fn proposed(resource: &dyn Resource, prior: &Value, config: &Value) -> Value {
+    let mut proposed = config.clone();
+    for attribute in resource.schema().block.attributes {
+        if attribute.is_computed() && config.get(attribute.name).is_null() {
+            proposed.set(attribute.name, prior.get(attribute.name).clone());
+        }
+    }
+    proposed
+}
+
+impl Terraform {
+    pub(crate) fn new(world: &Shared) -> Self {
+        Self {
+            world: world.clone(),
+            network: Network::new(world),
+            state: Value::Null,
+            private: Vec::new(),
+        }
+    }
+
+    /// Starts and configures a provider instance.
+    async fn start(&self) -> (EtcdProvider, Arc<dyn Resource>) {
+        let provider = EtcdProvider::over(self.network.clone());
+        let directory = archives();
+        let path = |path: PathBuf| Value::string(path.display().to_string());
+        let download = Value::object([
+            ("mirror", path(directory.clone())),
+            ("sha256sums", path(directory.join("SHA256SUMS"))),
+        ]);
+        let diagnostics = provider
+            .configure(Value::object([("download", download)]))
+            .await;
+        assert_eq!(errors(&diagnostics), Ok(()));
+        let mut resources = provider.resources().into_iter();
+        let resource = resources.find(|resource| resource.type_name() == "etcd_cluster");
+        (provider, resource.expect("the resource"))
+    }
+
+    fn current(&self) -> Current {
+        Current {
+            state: self.state.clone(),
+            private: self.private.clone(),
+            identity: Value::Null,
+        }
+    }
+
+    fn store(&mut self, outcome: Outcome) -> Result<(), ApplyError> {
+        self.state = outcome.state;
+        self.private = outcome.private;
+        errors(&outcome.diagnostics)
+    }
+
+    /// Reads the resource, as Terraform does before every plan.
+    pub(crate) async fn refresh(&mut self) -> Result<(), ApplyError> {
+        let (_provider, resource) = self.start().await;
+        let outcome = resource.read(self.current()).await;
+        self.store(outcome)
+    }
+
+    /// Plans the current configuration.
+    async fn plan(&self, resource: &dyn Resource) -> Result<Change, ApplyError> {
+        let config = {
+            let mut world = locked(&self.world);
+            world.planned = Some(world.desired.clone());
+            world.desired.to_value(resource)
+        };
+        let change = Change {
+            prior: self.state.clone(),
+            planned: proposed(resource, &self.state, &config),
+            config,
+            private: self.private.clone(),
+            identity: Value::Null,
+        };
+        let plan = resource.plan(change.clone()).await;
+        errors(&plan.diagnostics)?;
+        Ok(Change {
+            planned: plan.planned,
+            private: plan.private,
+            ..change
+        })
+    }
+
+    /// The attributes that a plan would change, with their new values.
+    pub(crate) async fn changes(&self) -> Result<Vec<String>, ApplyError> {
+        let (_provider, resource) = self.start().await;
+        let planned = self.plan(&*resource).await?.planned;
+        let attributes = planned.as_map().into_iter().flatten();
+        let changed = attributes.filter(|(name, value)| self.state.get(name) != *value);
+        Ok(changed
+            .map(|(name, value)| format!("{name}: {value:?}"))
+            .collect())
+    }
+
+    /// Plans and applies. The provider is killed after `kill_after` if it is still running.
+    pub(crate) async fn apply(&mut self, kill_after: Option<Duration>) -> Result<(), ApplyError> {
+        if !self.state.is_null() {
+            self.refresh().await?;
+        }
+        let (provider, resource) = self.start().await;
+        let change = self.plan(&*resource).await?;
+        if change.planned == self.state {
+            return Ok(());
+        }
+        let steps = change.planned.get("change_plan").as_list();
+        let steps = steps.into_iter().flatten().filter_map(Value::as_str);
+        let steps = steps.collect::<Vec<_>>().join("; ");
+        locked(&self.world).log(format!("apply: {steps}"));
+        let (planned, is_new) = (change.planned.clone(), self.state.is_null());
+        let work = async {
+            if is_new {
+                resource.create(change).await
+            } else {
+                resource.update(change).await
+            }
+        };
+        let outcome = match kill_after {
+            Some(kill_after) => timeout(kill_after, work)
+                .await
+                .map_err(|_| ApplyError::Killed)?,
+            None => work.await,
+        };
+        drop((provider, resource));
+        self.store(outcome)?;
+        let problems = conforms_to_plan(&planned, &self.state);
+        if !problems.is_empty() {
+            locked(&self.world)
+                .report_violation(format!("inconsistent result after apply: {problems:?}"));
+        }
+        let mut world = locked(&self.world);
+        world.has_applied_nodes = true;
+        world.applied = world.planned.take();
+        Ok(())
+    }
+}
