@@ -5,25 +5,25 @@ use tf_plugin::{Attribute, Type};
 use crate::change_plan::CHANGE_PLAN;
 
 /// Where the AWS SDK finds credentials if the configuration has none.
-pub(crate) const AWS_CREDENTIALS: &str = "the default AWS credential chain (environment variables, shared profile or instance role) on \
-     the machine that runs OpenTofu or Terraform";
+pub(crate) const AWS_CREDENTIALS: &str = "the default AWS credential chain (environment \
+    variables, shared profile or instance role) on the machine that runs OpenTofu or Terraform";
 
 /// Closes the description of an attribute that takes the `cluster` output of `etcd_cluster`.
-pub(crate) const CLUSTER_REFERENCE: &str = "Set it to `etcd_cluster.<name>.cluster`. It has the same attributes as [that \
-     output](../resources/cluster.md#read-only).";
+pub(crate) const CLUSTER_REFERENCE: &str = "Set it to `etcd_cluster.<name>.cluster`. It has the \
+    same attributes as [that output](../resources/cluster.md#read-only).";
 
 /// Closes the description of an attribute that takes the `issuer` output of `etcd_step_ca`.
 pub(crate) const ISSUER_REFERENCE: &str = "It has the same attributes as [`issuer` of \
      `etcd_step_ca`](../resources/step_ca.md#read-only).";
 
 /// The `address` item of `nodes` for resources that do not listen on it.
-pub(crate) const IDENTIFYING_ADDRESS: &str = "- `address` (string): IP address of the host. Required if `host` is a DNS name. Default: \
-     `host`.";
+pub(crate) const IDENTIFYING_ADDRESS: &str = "- `address` (string): IP address of the host. \
+    Required if `host` is a DNS name. Default: `host`.";
 
 /// The `machine` item of `nodes` for resources other than clusters.
-pub(crate) const MACHINE: &str = "- `machine` (string): Value that changes when the machine is replaced, such as the ID of its \
-     VM resource. After a change, the apply waits for the machine to boot and resets its pinned \
-     host key.";
+pub(crate) const MACHINE: &str = "- `machine` (string): Value that changes when the machine is \
+    replaced, such as the ID of its VM resource. After a change, the apply waits for the machine \
+    to boot and resets its pinned host key.";
 
 pub(crate) fn id() -> Attribute {
     Attribute::computed(

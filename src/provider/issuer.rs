@@ -36,8 +36,33 @@ pub(crate) fn ty() -> Type {
 pub(crate) fn output() -> Attribute {
     let description = "Reference to this CA, for the `issuer` argument of `etcd_cluster` and \
          `etcd_backup_schedule`. It contains no secrets.";
-    Attribute::computed("issuer", ty(), description).with_nested(&[("name", "Name of the CA."), ("urls", "URLs of step-ca on all nodes."), ("root_fingerprint", "SHA-256 fingerprint of the root certificate. For a new CA, it is the only attribute that \
-         is unknown until apply."), ("provisioner", "Name of the step-ca provisioner."), ("directory", "The CA's directory on its hosts."), ("port", "Port that step-ca listens on."), ("nodes", "SSH settings of the CA's nodes, through which certificates are requested."), ("nodes.key", "The node key."), ("nodes.host", "DNS name or IP address of the host."), ("nodes.port", "SSH port, if set."), ("nodes.user", "SSH user, if set."), ("nodes.ssh_profile", "Name of the `ssh_profile` block, if set."), ("nodes.host_key", "Pinned SSH host key, if set.")])
+    Attribute::computed("issuer", ty(), description).with_nested(&[
+        ("name", "Name of the CA."),
+        ("urls", "URLs of step-ca on all nodes."),
+        (
+            "root_fingerprint",
+            "SHA-256 \
+        fingerprint of the root certificate. For a new CA, it is the only attribute that is \
+        unknown until apply.",
+        ),
+        ("provisioner", "Name of the step-ca provisioner."),
+        ("directory", "The CA's directory on its hosts."),
+        ("port", "Port that step-ca listens on."),
+        (
+            "nodes",
+            "SSH \
+             settings of the CA's nodes, through which certificates are requested.",
+        ),
+        ("nodes.key", "The node key."),
+        ("nodes.host", "DNS name or IP address of the host."),
+        ("nodes.port", "SSH port, if set."),
+        ("nodes.user", "SSH user, if set."),
+        (
+            "nodes.ssh_profile",
+            "Name of the `ssh_profile` block, if set.",
+        ),
+        ("nodes.host_key", "Pinned SSH host key, if set."),
+    ])
 }
 
 /// Builds the `issuer` object of a CA.
