@@ -41,9 +41,8 @@ pub(crate) fn output() -> Attribute {
         ("urls", "URLs of step-ca on all nodes."),
         (
             "root_fingerprint",
-            "SHA-256 \
-        fingerprint of the root certificate. For a new CA, it is the only attribute that is \
-        unknown until apply.",
+            "SHA-256 fingerprint of the root certificate. For a new CA, it is the only attribute \
+             that is unknown until apply.",
         ),
         ("provisioner", "Name of the step-ca provisioner."),
         ("directory", "The CA's directory on its hosts."),

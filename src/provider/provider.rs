@@ -225,19 +225,21 @@ impl Provider for EtcdProvider {
             name: "download",
             nesting: Nesting::Single,
             block: Block {
-                description: "Where release archives come from.".to_owned(),
+                description: "Controls how the release archives of etcd, step-ca and step are downloaded \
+                     and delivered to hosts.".to_owned(),
                 attributes: vec![
                     text(
                         "mirror",
-                        "URL or directory that holds the archives and their checksum files, as \
-                         `etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz`. Default: \
-                         `ETCD_DOWNLOAD_MIRROR`, else the release pages of the projects.",
+                        "URL or local directory of a mirror with the archives and their checksum \
+                         files, at paths such as `etcd/v3.5.35/etcd-v3.5.35-linux-amd64.tar.gz`. \
+                         Default: `ETCD_DOWNLOAD_MIRROR`, otherwise the projects' release pages.",
                     ),
                     text(
                         "sha256sums",
-                        "File with SHA-256 and name of archives, as `sha256sum` writes them: for versions that this provider \
-                         does not know yet, and for builds of your own of etcd, step-ca and step. What is neither in it nor \
-                         known is checked against the checksum file of the release. Default: `ETCD_DOWNLOAD_SHA256SUMS`.",
+                        "Path of a checksum file in the format of `sha256sum`, for custom builds \
+                         and for versions that the provider does not know yet. An archive that is \
+                         neither listed nor known is verified against its release's checksum \
+                         file. Default: `ETCD_DOWNLOAD_SHA256SUMS`.",
                     ),
                     text(
                         "delivery",
@@ -248,7 +250,7 @@ impl Provider for EtcdProvider {
                     ),
                     text(
                         "cache",
-                        "Directory in which archives are kept. Default: \
+                        "Directory in which downloaded archives are cached. Default: \
                          `$XDG_CACHE_HOME/terraform-provider-etcd`.",
                     ),
                 ],

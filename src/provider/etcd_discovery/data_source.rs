@@ -17,6 +17,14 @@ use crate::{
 
 pub(crate) struct EtcdDiscovery(pub(crate) Arc<Shared>);
 
+const RESOURCE_DESCRIPTIONS: [(&str, &str); 5] = [
+    ("type", "The resource type, such as `etcd_cluster`."),
+    ("name", "The `name` of the resource."),
+    ("id", "The `id` of the resource."),
+    ("hosts", "The hosts of its nodes, ordered by node key."),
+    ("import_id", "The ID to use in an `import` block."),
+];
+
 fn resource_type() -> Type {
     Type::object([
         ("type", Type::String),
@@ -56,9 +64,7 @@ impl DataSource for EtcdDiscovery {
                     computed(
                         "resources",
                         Type::list(resource_type()),
-                        "The resources that this provider created on the hosts. Each has its resource `type`, `name`, \
-                         `id`, `hosts`, and the `import_id` for an `import` block.",
-                    ),
+                        "The resources that this provider created on the hosts.").with_nested(&RESOURCE_DESCRIPTIONS),
                     computed(
                         "configuration",
                         Type::String,

@@ -19,6 +19,43 @@ use crate::{
 
 pub(crate) struct EtcdStatus(pub(crate) Arc<Shared>);
 
+const CLUSTER_DESCRIPTIONS: [(&str, &str); 13] = [
+    (
+        "health",
+        "The cluster's health, with the same values as the top-level `health`.",
+    ),
+    ("members", "Number of members."),
+    ("healthy_members", "Number of healthy members."),
+    (
+        "tolerated_failures",
+        "Number of healthy members that can fail without loss of quorum.",
+    ),
+    (
+        "leader",
+        "Node key of the leader, or `null` if none is known.",
+    ),
+    ("versions", "The etcd versions that the members run."),
+    (
+        "database_bytes",
+        "Size of the largest member's database file.",
+    ),
+    ("quota_bytes", "The database size quota."),
+    ("alarms", "The active etcd alarms, such as `NOSPACE`."),
+    (
+        "certificates_expire_at",
+        "When the first certificate expires, in RFC 3339 format, or `null` if unknown.",
+    ),
+    (
+        "last_backup_at",
+        "When the latest backup was verified, in RFC 3339 format, or `null` if there is none.",
+    ),
+    (
+        "drift",
+        "Differences between the last applied configuration and the hosts.",
+    ),
+    ("problems", "The cluster's problems, one sentence each."),
+];
+
 fn cluster_type() -> Type {
     let texts = || Type::list(Type::String);
     Type::object([
@@ -126,9 +163,7 @@ impl DataSource for EtcdStatus {
                         "clusters",
                         Type::map(cluster_type()),
                         "The status of each cluster, keyed by name. If several clusters have the same name, their keys are \
-                         `NAME/ID`, where `ID` is the `id` of the resource. `tolerated_failures` is the number of healthy \
-                         members that can fail without loss of quorum, `leader` is a node key, and timestamps are in RFC 3339 format.",
-                    ),
+                         `NAME/ID`, where `ID` is the `id` of the resource.").with_nested(&CLUSTER_DESCRIPTIONS),
                     computed("text", Type::String, "The report as plain-text tables, as `terraform-provider-etcd status` prints it."),
                     computed(
                         "html",
