@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_are_no_host_keys() {
+    fn rejects_malformed_host_keys() {
         for text in [
             "",
             "SHA256:",

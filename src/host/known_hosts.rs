@@ -449,7 +449,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_without_port_never_says_changed() {
+    fn an_entry_without_a_port_never_reports_a_change() {
         let keys = known(&format!("h {OTHER}\n"), "h", 2222);
         assert_eq!(
             keys.check(&key(ED25519)),
@@ -458,14 +458,14 @@ mod tests {
     }
 
     #[test]
-    fn a_revoked_key_is_refused_wherever_it_stands() {
+    fn a_revocation_applies_from_any_line() {
         let text = format!("h {ED25519}\n@revoked * {ED25519}\n");
         let verdict = known(&text, "h", 22).check(&key(ED25519));
         assert_eq!(verdict, Verdict::Revoked { place: place(2) });
     }
 
     #[test]
-    fn lines_that_cannot_be_read_speak_of_no_host() {
+    fn malformed_lines_match_no_host() {
         let text = format!("h\n@strange h {ED25519}\nh ssh-ed25519 AAAA\nh nonsense\n");
         let verdict = known(&text, "h", 22).check(&key(ED25519));
         assert_eq!(verdict, Verdict::Unknown { others: vec![] });

@@ -444,7 +444,7 @@ mod tests {
     }
 
     #[test]
-    fn only_lines_with_the_nonce_are_for_us() {
+    fn ignores_lines_without_the_nonce() {
         let ready = Line::Ready {
             version: "0.1.0".into(),
         };

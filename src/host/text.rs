@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_of_an_answer_is_one_line_of_bounded_length() {
+    fn response_text_is_one_line_of_bounded_length() {
         assert_eq!(plain("/opt/bin/etcd --name=ü --token=x"), None);
         let forged = plain("a\u{9b}31m\r\nError: b\u{2066}");
         assert_eq!(forged.as_deref(), Some("a 31m / Error: b"));
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_last_of_much_output_is_kept() {
+    fn keeps_only_the_tail_of_long_output() {
         let mut tail = Tail::default();
         tail.push("ä".repeat(SHOWN_BYTES).as_bytes());
         tail.push(b"the end");

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_of_others_is_theirs_as_long_as_it_is_roots_and_services_pass_it() {
+    fn an_unmanaged_directory_must_be_root_owned_and_traversable() {
         let said = |mode, owner: &str, is_ours| {
             let (user, group) = owner.split_once(':').expect("user and group");
             let fact = FileFact {

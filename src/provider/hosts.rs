@@ -1,4 +1,4 @@
-//! The hosts of one resource: targets, calls, facts side by side.
+//! The hosts of one resource: their targets, calls to them, and concurrent observation.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,13 +21,13 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::{context::Context, executor::Retry, facts, facts::Facts, report::HostError};
 
-/// How long a host has to answer that a resource can spare: time for two packets that are lost.
+/// The connect timeout for a host that a resource can do without. It allows for two lost packets.
 const SPARED: Duration = Duration::from_secs(3);
 
-/// How long a host may be away in the middle of a change before the change gives up.
+/// How long a host may be unreachable during a change before the change fails.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// How long a lock of another is waited for.
+/// How long to wait for another run's lock.
 const LOCK_PATIENCE: Duration = Duration::from_mins(2);
 
 /// How long a call may take that only notes something or takes a lock; locks of a host are waited for up to
@@ -37,8 +37,8 @@ const NOTE_LIMIT: Duration = Duration::from_mins(2);
 /// How long any other call may take. The longest removes the data of a large member.
 const CALL_LIMIT: Duration = Duration::from_mins(15);
 
-/// Longest wait for the answer to a call: a host that lives and never answers must not hold up a run for
-/// good. Builds and snapshots end when nothing comes any more.
+/// Longest wait for the answer to a call: an unresponsive host must not block a run forever.
+/// Builds and snapshots have their own idle timeouts.
 fn limit(call: &str) -> Duration {
     match call {
         "BuildImage" | "ReadSnapshot" | "KeepSnapshot" | "BackUp" => Duration::from_hours(24),
@@ -53,12 +53,12 @@ pub(crate) struct Hosts {
     targets: BTreeMap<NodeKey, Target>,
     /// Nodes with `machine`, whose hosts may have been created seconds ago.
     managed: BTreeSet<NodeKey>,
-    /// Since when each host fails in a way that may pass.
+    /// When each host's transient errors began.
     failing: Mutex<BTreeMap<NodeKey, Instant>>,
 }
 
 impl Hosts {
-    /// Works out how to reach each node; what is wrong is reported at its place.
+    /// Resolves the target of each node; errors are attached to the node.
     pub(crate) fn new(
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
@@ -96,7 +96,7 @@ impl Hosts {
         })
     }
 
-    /// Gives up sooner on nodes that a resource can spare.
+    /// Shortens the connect timeout of nodes that a resource can do without.
     pub(crate) fn hurry(&mut self, can_spare: impl Fn(&NodeKey) -> bool) {
         let spared = self.targets.iter_mut().filter(|(key, _)| can_spare(key));
         for (_, target) in spared {
@@ -162,7 +162,7 @@ impl Hosts {
         })
     }
 
-    /// Looks at one host.
+    /// Observes one host.
     pub(crate) async fn observe(
         &self,
         key: &NodeKey,
@@ -174,8 +174,7 @@ impl Hosts {
         .await
     }
 
-    /// Looks at all hosts side by side. A host that was not seen says why; faults that are no
-    /// matter of reachability come back as troubles too.
+    /// Observes all hosts concurrently. Each failure is both an unknown fact and an entry in the returned errors.
     pub(crate) async fn observe_all(
         &self,
         owner: &str,
@@ -185,27 +184,27 @@ impl Hosts {
         let queries = self.keys().map(|key| {
             let request = request(key);
             async move {
-                let look = tokio::time::timeout(limit, self.observe(key, request)).await;
-                (key.clone(), look)
+                let result = tokio::time::timeout(limit, self.observe(key, request)).await;
+                (key.clone(), result)
             }
         });
-        let (mut facts, mut troubles) = (Facts::new(), Vec::new());
-        for (key, look) in join_all(queries).await {
-            let fact = match look {
+        let (mut facts, mut errors) = (Facts::new(), Vec::new());
+        for (key, result) in join_all(queries).await {
+            let fact = match result {
                 Ok(Ok(response)) => Fact::Known(facts::from_response(response, owner)),
                 Ok(Err(error)) => {
                     let fact = Fact::Unknown(error.line());
-                    troubles.push(error);
+                    errors.push(error);
                     fact
                 }
                 Err(_) => Fact::Unknown(format!("it did not answer within {} s", limit.as_secs())),
             };
             facts.insert(key, fact);
         }
-        (facts, troubles)
+        (facts, errors)
     }
 
-    /// Whether the same call can succeed soon. A host that is away is waited for, but not forever.
+    /// Whether the same call can succeed soon. An unreachable host is waited for, but not forever.
     pub(crate) fn retry(&self, error: &HostError) -> Retry {
         let (key, patience, kind) = match error {
             HostError::NotYet(_) => return Retry::NotYet,
@@ -233,8 +232,7 @@ impl Hosts {
     }
 }
 
-/// Answers to questions that are asked side by side, without those that come later than `grace` after the one that
-/// matters.
+/// Runs queries concurrently, and drops those that finish more than `grace` after the first result that matters.
 pub(crate) async fn soon<T>(
     asked: impl Iterator<Item = impl Future<Output = T>>,
     matters: impl Fn(&T) -> bool,

@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_unknown_is_no_error() {
+    fn unknown_values_are_not_errors() {
         let mut diagnostics = Diagnostics::new();
         let nodes = read(&one(vec![("host", Value::unknown())]), &mut diagnostics);
         assert!(nodes.is_unknown && !diagnostics.has_errors());

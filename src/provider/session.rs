@@ -1,4 +1,4 @@
-//! What surrounds a change: the resource's lock on its hosts, its uid, the journal of its creation.
+//! The bookkeeping around a change: the resource's locks, its ID, and the journal of its creation.
 
 use aws_lc_rs::rand;
 use futures::future::join_all;
@@ -16,14 +16,14 @@ use crate::{
     report::HostError,
 };
 
-/// How long another apply of the same resource is waited for, in milliseconds. A killed one gives
-/// its locks back when its helpers notice, which takes seconds.
+/// How long to wait for another apply of the same resource. A killed apply releases its locks when its
+/// helpers notice, which takes seconds.
 const LOCK_WAIT_MS: u32 = 20_000;
 
-/// Phase of a creation under way.
+/// The journal phase of a creation in progress.
 const CREATING: &str = "creating";
 
-/// Phase of a creation that came to its end, until its object was seen in a state.
+/// The journal phase of a finished creation, until a refresh sees the resource in a state.
 pub(crate) const MADE: &str = "made";
 
 /// A new uid: 16 hexadecimal digits.
@@ -33,14 +33,12 @@ pub(crate) fn new_id() -> String {
     hex::encode(bytes)
 }
 
-/// How long the answer of a creation that came to its end may have been lost, in milliseconds: a user
-/// seeing that applies again at once.
+/// How long a finished creation can be resumed. A user whose apply lost its result applies again promptly.
 const LOST_MS: i64 = 15 * 60 * 1000;
 
-/// Leaves out the entries of creations that came to their end, but for those of the same configuration that were
-/// begun at the same place just now and stand in no state of this run: there the answer may have been lost. Any
-/// other run meets a thing that exists. A host without it says that it was deleted since, and that the entry is
-/// on one that was away then.
+/// Drops the journal entries of finished creations, so that a run treats them as existing resources. An entry is kept
+/// if its result may have been lost: it is recent, has the same configuration and origin, and is in no state of this
+/// run. If a host lacks the resource, it was deleted since, and the entry is on a host that was down at the time.
 pub(crate) fn leave_made(facts: &mut Facts, origin: &str, fingerprint: &str, in_state: &InState) {
     let hosts = facts.values().filter_map(Fact::known);
     let owners = hosts.map(|host| host.owner.as_ref().map(|owner| owner.id.clone()));
@@ -66,15 +64,15 @@ pub(crate) fn leave_made(facts: &mut Facts, origin: &str, fingerprint: &str, in_
 pub(crate) struct Locked<'a> {
     hosts: &'a Hosts,
     name: String,
-    /// Tells this change from others of the same process.
+    /// Distinguishes this change from others in the same process.
     token: String,
-    /// Nodes whose machines are known, in an order that all agree on.
+    /// Nodes whose machines are known, in the order of their machine IDs.
     order: Vec<NodeKey>,
     /// How many nodes there are.
     nodes: usize,
 }
 
-/// Takes the lock of a resource on all hosts that can be reached, in an order that all agree on.
+/// Takes the lock of a resource on all hosts that can be reached, in the order of their machine IDs.
 ///
 /// # Errors
 /// [`HostError`] if another run has it, or if fewer than a majority can be reached.
@@ -90,16 +88,16 @@ pub(crate) async fn lock<'a>(
     locked.release().await;
     Err(HostError::Refused {
         why: format!(
-            "only {count} of {} hosts can be reached, and a change needs more than half of them, or two \
-             people could change {name} at once",
+            "only {count} of {} hosts can be reached. A change needs more than half of them, so that two \
+             applies cannot change {name} at once",
             facts.len()
         ),
         hint: "bring the hosts back and run apply again; nothing was changed.".to_owned(),
     })
 }
 
-/// Takes the lock on the hosts that can be reached, however few, and says on how many: for a deletion,
-/// which goes on later where a host is away.
+/// Takes the lock on the hosts that can be reached, however few, and returns their number. A deletion
+/// continues later on hosts that are down.
 ///
 /// # Errors
 /// [`HostError`] if another run has it.
@@ -152,28 +150,28 @@ impl Locked<'_> {
         taken.await.map(|_| ())
     }
 
-    /// Sees that the lock is still held, and takes it again where the helper that held it went away:
-    /// what is done next must not meet another run's change.
+    /// Checks that the lock is still held, and reacquires it where its helper has exited, so that the next
+    /// step cannot overlap with another run.
     ///
     /// # Errors
     /// [`HostError`] if another run took it meanwhile, or if fewer than a majority can be reached.
     pub(crate) async fn keep(&self) -> Result<(), HostError> {
         let taken = join_all(self.order.iter().map(|key| self.take(key, 0))).await;
-        let (mut count, mut away) = (0, None);
+        let (mut count, mut unreachable) = (0, None);
         for one in taken {
             match one {
                 Ok(()) => count += 1,
-                Err(error) if error.is_unreachable() => away = Some(error),
+                Err(error) if error.is_unreachable() => unreachable = Some(error),
                 Err(error) => return Err(error),
             }
         }
-        match away {
+        match unreachable {
             Some(error) if !self.is_enough(count) => Err(error),
             _ => Ok(()),
         }
     }
 
-    /// Gives the lock back. One that cannot be told ends with its connection.
+    /// Releases the lock. On an unreachable host, it ends with the connection.
     pub(crate) async fn release(self) {
         let releases = self.order.iter().map(|key| {
             let request = UnlockRequest {
@@ -186,13 +184,13 @@ impl Locked<'_> {
         });
         for release in join_all(releases).await {
             if let Err(error) = release {
-                tracing::debug!(error = %error, "a lock could not be given back");
+                tracing::debug!(error = %error, "releasing a lock failed");
             }
         }
     }
 }
 
-/// Writes on all hosts that a creation has begun.
+/// Records on all hosts that a creation has started.
 ///
 /// # Errors
 /// [`HostError`] of the first host where it cannot be written.
@@ -206,12 +204,12 @@ pub(crate) async fn begin(
     written.into_iter().collect()
 }
 
-/// Writes, as the last act of a creation, that it came to its end: from now on only a run of the same
-/// origin may take it for its own, and only until it was read in a state.
+/// Records that a creation has finished. From then on only a run of the same origin may resume it, and only
+/// until a refresh sees it in a state.
 pub(crate) async fn hand_back(hosts: &Hosts, owner: &str, id: &str, fingerprint: &str) {
     for written in write(hosts, owner, id, fingerprint, MADE).await {
         if let Err(error) = written {
-            tracing::warn!(error = %error, "a journal entry stays open");
+            tracing::warn!(error = %error, "closing a journal entry failed");
         }
     }
 }
@@ -241,9 +239,8 @@ async fn write(
     join_all(writes).await
 }
 
-/// Leaves the entry of a creation out of what is remembered: by the answer that carries this, its object
-/// stands in a state. The entry itself goes with the next read; a plan without a refresh needs no step
-/// for that.
+/// Omits a creation's journal entry from the stored facts, because the same response puts the resource into
+/// the state. The next refresh removes the entry itself, so a plan without a refresh needs no step for it.
 pub(crate) fn without_journal(mut facts: Facts, id: &str) -> Facts {
     for fact in facts.values_mut() {
         if let Fact::Known(host) = fact {
@@ -253,7 +250,7 @@ pub(crate) fn without_journal(mut facts: Facts, id: &str) -> Facts {
     facts
 }
 
-/// Takes the entry of a creation away on one host.
+/// Removes a creation's journal entry from one host.
 ///
 /// # Errors
 /// [`HostError`] of the call.
@@ -273,7 +270,7 @@ pub(crate) async fn clear(
     Ok(ensured(cleared.await?.outcome()))
 }
 
-/// Takes the entry of a creation away whose object stands in a state by now.
+/// Removes the journal entries of a creation whose resource is now in a state.
 pub(crate) async fn claim(hosts: &Hosts, facts: &mut Facts, owner: &str, id: &str) {
     let claims = facts.iter_mut().filter_map(|(key, fact)| match fact {
         Fact::Known(host)
@@ -289,7 +286,7 @@ pub(crate) async fn claim(hosts: &Hosts, facts: &mut Facts, owner: &str, id: &st
     let claims = claims.map(|(key, host)| async move {
         match clear(hosts, key, owner, id).await {
             Ok(_) => host.journal = None,
-            Err(error) => tracing::warn!(error = %error, "a journal entry stays"),
+            Err(error) => tracing::warn!(error = %error, "removing a journal entry failed"),
         }
     });
     join_all(claims).await;
@@ -297,8 +294,8 @@ pub(crate) async fn claim(hosts: &Hosts, facts: &mut Facts, owner: &str, id: &st
 
 /// The uid of a creation: that of an earlier one of the same configuration that was not finished, or a new one.
 ///
-/// What an earlier creation with another configuration left behind is removed: the caller has seen on every host
-/// that nothing of value is in it.
+/// Removes what an earlier creation with another configuration left behind. The caller has verified on every
+/// host that it holds no data.
 ///
 /// # Errors
 /// [`HostError`] if it cannot be removed.
@@ -312,10 +309,10 @@ pub(crate) async fn settle_id(
         .iter()
         .filter_map(|(key, fact)| Some((key, fact.known()?)))
         .filter_map(|(key, host)| Some((key, host, host.journal.as_ref()?)));
-    let mut begun = None;
+    let mut unfinished_id = None;
     for (key, host, journal) in journals {
         if journal.fingerprint == fingerprint {
-            begun.get_or_insert_with(|| journal.id.clone());
+            unfinished_id.get_or_insert_with(|| journal.id.clone());
             continue;
         }
         tracing::info!(
@@ -335,7 +332,7 @@ pub(crate) async fn settle_id(
             })
             .await?;
     }
-    Ok(begun.unwrap_or_else(new_id))
+    Ok(unfinished_id.unwrap_or_else(new_id))
 }
 
 #[cfg(test)]
@@ -375,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_to_its_end_is_gone_on_with_only_where_it_was_begun() {
+    fn a_finished_creation_is_resumed_only_from_its_origin() {
         let made = || {
             let Fact::Known(mut host) = host(Some("1"), Some("1")) else {
                 unreachable!("a host that was seen")
@@ -417,10 +414,13 @@ mod tests {
         };
         assert_eq!(seen("ops", [late(), late(), late()]), None);
         // One host could not be told that it came to its end.
-        let begun = || host(Some("1"), Some("1"));
-        assert_eq!(seen("another", [begun(), made(), begun()]), None);
+        let in_progress = || host(Some("1"), Some("1"));
         assert_eq!(
-            seen("another", [begun(), begun(), begun()]).as_deref(),
+            seen("another", [in_progress(), made(), in_progress()]),
+            None
+        );
+        assert_eq!(
+            seen("another", [in_progress(), in_progress(), in_progress()]).as_deref(),
             Some("1")
         );
     }

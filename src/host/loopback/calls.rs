@@ -68,7 +68,7 @@ async fn a_failure_is_typed_and_says_what_to_do() {
 }
 
 #[tokio::test]
-async fn a_helper_that_lives_and_never_answers_is_not_waited_for_for_good() {
+async fn a_call_to_an_unresponsive_helper_times_out() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
     let request = proto::LockRequest::default();
@@ -105,7 +105,7 @@ async fn an_archive_arrives_whole() {
 }
 
 #[tokio::test]
-async fn an_archive_that_cannot_be_read_is_not_laid_down() {
+async fn an_unreadable_archive_is_not_installed() {
     let sshd = Sshd::start().await;
     let node = pool(&sshd).node(&target(&sshd)).await.expect("a helper");
     let begun = vec![1; 300_000];
@@ -130,7 +130,7 @@ impl tokio::io::AsyncRead for Broken {
 }
 
 #[tokio::test]
-async fn a_line_cut_in_mid_call_is_noticed_and_the_next_use_connects_anew() {
+async fn reconnects_after_a_connection_is_lost_during_a_call() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
     let (pool, target) = (pool(&sshd), through(&sshd, &proxy));
@@ -145,7 +145,7 @@ async fn a_line_cut_in_mid_call_is_noticed_and_the_next_use_connects_anew() {
 }
 
 #[tokio::test]
-async fn a_line_that_stalls_in_mid_call_is_given_up() {
+async fn a_connection_that_stalls_during_a_call_times_out() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
     let (pool, target) = (pool(&sshd), through(&sshd, &proxy));
@@ -158,7 +158,7 @@ async fn a_line_that_stalls_in_mid_call_is_given_up() {
 }
 
 #[tokio::test]
-async fn an_idle_connection_that_died_unnoticed_is_found_by_its_next_user() {
+async fn detects_a_dead_idle_connection_on_next_use() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
     let mut target = through(&sshd, &proxy);

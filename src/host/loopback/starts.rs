@@ -37,7 +37,7 @@ fn files(cache: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn the_helper_is_sent_once_and_lies_under_its_hash() {
+async fn uploads_the_helper_once_and_stores_it_by_hash() {
     let sshd = Sshd::start().await;
     let target = target(&sshd);
     let node = pool(&sshd).node(&target).await.expect("a helper");
@@ -62,7 +62,7 @@ async fn the_helper_is_sent_once_and_lies_under_its_hash() {
 }
 
 #[tokio::test]
-async fn many_who_ask_at_once_share_one_connection() {
+async fn concurrent_callers_share_one_connection() {
     let sshd = Sshd::start().await;
     let (pool, target) = (pool(&sshd), target(&sshd));
     let nodes = join_all((0..20).map(|_| pool.node(&target))).await;
@@ -98,7 +98,7 @@ async fn a_banner_is_skipped_up_to_its_limit() {
 }
 
 #[tokio::test]
-async fn a_forced_command_is_told_apart_from_a_shell() {
+async fn distinguishes_a_forced_command_from_a_shell() {
     let sshd = Sshd::with(|_| "ForceCommand echo only backups here".to_owned()).await;
     let (refusal, output) = refusal(&pool(&sshd), &target(&sshd)).await;
     assert_eq!(
@@ -108,7 +108,7 @@ async fn a_forced_command_is_told_apart_from_a_shell() {
 }
 
 #[tokio::test]
-async fn a_helper_that_arrives_damaged_is_thrown_away() {
+async fn discards_a_corrupted_upload() {
     let sshd = Sshd::start().await;
     let machine = Architecture::from_machine(std::env::consts::ARCH).expect("a known one");
     // gzip of nothing, and no gzip at all.
@@ -124,7 +124,7 @@ async fn a_helper_that_arrives_damaged_is_thrown_away() {
 }
 
 #[tokio::test]
-async fn the_helper_is_sent_once_to_a_host_that_asks_again_and_again() {
+async fn uploads_once_to_a_host_that_keeps_requesting_the_helper() {
     // It takes the nonce from the command line, and counts how often it is answered.
     let sshd = Sshd::with(|path| {
         let script = path.join("greedy");
@@ -149,7 +149,7 @@ async fn the_helper_is_sent_once_to_a_host_that_asks_again_and_again() {
 }
 
 #[tokio::test]
-async fn a_login_as_root_gives_no_password_for_sudo() {
+async fn never_sends_the_sudo_password_as_root() {
     // It asks as sudo would, by the nonce of the command line, and keeps the answer.
     let sshd = Sshd::with(|path| {
         let script = path.join("curious");
@@ -181,7 +181,7 @@ async fn a_login_as_root_gives_no_password_for_sudo() {
 }
 
 #[tokio::test]
-async fn a_missing_program_is_named() {
+async fn names_a_missing_tool() {
     let sshd = Sshd::with(|path| {
         let bin = path.join("few");
         fs::create_dir(&bin).expect("a writable directory");
@@ -210,7 +210,7 @@ async fn a_missing_program_is_named() {
 }
 
 #[tokio::test]
-async fn a_provider_without_helpers_says_so() {
+async fn reports_a_build_without_helpers() {
     let sshd = Sshd::start().await;
     let pool = Pool::with_cache(HelperSource::default(), "tests", &sshd.cache());
     let error = pool.node(&target(&sshd)).await.expect_err("no helper");
@@ -222,7 +222,7 @@ async fn a_provider_without_helpers_says_so() {
 }
 
 #[tokio::test]
-async fn closed_ports_silent_servers_and_unknown_names_are_told_apart() {
+async fn distinguishes_closed_ports_timeouts_and_unknown_names() {
     let sshd = Sshd::start().await;
     let pool = pool(&sshd);
     let mut closed = target(&sshd);
@@ -269,7 +269,7 @@ async fn closed_ports_silent_servers_and_unknown_names_are_told_apart() {
 }
 
 #[tokio::test]
-async fn who_was_silent_is_waited_for_less_and_met_when_it_is_back() {
+async fn shortens_the_timeout_after_a_timeout_and_still_reconnects() {
     let sshd = Sshd::start().await;
     let pool = pool(&sshd);
     let proxy = Proxy::start(sshd.port()).await;
@@ -294,7 +294,7 @@ async fn who_was_silent_is_waited_for_less_and_met_when_it_is_back() {
 }
 
 #[tokio::test]
-async fn stopping_ends_what_connects() {
+async fn stop_cancels_pending_connections() {
     let sshd = Sshd::start().await;
     let proxy = Proxy::start(sshd.port()).await;
     proxy.stall();

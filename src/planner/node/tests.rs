@@ -71,7 +71,7 @@ fn one_host_holds_one_node_whatever_its_address_is() {
 }
 
 #[test]
-fn a_name_is_no_address() {
+fn a_host_name_requires_an_address() {
     let host = check(|node| node.host = "db1.example".to_owned());
     assert_eq!(host, ["nodes.1.host: An IP address is needed"]);
     let address = check(|node| node.address = Some("db1.example".to_owned()));
@@ -79,7 +79,7 @@ fn a_name_is_no_address() {
 }
 
 #[test]
-fn others_must_be_able_to_reach_it() {
+fn rejects_addresses_that_peers_cannot_reach() {
     for address in ["127.0.0.1", "0.0.0.0", "169.254.0.1", "224.0.0.1"] {
         let unreachable = check(|node| node.address = Some(address.to_owned()));
         assert_eq!(
@@ -128,7 +128,7 @@ fn names_must_fit_urls_lists_and_certificates() {
 }
 
 #[test]
-fn keys_have_no_hyphens() {
+fn rejects_node_keys_with_hyphens() {
     let mut problems = Problems::default();
     let nodes = [("a-1".to_owned(), config("10.0.1.11"))].into();
     assert!(resolve(&nodes, &mut problems).is_empty());
