@@ -97,7 +97,7 @@ impl UnmanagedMember {
         match self.tool {
             Tool::Kubeadm => vec![
                 "A static pod cannot be taken over: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.".to_owned(),
-                "To migrate, create a new cluster and point the API servers at it. See the guide \"API servers\".".to_owned(),
+                "To migrate, create a new cluster and point the API servers at it. See the guide \"Kubernetes API servers\".".to_owned(),
             ],
             _ if self.is_stopped => {
                 vec!["If it is still a cluster member, start it and run discovery again.".to_owned()]
@@ -203,7 +203,7 @@ mod tests {
             &expect![[r#"
             unmanaged etcd member cp1 on 10.0.1.21 was deployed by kubeadm
             A static pod cannot be taken over: the kubelet would restart it from /etc/kubernetes/manifests/etcd.yaml.
-            To migrate, create a new cluster and point the API servers at it. See the guide "API servers"."#]],
+            To migrate, create a new cluster and point the API servers at it. See the guide "Kubernetes API servers"."#]],
         );
     }
 
