@@ -192,7 +192,6 @@ fn vulnerable_version(desired: &Desired) -> Option<Finding> {
 }
 
 #[cfg(test)]
-#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
 mod tests {
     use expect_test::expect;
 

@@ -120,8 +120,11 @@ pub(super) struct LoginArguments {
     /// The private key (default: from the SSH configuration, the SSH agent, or the standard key files)
     #[arg(long, value_name = "FILE")]
     pub(super) identity: Option<String>,
-    /// The known hosts file (default: ~/.ssh/known_hosts)
-    #[arg(long, value_name = "FILE")]
+    #[arg(
+        long,
+        value_name = "FILE",
+        help = "The known hosts file (default: ~/.ssh/known_hosts)"
+    )]
     pub(super) known_hosts: Option<String>,
     /// The OpenSSH client configuration, or none (default: ~/.ssh/config)
     #[arg(long, value_name = "FILE")]
