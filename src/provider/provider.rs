@@ -2,7 +2,6 @@
 
 use std::{
     env,
-    os::unix::fs::MetadataExt,
     sync::{Arc, PoisonError, RwLock},
 };
 
@@ -189,13 +188,12 @@ pub(crate) fn read_archives(config: &Value, diagnostics: &mut Diagnostics) -> Ar
 
 /// "root@ci": this process's user.
 fn user() -> String {
-    let uid = || std::fs::metadata("/proc/self").map_or(0, |own| own.uid());
     let user = ["LOGNAME", "USER"]
         .iter()
         .find_map(|name| env::var(name).ok().filter(|user| !user.is_empty()))
-        .unwrap_or_else(|| format!("uid {}", uid()));
-    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    format!("{user}@{}", machine.trim())
+        .unwrap_or_else(|| format!("uid {}", rustix::process::geteuid().as_raw()));
+    let system = rustix::system::uname();
+    format!("{user}@{}", system.nodename().to_string_lossy())
 }
 
 /// "apply by root@ci pid 4711", for runs that wait for a lock.
