@@ -432,6 +432,7 @@ fn activity(call: &str) -> &'static str {
         "MoveLeader" => "transferring leadership",
         "UpdateMember" => "updating a peer URL",
         "Maintain" => "running etcd maintenance",
+        "Compact" => "compacting the key space",
         "FindV2Content" => "checking for etcd v2 data",
         "SetDataAside" => "moving the data directory aside",
         "TakeOver" => "adopting the member",

@@ -103,14 +103,13 @@ pub(crate) fn provider_configuration(settings: &Value) -> String {
         }
         body
     };
-    let mut ssh = attributes(settings);
+    let mut ssh = attributes(settings).text(2);
     for hop in settings.get("jump_host").as_list().unwrap_or_default() {
-        ssh.block("jump_host", &attributes(hop));
+        ssh.extend(["\n    jump_host {\n", &attributes(hop).text(3), "    }\n"]);
     }
     format!(
         "terraform {{\n  required_providers {{\n    etcd = {{\n      source = \"etcd-fleet/etcd\"\n    }}\n  }}\n}}\n\n\
-         provider \"etcd\" {{\n  ssh {{\n{}  }}\n}}\n\n",
-        ssh.text(2)
+         provider \"etcd\" {{\n  ssh {{\n{ssh}  }}\n}}\n\n"
     )
 }
 
