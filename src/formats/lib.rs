@@ -15,6 +15,7 @@ pub mod issuer;
 pub mod member;
 pub mod name;
 pub mod problem;
+pub mod quorum;
 pub mod role;
 pub mod system_user;
 pub mod text;

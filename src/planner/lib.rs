@@ -9,6 +9,7 @@ pub mod address;
 mod admission;
 pub mod archives;
 pub mod check;
+pub mod consent;
 pub mod creation;
 mod drop_in;
 pub mod duration;

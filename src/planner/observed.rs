@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    consent::Consent,
     facts::{Fact, HostFacts},
     name::NodeKey,
     stored::{self, TooNew},
@@ -68,6 +69,20 @@ impl Observed {
     /// Encodes the facts as private state.
     pub fn store(&self) -> Vec<u8> {
         stored::store(self)
+    }
+
+    /// The planned private state: `private`, which holds these facts, with the consent of this plan and of no earlier one.
+    pub fn store_planned(&self, private: &[u8], consent: &Consent) -> Vec<u8> {
+        if Self::load_consent(private) == *consent {
+            private.to_vec()
+        } else {
+            stored::store_with(self, consent)
+        }
+    }
+
+    /// The consent in planned private state.
+    pub fn load_consent(private: &[u8]) -> Consent {
+        stored::load_consent(private)
     }
 
     /// Decodes private state. Returns `None` if it is empty or unreadable, and [`TooNew`] if a

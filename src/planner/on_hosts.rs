@@ -7,6 +7,7 @@ use std::{
 
 use crate::{
     check::Stage,
+    consent::Consent,
     creation::{forgotten, goes_on, unfinished},
     facts::Fact,
     name::{Name, NodeKey},
@@ -66,10 +67,9 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
         Vec::new()
     }
 
-    /// A copy in which these nodes are where the other configuration puts them.
-    #[must_use]
-    fn moved(&self, _wanted: &Self, _keys: &[NodeKey]) -> Self {
-        self.clone()
+    /// The configurations that a change of several such nodes passes through, each applied as an update of its own.
+    fn intermediate(&self, _wanted: &Self, _seen: &Observed, _known: &Observed) -> Vec<Self> {
+        Vec::new()
     }
 
     /// Whether a node stays on the same machine.
@@ -303,59 +303,13 @@ pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
         .collect()
 }
 
-/// Sorts first the nodes that an interrupted change has already put on their new machines, and
-/// returns their number.
-pub fn begun<D: OnHosts>(
-    before: &D,
-    moves: &mut [NodeKey],
-    seen: &Observed,
-    known: &Observed,
-) -> usize {
-    let is_there = |key: &NodeKey| {
-        let owner = seen.host(key).and_then(|host| host.owner.as_ref());
-        owner.is_some_and(|owner| owner.id == before.id())
-    };
-    // Dead members come next, because no member can be added while one is dead.
-    moves.sort_by_key(|key| (!is_there(key), known.is_healthy(key)));
-    moves.iter().filter(|key| is_there(key)).count()
-}
-
-/// The preview of an apply that moves nodes one at a time. Each move is planned as if it were the
-/// only one.
-pub fn outlook_of_moves<D: OnHosts>(
-    view: &View<D>,
-    before: &D,
-    mut moves: Vec<NodeKey>,
-) -> Outlook {
-    let begun = begun(before, &mut moves, &view.seen, &view.known);
-    let (there, rest) = moves.split_at(begun);
-    let mut known = view.known.clone();
-    let fact = |key: &NodeKey| Some((key.clone(), view.seen.hosts.get(key)?.clone()));
-    known.hosts.extend(there.iter().filter_map(fact));
-    let mut all = Outlook::default();
-    // Moves that are in progress are completed first.
-    let first = (begun > 0).then_some(&[][..]);
-    for keys in first.into_iter().chain(rest.chunks(1)) {
-        let wanted = before.moved(&view.wanted, &[there, keys].concat());
-        let mut seen = known.clone();
-        seen.hosts.extend(keys.iter().filter_map(fact));
-        let one = D::outlook(&View {
-            wanted: wanted.succeeding(before),
-            seen,
-            ..view.clone()
-        });
-        all.steps.extend(one.steps);
-        all.blocked.extend(one.blocked);
-        all.refusal = all.refusal.or(one.refusal);
-    }
-    all
-}
-
 /// The preview of an apply.
 #[derive(Clone, Debug, Default)]
 pub struct Outlook {
     /// The steps, one sentence each.
     pub steps: Vec<String>,
+    /// The disruptive ones among them, as the apply checks them.
+    pub consent: Consent,
     /// What cannot be done now, and why.
     pub blocked: Vec<String>,
     /// The attribute, summary and detail of the error with which the apply will fail. The plan only
@@ -369,7 +323,7 @@ impl Outlook {
         Self {
             steps: steps.iter().map(ToString::to_string).collect(),
             blocked,
-            refusal: None,
+            ..Self::default()
         }
     }
 }

@@ -15,13 +15,18 @@ const LOOKED_AT: &str = "/opt";
 /// What is wrong with a program, in a sentence. It is empty if the program is as it should be and `owner`
 /// is no user of it yet: removing its last known user would take it away.
 pub(crate) fn program(path: &str, host: &HostFacts, owner: &str) -> Option<String> {
+    program_fault(path, host).or_else(|| (host.files.get(path)?.owner != owner).then(String::new))
+}
+
+/// How a binary differs from the installed one, if it does.
+pub(crate) fn program_fault(path: &str, host: &HostFacts) -> Option<String> {
     let Some(file) = host.files.get(path) else {
         return Some(format!("{path} is missing"));
     };
     if file.is_edited() {
         return Some(format!("{path} is another program than the one installed"));
     }
-    exposed(path, file, PUBLIC, "root", "root").or_else(|| (file.owner != owner).then(String::new))
+    exposed(path, file, PUBLIC, "root", "root")
 }
 
 /// That the programs of a version came out of another archive than the one that is known by now: its mirror lied,

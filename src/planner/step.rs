@@ -1,7 +1,5 @@
 //! Properties that the steps of all resources have.
 
-use crate::name::NodeKey;
-
 /// How a step affects the running service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
@@ -14,14 +12,4 @@ pub(crate) enum Class {
     Disrupts,
     /// Like `Disrupts`, but part of another step that was announced.
     Follows,
-}
-
-/// The description of a step for code that does not perform it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct About<'a> {
-    /// The node with whose steps it runs in sequence; `None` if it involves several nodes.
-    pub(crate) node: Option<&'a NodeKey>,
-    pub(crate) class: Class,
-    /// Its sentence in the plan.
-    pub(crate) sentence: String,
 }

@@ -6,6 +6,8 @@ use std::io::{Read, Write};
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
+use crate::consent::Consent;
+
 /// The format that is written, and the newest one that can be read.
 const FORMAT: u32 = 1;
 
@@ -21,6 +23,9 @@ pub struct TooNew(pub u32);
 struct Stored<'a, T> {
     format: u32,
     observed: &'a T,
+    /// Only in planned private state. Releases that do not know the field ignore it.
+    #[serde(skip_serializing_if = "Consent::is_empty")]
+    consent: &'a Consent,
 }
 
 #[derive(Deserialize)]
@@ -35,9 +40,15 @@ struct Body<T> {
 
 /// Encodes facts deterministically.
 pub(crate) fn store<T: Serialize>(observed: &T) -> Vec<u8> {
+    store_with(observed, &Consent::default())
+}
+
+/// The same with the consent of a plan.
+pub(crate) fn store_with<T: Serialize>(observed: &T, consent: &Consent) -> Vec<u8> {
     let stored = Stored {
         format: FORMAT,
         observed,
+        consent,
     };
     let text = serde_json::to_vec(&stored).expect("facts serialize to JSON");
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
@@ -50,11 +61,9 @@ pub(crate) fn store<T: Serialize>(observed: &T) -> Vec<u8> {
 /// Decodes facts. Returns `None` if the bytes are empty or unreadable, and [`TooNew`] if a newer
 /// provider wrote them.
 pub(crate) fn load<T: DeserializeOwned>(bytes: &[u8]) -> Result<Option<T>, TooNew> {
-    let mut text = Vec::new();
-    let decoder = DeflateDecoder::new(bytes);
-    if decoder.take(LIMIT).read_to_end(&mut text).is_err() {
+    let Some(text) = inflate(bytes) else {
         return Ok(None);
-    }
+    };
     match serde_json::from_slice::<Head>(&text) {
         Ok(head) if head.format > FORMAT => Err(TooNew(head.format)),
         Ok(_) => Ok(serde_json::from_slice::<Body<T>>(&text)
@@ -62,6 +71,23 @@ pub(crate) fn load<T: DeserializeOwned>(bytes: &[u8]) -> Result<Option<T>, TooNe
             .map(|body| body.observed)),
         Err(_) => Ok(None),
     }
+}
+
+/// The consent in planned private state; empty if there is none.
+pub(crate) fn load_consent(bytes: &[u8]) -> Consent {
+    #[derive(Deserialize)]
+    struct Planned {
+        consent: Consent,
+    }
+    let planned = inflate(bytes).and_then(|text| serde_json::from_slice::<Planned>(&text).ok());
+    planned.map(|planned| planned.consent).unwrap_or_default()
+}
+
+fn inflate(bytes: &[u8]) -> Option<Vec<u8>> {
+    let mut text = Vec::new();
+    let decoder = DeflateDecoder::new(bytes);
+    decoder.take(LIMIT).read_to_end(&mut text).ok()?;
+    Some(text)
 }
 
 #[cfg(test)]

@@ -15,20 +15,6 @@ pub(crate) fn announce(planned: &mut Value, prior: &Value, steps: Vec<String>) {
     set(planned, number(prior) + 1, steps);
 }
 
-/// The steps that a plan announced; none if it left the record of `prior` as it was.
-pub(crate) fn announced(planned: &Value, prior: &Value) -> Vec<String> {
-    if planned.get(CHANGE_PLAN) == prior.get(CHANGE_PLAN) {
-        return Vec::new();
-    }
-    let sentences = texts(planned, CHANGE_PLAN).into_iter();
-    sentences
-        .map(|sentence| match numbered(&sentence) {
-            Some((_, step)) => step.to_owned(),
-            None => sentence,
-        })
-        .collect()
-}
-
 /// Records the steps that the last change took in truth.
 pub(crate) fn correct(state: &mut Value, steps: &[String]) {
     set(state, number(state), steps.to_vec());
@@ -76,15 +62,7 @@ mod tests {
             assert_eq!(shown[1], format!("change {number}: restart 1"));
             let before = texts(&prior, CHANGE_PLAN);
             assert!(shown.iter().all(|sentence| !before.contains(sentence)));
-            assert_eq!(announced(&state, &prior), restart);
         }
-    }
-
-    #[test]
-    fn what_the_last_change_did_is_not_announced() {
-        let mut state = Value::object([(CHANGE_PLAN, Value::Null)]);
-        announce(&mut state, &Value::Null, steps(&["restart 1"]));
-        assert_eq!(announced(&state, &state), [""; 0]);
     }
 
     #[test]

@@ -26,6 +26,9 @@ const LAYERED: &[(&str, &str)] = &[
     ("src/node", "system::unit"),
     ("src/planner", ""),
     ("src/planner", "etcd_cluster"),
+    ("src/planner", "etcd_cluster::phases"),
+    ("src/planner", "etcd_cluster::phases::transitions"),
+    ("src/planner", "etcd_cluster::state"),
     ("src/planner", "etcd_step_ca"),
 ];
 

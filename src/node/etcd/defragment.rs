@@ -3,7 +3,10 @@
 
 use std::time::Duration;
 
-use formats::member::{self, Placed, placed};
+use formats::{
+    member::{self, Placed, placed},
+    quorum::Quorum,
+};
 use tokio::task::spawn_blocking;
 
 use super::membership::{connect, move_leader};
@@ -85,6 +88,9 @@ async fn attempt(root: &Root, placed: &Placed) -> Result<String, String> {
             return Ok(format!("postponed: {} is not healthy", member.name));
         }
         healthy.push(member.id);
+    }
+    if !Quorum::of(healthy.len() + 1).allows_disruption(healthy.len()) {
+        return Ok("postponed: the other members are no quorum without this one".to_owned());
     }
     if fact.leader_id == fact.member_id
         && let Some(successor) = healthy.first()

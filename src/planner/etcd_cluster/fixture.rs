@@ -2,30 +2,52 @@
 
 use std::collections::BTreeMap;
 
-use super::{
-    CERTIFICATE_MODE, Config, Desired, Manifest, Observed, Phase, Plan, Role, files, fingerprint,
-    manifest::Noted, membership::Standing, membership::standing, names, subject,
-};
-pub(crate) use crate::fixture::{issuer, key};
+use formats::role::Role;
+
 use crate::{
+    etcd_cluster::{
+        change::Desired,
+        lint::lint,
+        names,
+        phases::{
+            plan::{plan, plan_with},
+            transitions::stage::Forecast,
+        },
+        plan::Plan,
+        preflight::warnings::warnings,
+        render::{
+            certificate::{CERTIFICATE_MODE, subject},
+            defragmentation,
+            files::{InitialState, files, fingerprint},
+        },
+        spec::config::Config,
+        state::{
+            manifest::{Manifest, Noted},
+            membership::{Standing, standing},
+        },
+    },
     facts::{
         CertificateFact, EtcdFact, Fact, FileFact, FileKind, HostFacts, MemberFact, OwnerFact,
         UnitFact,
     },
     fixture::{nodes, written},
     name::NodeKey,
+    observed::Observed,
+    on_hosts::Outlook,
     problem::{Problem, Problems},
     rendered::sha256,
     version,
 };
 
+pub(crate) use crate::fixture::{issuer, key};
+
 /// When everything was made, in milliseconds.
-pub(super) const MADE_MS: i64 = 1_790_000_000_000;
+pub(crate) const MADE_MS: i64 = 1_790_000_000_000;
 /// An hour later.
 pub(crate) const NOW_MS: i64 = MADE_MS + 3_600_000;
 
 /// `k8s` on `members` hosts, 10.0.1.11 and so on.
-pub(super) fn config(members: usize) -> Config {
+pub(crate) fn config(members: usize) -> Config {
     Config {
         name: "k8s".to_owned(),
         nodes: nodes(members),
@@ -34,14 +56,14 @@ pub(super) fn config(members: usize) -> Config {
 }
 
 /// What is wrong with a configuration.
-pub(super) fn problems(config: &Config) -> Vec<Problem> {
+pub(crate) fn problems(config: &Config) -> Vec<Problem> {
     let mut problems = Problems::default();
     let desired = Desired::read(config, issuer(), &mut problems);
     assert_eq!(desired.is_none(), problems.has_errors());
     problems.0
 }
 
-pub(super) fn read(config: &Config) -> Desired {
+pub(crate) fn read(config: &Config) -> Desired {
     let mut problems = Problems::default();
     let desired = Desired::read(config, issuer(), &mut problems);
     let mut desired = desired.unwrap_or_else(|| panic!("{problems:?}"));
@@ -98,7 +120,7 @@ fn unit(enabled: bool, executable: &str) -> UnitFact {
 }
 
 /// Id of the member of a node.
-pub(super) fn id(key: &NodeKey) -> u64 {
+pub(crate) fn id(key: &NodeKey) -> u64 {
     0x8e9e_0000 + u64::from(key.as_str().as_bytes()[0])
 }
 
@@ -113,16 +135,16 @@ fn members(desired: &Desired) -> Vec<MemberFact> {
 }
 
 /// The host of a node after an apply.
-pub(super) fn host(desired: &Desired, key: &NodeKey) -> HostFacts {
-    host_in(desired, key, Phase::Existing)
+pub(crate) fn host(desired: &Desired, key: &NodeKey) -> HostFacts {
+    host_in(desired, key, InitialState::Existing)
 }
 
 /// The host of a node whose member votes, in a creation that was cut off before it was written down.
-pub(super) fn begun(desired: &Desired, key: &NodeKey) -> HostFacts {
-    host_in(desired, key, Phase::New)
+pub(crate) fn begun(desired: &Desired, key: &NodeKey) -> HostFacts {
+    host_in(desired, key, InitialState::New)
 }
 
-fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
+fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     let node = &desired.nodes[key];
     let mut files: BTreeMap<String, FileFact> = files(desired, key, node, phase)
         .into_iter()
@@ -198,7 +220,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
         certificates.insert(format!("{stem}.crt"), fact);
     }
     if desired.defragmentation_hour.is_some() {
-        let [timer, _] = super::defragmentation_units(&desired.name);
+        let [timer, _] = defragmentation::units(&desired.name);
         units.insert(timer, unit(true, ""));
     }
     let root = CertificateFact {
@@ -207,7 +229,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
         ..CertificateFact::default()
     };
     certificates.insert(desired.issuer.root_path(), root);
-    let existing = phase == Phase::Existing;
+    let existing = phase == InitialState::Existing;
     let manifest = {
         let noted = Noted {
             started_with: fingerprint(desired, key, node),
@@ -248,7 +270,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: Phase) -> HostFacts {
 }
 
 /// A host on which nothing was done yet.
-pub(super) fn bare(desired: &Desired, key: &NodeKey) -> HostFacts {
+pub(crate) fn bare(desired: &Desired, key: &NodeKey) -> HostFacts {
     let host = host(desired, key);
     HostFacts {
         files: BTreeMap::new(),
@@ -274,13 +296,13 @@ pub(crate) fn host_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut Ho
     }
 }
 
-pub(super) fn file_mut<'a>(observed: &'a mut Observed, node: &str, path: &str) -> &'a mut FileFact {
+pub(crate) fn file_mut<'a>(observed: &'a mut Observed, node: &str, path: &str) -> &'a mut FileFact {
     let host = host_mut(observed, node);
     host.files.get_mut(path).expect("a file")
 }
 
 /// The data directory.
-pub(super) fn data_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut FileFact {
+pub(crate) fn data_mut<'a>(observed: &'a mut Observed, node: &str) -> &'a mut FileFact {
     file_mut(observed, node, &format!("/var/lib/etcd/etcd-k8s-{node}"))
 }
 
@@ -332,7 +354,7 @@ pub(crate) fn without_quorum(observed: &mut Observed) {
 }
 
 /// Data directory and all are gone; the member is down.
-pub(super) fn lose_data(desired: &Desired, observed: &mut Observed, node: &str) {
+pub(crate) fn lose_data(desired: &Desired, observed: &mut Observed, node: &str) {
     stop(observed, node);
     let host = host_mut(observed, node);
     host.files.remove(&desired.paths(&key(node)).wal());
@@ -341,7 +363,7 @@ pub(super) fn lose_data(desired: &Desired, observed: &mut Observed, node: &str) 
 }
 
 /// Changes the member list that every member tells.
-pub(super) fn relist(observed: &mut Observed, change: impl Fn(&mut Vec<MemberFact>)) {
+pub(crate) fn relist(observed: &mut Observed, change: impl Fn(&mut Vec<MemberFact>)) {
     for fact in observed.hosts.values_mut() {
         if let Fact::Known(HostFacts {
             etcd: Some(etcd), ..
@@ -354,7 +376,7 @@ pub(super) fn relist(observed: &mut Observed, change: impl Fn(&mut Vec<MemberFac
 }
 
 /// Takes a node out of the member list.
-pub(super) fn unlist(observed: &mut Observed, node: &str) {
+pub(crate) fn unlist(observed: &mut Observed, node: &str) {
     let gone = id(&key(node));
     relist(observed, |members| {
         members.retain(|member| member.id != gone);
@@ -362,7 +384,7 @@ pub(super) fn unlist(observed: &mut Observed, node: &str) {
 }
 
 /// A person wrote another text over a file.
-pub(super) fn edit(observed: &mut Observed, node: &str, path: &str, from: &str, to: &str) {
+pub(crate) fn edit(observed: &mut Observed, node: &str, path: &str, from: &str, to: &str) {
     let file = file_mut(observed, node, path);
     let text = file.content.as_deref().expect("a text").replace(from, to);
     assert_ne!(Some(&text), file.content.as_ref(), "{from} is not in it");
@@ -372,7 +394,7 @@ pub(super) fn edit(observed: &mut Observed, node: &str, path: &str, from: &str, 
 }
 
 /// How a node stands, in a word.
-pub(super) fn stands(desired: &Desired, observed: &Observed, node: &str) -> &'static str {
+pub(crate) fn stands(desired: &Desired, observed: &Observed, node: &str) -> &'static str {
     match standing(desired, observed, &key(node)) {
         Standing::Unknown => "unknown",
         Standing::Absent => "absent",
@@ -382,9 +404,9 @@ pub(super) fn stands(desired: &Desired, observed: &Observed, node: &str) -> &'st
 }
 
 /// What a refresh warns of, summary and detail a line each; there is no error among it.
-pub(super) fn warned(desired: &Desired, observed: &Observed) -> String {
+pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
-    super::warnings::warnings(desired, observed, &mut problems);
+    warnings(desired, observed, &mut problems);
     assert!(!problems.has_errors(), "{problems:?}");
     let told = problems.0.iter();
     let told = told.map(|problem| format!("{}\n{}", problem.summary, problem.detail));
@@ -392,13 +414,13 @@ pub(super) fn warned(desired: &Desired, observed: &Observed) -> String {
 }
 
 /// Steps and what is blocked, a line each.
-pub(super) fn planned(desired: &Desired, observed: &Observed) -> String {
-    lines(desired, observed, &super::plan(desired, observed))
+pub(crate) fn planned(desired: &Desired, observed: &Observed) -> String {
+    lines(desired, observed, &plan(desired, observed))
 }
 
 /// The same of any plan, which keeps the rules of safety.
-pub(super) fn lines(desired: &Desired, observed: &Observed, plan: &Plan) -> String {
-    assert_eq!(super::lint::lint(desired, observed, plan), [], "{plan:?}");
+pub(crate) fn lines(desired: &Desired, observed: &Observed, plan: &Plan) -> String {
+    assert_eq!(lint(desired, observed, plan), [], "{plan:?}");
     let mut text = String::new();
     for step in &plan.steps {
         text.push_str(&step.to_string());
@@ -406,8 +428,22 @@ pub(super) fn lines(desired: &Desired, observed: &Observed, plan: &Plan) -> Stri
     }
     for reason in &plan.blocked {
         text.push_str("blocked: ");
-        text.push_str(reason);
+        text.push_str(&reason.to_string());
         text.push('\n');
     }
     text
+}
+
+/// What a transition announces.
+pub(crate) fn forecast(
+    announce: fn(&Desired, &Observed, &mut Forecast),
+    desired: &Desired,
+    observed: &Observed,
+) -> Outlook {
+    let mut forecast = Forecast {
+        outlook: Outlook::default(),
+        plan: plan_with,
+    };
+    announce(desired, observed, &mut forecast);
+    forecast.outlook
 }

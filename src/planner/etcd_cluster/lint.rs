@@ -1,26 +1,33 @@
 //! The plan linter: what no plan may ever say, whatever made it.
 
-use super::{
-    corruption::verdict,
-    desired::Desired,
-    leave::may_leave,
-    membership::{Standing, standing},
+use formats::quorum::Quorum;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        plan::Plan,
+        refusal::Refusal,
+        spec::restore::Restored,
+        state::{
+            cluster::ClusterState,
+            corruption::verdict,
+            membership::Standing,
+            safety::{is_unavailable, may_disrupt, may_leave},
+        },
+        step::{Removal, Step},
+    },
+    name::NodeKey,
     observed::Observed,
-    restored::Restored,
-    safety::{may_disrupt, nobody_serves, quorum},
-    step::Removal,
-    step::{Plan, Step},
 };
-use crate::name::NodeKey;
 
 /// A rule that a plan breaks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Violation(pub String);
+pub(crate) struct Violation(pub String);
 
 /// Checks the next wave of a plan.
-pub(super) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<Violation> {
+pub(crate) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<Violation> {
     let mut violations = Vec::new();
-    let wave = plan.wave();
+    let (state, wave) = (ClusterState::new(desired, observed), plan.wave());
     let disruptive = wave.iter().filter(|step| step.disrupts()).count();
     if disruptive > 0 && wave.len() > 1 {
         violations.push(Violation(
@@ -35,38 +42,37 @@ pub(super) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<V
                 "{step}: the cluster has had no quorum yet"
             )));
         }
-        if let Some(why) = broken(desired, observed, step) {
+        if let Some(why) = broken(&state, step) {
             violations.push(Violation(format!("{step}: {why}")));
         }
     }
     violations
 }
 
-fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String> {
-    let votes = |node: &NodeKey| matches!(standing(desired, observed, node), Standing::Voter(_));
-    let learns = |node: &NodeKey| matches!(standing(desired, observed, node), Standing::Learner(_));
-    let absent = |node: &NodeKey| standing(desired, observed, node) == Standing::Absent;
+fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
+    let votes = |node: &NodeKey| matches!(state.standing(node), Standing::Voter(_));
+    let learns = |node: &NodeKey| matches!(state.standing(node), Standing::Learner(_));
+    let absent = |node: &NodeKey| state.standing(node) == Standing::Absent;
     let listed = |id: u64| {
-        let mut members = observed.members().into_iter().flatten();
+        let mut members = state.observed.members().into_iter().flatten();
         members.any(|member| member.id == id)
     };
     match step {
         Step::RestartMember { node, .. } if learns(node) => None,
         Step::RestartMember { node, .. }
         | Step::Defragment { node, .. }
-        | Step::TakeOver { node, .. } => may_disrupt(desired, observed, node)
+        | Step::TakeOver { node, .. } => may_disrupt(state, node)
             .err()
             .map(|reason| reason.to_string()),
         Step::RestartTogether { .. } => {
-            (!nobody_serves(desired, observed)).then(|| "a member serves".to_owned())
+            (!is_unavailable(state.desired, &state.observed)).then(|| "a member serves".to_owned())
         }
         Step::RemoveMember {
             why: Removal::Corrupt,
             ..
         }
         | Step::DisarmCorrupt { .. } => {
-            let next =
-                verdict(desired, observed).map(|verdict| verdict.steps(observed).swap_remove(0));
+            let next = verdict(state).map(|verdict| verdict.steps(&state.observed).swap_remove(0));
             (next.as_ref() != Some(step))
                 .then(|| "the hashes of the members do not ask for it".to_owned())
         }
@@ -75,7 +81,7 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
         }
         | Step::RetireMember {
             node, member_id, ..
-        } => match may_leave(desired, observed, node, *member_id) {
+        } => match may_leave(state, node, *member_id) {
             Err(reason) => Some(reason.to_string()),
             Ok(()) => (!listed(*member_id)).then(|| "its member is not in the list".to_owned()),
         },
@@ -83,7 +89,7 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
             (!votes(node)).then(|| "its member does not vote".to_owned())
         }
         Step::MoveLeader { to, .. } => {
-            (!observed.is_healthy(to)).then(|| format!("{to} is not known to be healthy"))
+            (!state.is_healthy(to)).then(|| format!("{to} is not known to be healthy"))
         }
         // No member may vote if its data goes or its state is unknown.
         Step::StopMember { node }
@@ -91,42 +97,29 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
         | Step::ChangeDisks { node, .. } => {
             (!absent(node)).then(|| "its member may be in the list".to_owned())
         }
-        Step::AddLearner { node } => {
-            let mut members = observed.members().into_iter().flatten();
-            if !absent(node) {
-                Some("its member may be in the list".to_owned())
-            } else if members.any(|member| member.is_learner) {
-                Some("there is a learner already".to_owned())
-            } else {
-                None
-            }
-        }
+        Step::AddLearner { node } => add_learner(state, node).map(str::to_owned),
         Step::PromoteLearner { node, member_id } => {
             (!listed(*member_id)).then(|| format!("{node} is not in the list"))
         }
-        Step::StartMembers { nodes } => nodes
-            .iter()
-            .find(|node| {
-                let lacks_data = observed.host(node).is_some() && !observed.has_data(desired, node);
-                observed.bootstrapped() && votes(node) && lacks_data
-            })
-            .map(|node| format!("{node} votes and has no data")),
+        Step::StartMembers { nodes } => start(state, nodes),
         Step::RestoreMembers {
             nodes,
             stops: true,
             from,
-        } => restore_in_place(desired, observed, nodes, from).map(str::to_owned),
+        } => restore_in_place(state.desired, &state.observed, nodes, from).map(str::to_owned),
         Step::RestoreMembers { nodes, .. } => {
-            let has_data = nodes.iter().any(|node| observed.has_data(desired, node));
-            (observed.bootstrapped() || has_data)
+            let has_data = nodes.iter().any(|node| state.has_data(node));
+            (state.observed.bootstrapped() || has_data)
                 .then(|| "it would replace data without stopping the members".to_owned())
         }
-        Step::GoOnAlone { node } => force_new_cluster(desired, observed, node).map(str::to_owned),
+        Step::ForceNewCluster { node } => {
+            force_new_cluster(state.desired, &state.observed, node).map(str::to_owned)
+        }
         Step::KeepSnapshot { node, .. } | Step::ChangeFormat { node, .. } => {
-            (!observed.is_healthy(node)).then(|| format!("{node} is not known to be healthy"))
+            (!state.is_healthy(node)).then(|| format!("{node} is not known to be healthy"))
         }
         Step::Disarm { node } => {
-            let is_silent = observed.member(node).is_none();
+            let is_silent = state.observed.member(node).is_none();
             is_silent.then(|| format!("{node} does not answer"))
         }
         // These stop no member and change neither data nor membership.
@@ -143,6 +136,30 @@ fn broken(desired: &Desired, observed: &Observed, step: &Step) -> Option<String>
         | Step::FinishBootstrap { .. }
         | Step::ClaimCreation { .. } => None,
     }
+}
+
+/// The rule that adding a learner for `node` would break.
+fn add_learner(state: &ClusterState<'_>, node: &NodeKey) -> Option<&'static str> {
+    let mut members = state.observed.members().into_iter().flatten();
+    if state.standing(node) == Standing::Absent {
+        members
+            .any(|member| member.is_learner)
+            .then_some("there is a learner already")
+    } else {
+        Some("its member may be in the list")
+    }
+}
+
+/// The rule that starting the members of `nodes` would break.
+fn start(state: &ClusterState<'_>, nodes: &[NodeKey]) -> Option<String> {
+    let is_empty_voter = |node: &&NodeKey| {
+        let lacks_data = state.observed.host(node).is_some() && !state.has_data(node);
+        state.is_bootstrapped() && matches!(state.standing(node), Standing::Voter(_)) && lacks_data
+    };
+    nodes
+        .iter()
+        .find(is_empty_voter)
+        .map(|node| format!("{node} votes and has no data"))
 }
 
 /// What the hosts have recorded of restores.
@@ -173,8 +190,8 @@ fn restore_in_place(
             .and_then(|manifest| manifest.restored);
         mark.is_some_and(|mark| is_applied(&mark))
     };
-    let is_finished =
-        (restore.is_over || marks.iter().any(is_applied)) && marks.iter().all(|mark| mark.is_done);
+    let is_finished = (desired.change.is_restore_applied || marks.iter().any(is_applied))
+        && marks.iter().all(|mark| mark.is_done);
     let (reachable, unreachable): (Vec<&NodeKey>, Vec<&NodeKey>) = desired
         .nodes
         .keys()
@@ -183,7 +200,7 @@ fn restore_in_place(
         Some("this trigger was applied already")
     } else if !unreachable.iter().all(|key| restore.is_gone(key)) {
         Some("a member that cannot be stopped may keep serving its old data")
-    } else if reachable.len() < quorum(desired.nodes.len()) {
+    } else if reachable.len() < Quorum::of(desired.nodes.len()).size() {
         Some("the restored members would be no quorum")
     } else if !reachable
         .iter()
@@ -216,7 +233,7 @@ fn force_new_cluster(
         *key != node && (is_unreachable || observed.has_data(desired, key))
     };
     let others = desired.nodes.keys().filter(may_return).count();
-    let largest = desired.nodes.len() + desired.former.len();
+    let largest = desired.nodes.len() + desired.change.former.len();
     // After an interrupted attempt the member may be a quorum by itself.
     let has_quorum = observed
         .members()
@@ -227,10 +244,26 @@ fn force_new_cluster(
         Some("this trigger was applied already")
     } else if has_quorum {
         Some("the cluster has quorum")
-    } else if !is_resumed && others > 0 && others + 1 >= quorum(largest) {
+    } else if !is_resumed && others > 0 && others + 1 >= Quorum::of(largest).size() {
         Some("members that may still have their data would be a quorum")
     } else {
         None
+    }
+}
+
+/// Refuses a plan whose next wave the linter rejects.
+pub(crate) fn check_safety(
+    desired: &Desired,
+    observed: &Observed,
+    plan: &Plan,
+) -> Result<(), Refusal> {
+    match lint(desired, observed, plan).into_iter().next() {
+        Some(violation) => Err(Refusal {
+            why: format!("the plan breaks a rule of safety: {}", violation.0),
+            hint: "this is a defect of the provider; please report it. Nothing was changed."
+                .to_owned(),
+        }),
+        None => Ok(()),
     }
 }
 

@@ -1,12 +1,12 @@
 //! Names and paths of a cluster on a host, as today's users have them.
 
-pub use formats::member::{HOME, owner};
-
 use crate::{
     access::PUBLIC,
     name::{Name, NodeKey},
     system_user, version,
 };
+
+pub use formats::member::{HOME, owner};
 
 /// Certificates and keys of members.
 pub const TLS: &str = "/etc/etcd/ssl";
@@ -43,7 +43,7 @@ pub fn unit(cluster: &Name, key: &NodeKey) -> String {
 }
 
 /// Where the snapshot lies that it is restored from.
-pub(super) fn restored(cluster: &Name, key: &NodeKey) -> String {
+pub(crate) fn restored(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.db", member(cluster, key))
 }
 
@@ -81,7 +81,7 @@ pub fn programs(version: &semver::Version) -> String {
 }
 
 /// What the links begin with that units start their versions by.
-pub(super) const PROGRAM: &str = "/opt/bin/etcd-";
+pub(crate) const PROGRAM: &str = "/opt/bin/etcd-";
 
 /// Where the snapshot lies that was taken before members ran a version.
 pub fn kept(cluster: &Name, version: &semver::Version) -> String {

@@ -1,16 +1,25 @@
 //! Whether observing a cluster says something new.
 
-use super::{desired::Desired, drift::drift, observed::Observed, plan::plan, safety::agreed};
-use crate::steady;
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        findings::drift::drift,
+        phases::plan::plan,
+        state::{cluster::ClusterState, safety::check_single_leader},
+    },
+    observed::Observed,
+    steady,
+};
 
 /// Whether nothing is different from before that a plan or a person would see.
-pub(super) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
+pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
+    let agrees = |observed| check_single_leader(&ClusterState::new(desired, observed)).is_ok();
     now.on_same_machines(before)
         && steady::is_same(&now.hosts, &before.hosts)
         && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
         && drift(desired, now) == drift(desired, before)
         // Members that were asked during an election told two leaders: no later plan may build on that.
-        && (agreed(desired, before).is_ok() || agreed(desired, now).is_err())
+        && (agrees(before) || !agrees(now))
 }
 
 #[cfg(test)]

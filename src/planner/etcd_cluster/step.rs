@@ -1,13 +1,14 @@
 //! What is done to a cluster, as data.
 
-use std::{collections::BTreeSet, fmt};
+mod text;
 
+use formats::role::Role;
 use serde::{Deserialize, Serialize};
 
-use super::role::Role;
 use crate::{
+    consent::{Disruption, Grant},
     name::NodeKey,
-    step::{About, Class},
+    step::Class,
 };
 
 /// Why a member joins anew.
@@ -105,7 +106,7 @@ pub enum Step {
         stops: bool,
     },
     /// Makes a member a cluster of its own, when a quorum is lost for good.
-    GoOnAlone {
+    ForceNewCluster {
         /// Which.
         node: NodeKey,
     },
@@ -243,183 +244,82 @@ pub enum Step {
 }
 
 impl Step {
-    /// All that is to be known of a step beside how it is carried out.
-    fn about(&self) -> About<'_> {
-        let about = |node, class, sentence| About {
-            node,
-            class,
-            sentence,
-        };
-        let quiet = |node, sentence| about(Some(node), Class::Quiet, sentence);
-        let disrupts = |node, sentence| about(Some(node), Class::Disrupts, sentence);
-        let follows = |node, sentence| about(Some(node), Class::Follows, sentence);
+    /// What the step asks of the running cluster.
+    fn class(&self) -> Class {
         match self {
-            Self::PrepareHost { node } => quiet(node, format!("prepare the host of {node}")),
-            Self::InstallTmpfilesRule { node } => quiet(
-                node,
-                format!("install the tmpfiles.d rule on the host of {node}"),
-            ),
-            Self::InstallPrograms { node, version } => {
-                quiet(node, format!("install etcd {version} on {node}"))
-            }
-            Self::IssueCertificate { node, role } => {
-                quiet(node, format!("issue the {role} certificate of {node}"))
-            }
-            Self::WriteFiles { node, .. } => {
-                quiet(node, format!("write configuration and units on {node}"))
-            }
-            Self::EnableUnits { node } => quiet(node, format!("enable unit and timers on {node}")),
-            Self::KeepSnapshot {
-                node,
-                version,
-                checks_v2,
-            } => {
-                let first = if *checks_v2 {
-                    "check that no member has v2 data, "
-                } else {
-                    ""
-                };
-                let sentence = format!(
-                    "{first}take a snapshot of the data before etcd {version}, and keep it on {node}"
-                );
-                about(Some(node), Class::Waits, sentence)
-            }
-            Self::ChangeFormat {
-                node,
-                line,
-                is_older,
-            } => {
-                let sentence = if *is_older {
-                    format!("let all members write data that etcd {line} reads")
-                } else {
-                    format!("let all members write the data of etcd {line} again")
-                };
-                about(Some(node), Class::Waits, sentence)
-            }
-            Self::Defragment { node, tolerance } => {
-                let sentence = format!("defragment the database of {node}");
-                disrupts(node, format!("{sentence}; {}", meanwhile(*tolerance)))
-            }
-            Self::Disarm { node } => {
-                let sentence = "take back the alarm that a database is full".to_owned();
-                about(Some(node), Class::Waits, sentence)
-            }
-            Self::DisarmCorrupt { node } => disrupts(
-                node,
-                "take back the alarm CORRUPT: all members have the same data".to_owned(),
-            ),
-            Self::RestoreMembers { nodes, from, stops } => {
-                let sentence = format!("give {} the data of backup {from}", list(nodes));
-                if *stops {
-                    let price = "what was written since is lost, and no client is served meanwhile";
-                    let sentence = format!("stop all members and {sentence}: {price}");
-                    about(None, Class::Disrupts, sentence)
-                } else {
-                    about(None, Class::Waits, sentence)
-                }
-            }
-            Self::GoOnAlone { node } => {
-                let price = "what only other members had is lost";
-                disrupts(
-                    node,
-                    format!("let {node} go on alone with its data: {price}"),
-                )
-            }
-            Self::KeepCertificates { node, unit } => {
-                quiet(node, format!("copy the certificates of {unit} on {node}"))
-            }
-            Self::Adopt { node } => quiet(node, format!("adopt {node} as it runs")),
-            Self::RetireJob { node, job } => quiet(node, format!("retire {job} on {node}")),
-            Self::TakeOver {
-                node,
-                unit,
-                tolerance,
-            } => {
-                let sentence = format!("take {node} over from {unit} with one restart");
-                disrupts(node, format!("{sentence}; {}", meanwhile(*tolerance)))
-            }
-            Self::StartMembers { nodes } => {
-                about(None, Class::Waits, format!("start {}", list(nodes)))
-            }
-            Self::AwaitHealthy { nodes } => {
-                let are = if nodes.len() == 1 { "is" } else { "are" };
-                let sentence = format!("wait until {} {are} healthy", list(nodes));
-                about(None, Class::Waits, sentence)
-            }
-            Self::FinishBootstrap { node } => {
-                quiet(node, format!("record on {node} that the cluster exists"))
-            }
-            Self::MoveLeader { node, to } => {
-                follows(node, format!("move leadership from {node} to {to}"))
-            }
-            Self::UpdateMember { node, peer_url, .. } => {
-                follows(node, format!("enter {peer_url} as the peer URL of {node}"))
-            }
-            Self::RestartMember {
-                node,
-                tolerance,
-                user,
-                version,
-            } => {
-                let sentence = restart(node, *tolerance, user.as_deref(), version.as_deref());
-                disrupts(node, sentence)
-            }
-            Self::RestartTogether { .. } => {
-                let why = "no quorum lets each other in with the former ones";
-                let sentence = format!("restart all members together with new certificates: {why}");
-                about(None, Class::Disrupts, sentence)
-            }
-            Self::StopMember { node } => disrupts(
-                node,
-                format!("stop {node}, which is not in the member list"),
-            ),
-            Self::SetDataAside { node } => {
-                disrupts(node, format!("move the data directory of {node} aside"))
-            }
-            Self::ChangeDisks { node, to } => disrupts(
-                node,
-                format!("move the data of {node} aside, and give it empty directories in {to}"),
-            ),
-            Self::RemoveMember {
-                node,
-                member_id,
-                why,
-            } => disrupts(node, removal(node, *member_id, *why)),
-            Self::RetireMember {
-                node,
-                host,
-                members,
-                tolerance,
-                ..
-            } => {
-                let members = match members {
-                    1 => "1 member".to_owned(),
-                    members => format!("{members} members"),
-                };
-                let tolerates = match tolerance {
-                    0 => "no failure".to_owned(),
-                    1 => "1 failure".to_owned(),
-                    tolerance => format!("{tolerance} failures"),
-                };
-                let sentence = format!(
-                    "remove {node} ({host}) from the cluster, which has {members} then and tolerates {tolerates}"
-                );
-                // Its node may have no host any more that could be asked for a log.
-                about(None, Class::Disrupts, sentence)
-            }
-            Self::AddLearner { node } => disrupts(node, format!("add {node} as a learner")),
-            Self::PromoteLearner { node, .. } => {
-                follows(node, format!("promote {node} when it has caught up"))
-            }
-            Self::ClaimCreation { node } => {
-                quiet(node, format!("close the journal of the creation on {node}"))
+            Self::PrepareHost { .. }
+            | Self::InstallTmpfilesRule { .. }
+            | Self::InstallPrograms { .. }
+            | Self::IssueCertificate { .. }
+            | Self::WriteFiles { .. }
+            | Self::EnableUnits { .. }
+            | Self::KeepCertificates { .. }
+            | Self::Adopt { .. }
+            | Self::RetireJob { .. }
+            | Self::FinishBootstrap { .. }
+            | Self::ClaimCreation { .. } => Class::Quiet,
+            Self::KeepSnapshot { .. }
+            | Self::ChangeFormat { .. }
+            | Self::Disarm { .. }
+            | Self::StartMembers { .. }
+            | Self::AwaitHealthy { .. }
+            | Self::RestoreMembers { stops: false, .. } => Class::Waits,
+            Self::Defragment { .. }
+            | Self::DisarmCorrupt { .. }
+            | Self::ForceNewCluster { .. }
+            | Self::TakeOver { .. }
+            | Self::RestartMember { .. }
+            | Self::StopMember { .. }
+            | Self::SetDataAside { .. }
+            | Self::ChangeDisks { .. }
+            | Self::RemoveMember { .. }
+            | Self::AddLearner { .. }
+            | Self::RestartTogether { .. }
+            | Self::RetireMember { .. }
+            | Self::RestoreMembers { stops: true, .. } => Class::Disrupts,
+            Self::MoveLeader { .. } | Self::UpdateMember { .. } | Self::PromoteLearner { .. } => {
+                Class::Follows
             }
         }
     }
 
     /// The node whose lane it runs in; `None` for steps about several.
     pub fn node(&self) -> Option<&NodeKey> {
-        self.about().node
+        match self {
+            Self::PrepareHost { node }
+            | Self::InstallTmpfilesRule { node }
+            | Self::InstallPrograms { node, .. }
+            | Self::IssueCertificate { node, .. }
+            | Self::WriteFiles { node, .. }
+            | Self::EnableUnits { node }
+            | Self::KeepCertificates { node, .. }
+            | Self::Adopt { node }
+            | Self::RetireJob { node, .. }
+            | Self::FinishBootstrap { node }
+            | Self::ClaimCreation { node }
+            | Self::KeepSnapshot { node, .. }
+            | Self::ChangeFormat { node, .. }
+            | Self::Disarm { node }
+            | Self::Defragment { node, .. }
+            | Self::DisarmCorrupt { node }
+            | Self::ForceNewCluster { node }
+            | Self::TakeOver { node, .. }
+            | Self::RestartMember { node, .. }
+            | Self::StopMember { node }
+            | Self::SetDataAside { node }
+            | Self::ChangeDisks { node, .. }
+            | Self::RemoveMember { node, .. }
+            | Self::AddLearner { node }
+            | Self::MoveLeader { node, .. }
+            | Self::UpdateMember { node, .. }
+            | Self::PromoteLearner { node, .. } => Some(node),
+            // The node of a former member may have no host any more that could be asked for a log.
+            Self::RetireMember { .. }
+            | Self::RestoreMembers { .. }
+            | Self::StartMembers { .. }
+            | Self::AwaitHealthy { .. }
+            | Self::RestartTogether { .. } => None,
+        }
     }
 
     /// A node whose member it touches, if it touches one: its log says why the step does not come to its end.
@@ -434,16 +334,71 @@ impl Step {
 
     /// A voting member stops answering for a while, or membership changes.
     pub fn disrupts(&self) -> bool {
-        matches!(self.about().class, Class::Disrupts | Class::Follows)
+        matches!(self.class(), Class::Disrupts | Class::Follows)
+    }
+
+    /// What a plan that announces this step permits. Only steps that disrupt on their own need that.
+    pub(crate) fn grant(&self) -> Option<Grant> {
+        let disruption = match self.clone() {
+            Self::RestartMember {
+                node,
+                user,
+                version,
+                ..
+            } => Disruption::Restart {
+                node,
+                user,
+                version,
+            },
+            Self::RestartTogether { .. } => Disruption::RestartAll,
+            Self::Defragment { node, .. } => Disruption::Defragment { node },
+            Self::DisarmCorrupt { .. } => Disruption::DisarmCorrupt,
+            Self::RestoreMembers {
+                nodes,
+                from,
+                stops: true,
+            } => Disruption::Restore { nodes, from },
+            Self::ForceNewCluster { node } => Disruption::ForceNewCluster { node },
+            Self::TakeOver { node, unit, .. } => Disruption::TakeOver { node, unit },
+            Self::StopMember { node } => Disruption::Stop { node },
+            Self::SetDataAside { node } => Disruption::SetDataAside { node },
+            Self::ChangeDisks { node, to } => Disruption::ChangeDisks { node, to },
+            Self::RemoveMember {
+                node,
+                member_id,
+                why,
+            } => match why {
+                Removal::Lost => Disruption::RemoveLost { node, member_id },
+                Removal::Corrupt => Disruption::RemoveCorrupt { node, member_id },
+                Removal::Relocated(_) => Disruption::RemoveToMoveData { node },
+            },
+            Self::RetireMember {
+                node,
+                host,
+                members,
+                ..
+            } => Disruption::RemoveFormer {
+                node,
+                host,
+                remaining: members,
+            },
+            Self::AddLearner { node } => Disruption::AddLearner { node },
+            _ => return None,
+        };
+        let tolerance = self.outage().and_then(|(_, tolerance)| tolerance);
+        Some(Grant {
+            disruption,
+            tolerance,
+        })
     }
 
     /// It disrupts, and a person must have read it before.
-    pub(super) fn needs_consent(&self) -> bool {
-        self.about().class == Class::Disrupts
+    pub(crate) fn needs_consent(&self) -> bool {
+        self.class() == Class::Disrupts
     }
 
     /// The node whose member is out of service during this step, and the further failures tolerated meanwhile.
-    pub(super) fn outage(&self) -> Option<(&NodeKey, Option<usize>)> {
+    pub(crate) fn outage(&self) -> Option<(&NodeKey, Option<usize>)> {
         match self {
             Self::Defragment { node, tolerance }
             | Self::TakeOver {
@@ -462,7 +417,7 @@ impl Step {
     }
 
     /// The same step with another fault tolerance, if it states one.
-    pub(super) fn with_tolerance(&self, failures: Option<usize>) -> Self {
+    pub(crate) fn with_tolerance(&self, failures: Option<usize>) -> Self {
         let mut step = self.clone();
         match &mut step {
             Self::Defragment { tolerance, .. }
@@ -479,129 +434,7 @@ impl Step {
     }
 
     /// The next wave needs facts from after it.
-    pub(super) fn ends_wave(&self) -> bool {
-        self.about().class != Class::Quiet
+    pub(crate) fn ends_wave(&self) -> bool {
+        self.class() != Class::Quiet
     }
-}
-
-/// The sentence of a plan. `{:#}` omits the warning about the step's consequences, which a failed step may not have had.
-impl fmt::Display for Step {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = match self {
-            _ if !formatter.alternate() => self.about().sentence,
-            Self::RestoreMembers { nodes, from, .. } => {
-                format!("restore backup {from} on {}", list(nodes))
-            }
-            Self::GoOnAlone { node } => format!("force a new cluster from the data of {node}"),
-            Self::Defragment { node, .. } => format!("defragment the database of {node}"),
-            Self::DisarmCorrupt { .. } => "disarm the CORRUPT alarm".to_owned(),
-            Self::TakeOver { node, unit, .. } => format!("take {node} over from {unit}"),
-            Self::RestartMember { node, version, .. } => match version {
-                Some(version) => format!("restart {node} as etcd {version}"),
-                None => format!("restart {node}"),
-            },
-            Self::RestartTogether { .. } => "restart all members with new certificates".to_owned(),
-            Self::RemoveMember { node, .. } | Self::RetireMember { node, .. } => {
-                format!("remove {node} from the cluster")
-            }
-            _ => self.about().sentence,
-        };
-        formatter.write_str(&text)
-    }
-}
-
-fn list(nodes: &[NodeKey]) -> String {
-    let names: Vec<&str> = nodes.iter().map(NodeKey::as_str).collect();
-    names.join(", ")
-}
-
-fn restart(
-    node: &NodeKey,
-    tolerance: Option<usize>,
-    user: Option<&str>,
-    version: Option<&str>,
-) -> String {
-    let version = version.map(|version| format!(" as etcd {version}"));
-    let user = user.map(|user| format!(" as user {user}, which gets its data and keys"));
-    format!(
-        "restart {node}{}{}; {}",
-        version.unwrap_or_default(),
-        user.unwrap_or_default(),
-        meanwhile(tolerance)
-    )
-}
-
-fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
-    match why {
-        Removal::Lost => format!("remove member {member_id:x} of {node}, whose data is lost"),
-        Removal::Corrupt => format!("remove member {member_id:x} of {node}, whose data is corrupt"),
-        Removal::Relocated(tolerance) => format!(
-            "take {node} out of the cluster to move its data; {}",
-            meanwhile(tolerance)
-        ),
-    }
-}
-
-/// What it costs that a member does not answer for a while.
-fn meanwhile(tolerance: Option<usize>) -> String {
-    match tolerance {
-        None => "the cluster stops meanwhile".to_owned(),
-        Some(1) => "1 further failure tolerated meanwhile".to_owned(),
-        Some(tolerance) => format!("{tolerance} further failures tolerated meanwhile"),
-    }
-}
-
-/// What to do, in order, and what cannot be done now.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Plan {
-    /// Steps; empty when nothing is left to do.
-    pub steps: Vec<Step>,
-    /// What is waited on and why, in sentences.
-    pub blocked: Vec<String>,
-}
-
-impl Plan {
-    /// The steps that may run before the next observation: those of one node in order, nodes side
-    /// by side. A disruptive step is alone.
-    pub fn wave(&self) -> Vec<Step> {
-        let Some(first) = self.steps.first() else {
-            return Vec::new();
-        };
-        if first.ends_wave() {
-            return vec![first.clone()];
-        }
-        self.steps
-            .iter()
-            .take_while(|step| !step.ends_wave())
-            .cloned()
-            .collect()
-    }
-
-    /// The steps as `change_plan` says them. Where several members are restarted, another one may lead by
-    /// then: the rule is said, and not the order.
-    pub fn sentences(&self) -> Vec<String> {
-        let restarted = self.steps.iter().filter_map(|step| match step {
-            Step::RestartMember { node, .. } => Some(node.as_str()),
-            _ => None,
-        });
-        let restarted: Vec<&str> = restarted.collect();
-        let rule = (restarted.len() > 1).then(|| {
-            format!(
-                "restart {} one at a time, the leader last",
-                restarted.join(", ")
-            )
-        });
-        let steps = self.steps.iter().map(Step::to_string);
-        rule.into_iter().chain(steps).collect()
-    }
-}
-
-/// Nodes whose members are healthy after these steps.
-pub(super) fn mended(steps: &[Step]) -> BTreeSet<NodeKey> {
-    let nodes = steps.iter().flat_map(|step| match step {
-        Step::AwaitHealthy { nodes } => nodes.clone(),
-        Step::PromoteLearner { node, .. } => vec![node.clone()],
-        _ => Vec::new(),
-    });
-    nodes.collect()
 }

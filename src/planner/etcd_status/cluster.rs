@@ -10,8 +10,10 @@ use super::{
     problems,
     timestamp::Timestamp,
 };
+use formats::quorum::Quorum;
+
 use crate::{
-    etcd_cluster::{Desired, Role, Trust, kept_stem, names, quorum, raised},
+    etcd_cluster::{Desired, Role, Trust, kept_stem, names, raised},
     facts::{Fact, HostFacts},
     name::NodeKey,
     observed::Observed,
@@ -102,7 +104,7 @@ impl Cluster {
             id: desired.id.clone(),
             health: Health::Ready,
             healthy_members: healthy,
-            tolerated_failures: healthy.saturating_sub(quorum(desired.nodes.len())),
+            tolerated_failures: Quorum::of(desired.nodes.len()).spare(healthy).unwrap_or(0),
             leader: leader.map(ToString::to_string),
             versions: versions.into_iter().map(str::to_owned).collect(),
             database_bytes: database_bytes.unwrap_or_default(),

@@ -284,10 +284,7 @@ mod tests {
 
     #[test]
     fn reports_expiring_certificates_of_the_previous_tool() {
-        let desired = Desired {
-            trust: Trust::Kept,
-            ..desired(3)
-        };
+        let desired = desired(3).with(|next| next.trust = Trust::Kept);
         let mut observed = observed(&desired);
         let host = host_mut(&mut observed, "1");
         let kept = host

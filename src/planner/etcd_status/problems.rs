@@ -4,9 +4,11 @@ use super::{
     health::{Cause, Health, Problem},
     units::{count, size},
 };
+use formats::quorum::Quorum;
+
 use crate::{
     etcd_cluster::{
-        Desired, DriftKind, called_member, drift_entries, quorum, raised, raiser, unknown_members,
+        Desired, DriftKind, called_member, drift_entries, raised, raiser, unknown_members,
         warn_of_kept_certificates, why_not_healthy,
     },
     facts::EtcdFact,
@@ -94,7 +96,8 @@ fn unavailability(desired: &Desired, observed: &Observed) -> Option<Problem> {
     }
     let total = desired.nodes.len();
     let unreachable = keys().filter(|key| observed.host(key).is_none()).count();
-    if unreachable >= quorum(total) && keys().all(|key| observed.member(key).is_none()) {
+    if Quorum::of(total).is_met_by(unreachable) && keys().all(|key| observed.member(key).is_none())
+    {
         let sentence = format!(
             "{unreachable} of {} could not be reached",
             count(total, "host")

@@ -166,7 +166,6 @@ fn restore(values: &Value) -> Option<Restore> {
         trigger: text(block, "trigger"),
         gone: texts(block, "gone_nodes"),
         scope: None,
-        is_over: false,
     })
 }
 

@@ -153,10 +153,7 @@ impl Kind for EtcdCluster {
         let Some(former) = registered.filter(|known| known.id != id) else {
             return;
         };
-        let former = Desired {
-            id: former.id.clone(),
-            ..target.desired.clone()
-        };
+        let former = target.desired.with(|next| next.id.clone_from(&former.id));
         for kept in certify::forget(&target.ca, &former).await.iter() {
             tracing::warn!(
                 error = kept.detail,
@@ -189,15 +186,12 @@ impl Kind for EtcdCluster {
         if handle.issuer == target.desired.issuer {
             return Diagnostics::new();
         }
-        if target.desired.former_issuer.is_none() {
+        if target.desired.change.former_issuer.is_none() {
             return certify::enter(&target.ca, &target.desired).await;
         }
         match Hosts::new(context, &handle.nodes) {
             Ok(ca) => {
-                let desired = Desired {
-                    issuer: handle.issuer,
-                    ..target.desired.clone()
-                };
+                let desired = target.desired.with(|next| next.issuer = handle.issuer);
                 certify::forget(&ca, &desired).await
             }
             Err(diagnostics) => diagnostics,

@@ -6,8 +6,8 @@ use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, Observe
 use planner::{
     address,
     etcd_cluster::{
-        Desired, Observed, Phase, Reach, Role, Trust, added, admitted, defragmentation_units,
-        files, kept_stem, names, peer_ports, without_data,
+        Desired, InitialState, Observed, Reach, Role, Trust, added, admitted,
+        defragmentation_units, files, kept_stem, names, peer_ports, without_data,
     },
     facts::Fact,
     name::NodeKey,
@@ -37,7 +37,7 @@ pub(super) async fn all(
     }
     // Whether they may leave depends on their health, and they were not asked.
     let mut desired = desired.clone();
-    desired.former.extend(added);
+    desired.change.former.extend(added);
     Box::pin(of_nodes(hosts, &desired, limit, tries_ca)).await
 }
 
@@ -92,12 +92,11 @@ async fn of_nodes(
 
 /// How the helper on a node's host reaches its member.
 pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
-    if desired.was_kept {
-        let before = Desired {
-            trust: Trust::Kept,
-            was_kept: false,
-            ..desired.clone()
-        };
+    if desired.change.was_kept {
+        let before = desired.with(|next| {
+            next.trust = Trust::Kept;
+            next.change.was_kept = false;
+        });
         return member(&before, key);
     }
     let stem = match desired.trust {
@@ -127,6 +126,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
         disk: false,
         configuration_path: names::configuration(&desired.name, key),
         former_endpoint: desired
+            .change
             .former_places
             .get(key)
             .map(|former| former.endpoint.clone())
@@ -147,11 +147,16 @@ pub(super) fn distant(desired: &Desired, key: &NodeKey, endpoint: String) -> Etc
 /// How the helper on a node's host reaches members that leave, and those that the others would go on without.
 fn beside(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
     let former = desired
+        .change
         .former
         .iter()
         .map(|former| former.client_url.clone());
-    let passage = desired.passage.iter().flat_map(|passage| &passage.without);
-    let left = passage.filter(|other| *other != key);
+    let exceptions = desired
+        .change
+        .exceptions
+        .iter()
+        .flat_map(|exceptions| &exceptions.without);
+    let left = exceptions.filter(|other| *other != key);
     let left = left.map(|other| desired.client_url(&desired.nodes[other]));
     let query = |endpoint| distant(desired, key, endpoint);
     former.chain(left).map(query).collect()
@@ -249,6 +254,47 @@ fn listeners(desired: &Desired, key: &NodeKey) -> ListenerQuery {
 
 /// Everything that drift, plan and status are made of.
 pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+    let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
+    let renewals = renewals
+        .iter()
+        .flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]);
+    let [defragmentation, _] = defragmentation_units(&desired.name);
+    let others = desired.nodes.iter().filter(|(other, _)| *other != key);
+    let dials = if desired.change.former_places.is_empty() {
+        Vec::new()
+    } else {
+        peer_ports(desired, key)
+    };
+    ObserveRequest {
+        dials,
+        names: desired.peer_names(key),
+        listeners: vec![listeners(desired, key)],
+        files: file_queries(desired, key),
+        peers: others.map(|(_, node)| node.address.to_string()).collect(),
+        units: std::iter::once(names::unit(&desired.name, key))
+            .chain(renewals)
+            .chain(desired.defragmentation_hour.map(|_| defragmentation))
+            .collect(),
+        certificates: certificate_queries(desired, key),
+        etcd: std::iter::once(member(desired, key))
+            .chain(beside(desired, key))
+            .collect(),
+        strangers: desired.trust == Trust::Kept,
+        ports: desired.ports().into_iter().map(u32::from).collect(),
+        users: vec![desired.user.clone()],
+        owners: vec![names::owner(&desired.name)],
+        space: desired
+            .disks
+            .by_attribute()
+            .map(|(_, path)| path)
+            .chain([space::PROGRAMS.0, space::DATA.0])
+            .map(str::to_owned)
+            .collect(),
+        ..ObserveRequest::default()
+    }
+}
+
+fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     let plain = |path: String| FileQuery {
         path,
         content: false,
@@ -282,11 +328,20 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     queries.extend(directories.chain(of_programs).map(plain));
     queries.push(plain(names::joining(&desired.name, key)));
     queries.extend(desired.trusted_roots.path(&desired.name).map(plain));
-    let written = files(desired, key, &desired.nodes[key], Phase::Existing);
+    let written = files(desired, key, &desired.nodes[key], InitialState::Existing);
     queries.extend(written.into_iter().map(|file| FileQuery {
         path: file.path,
         content: true,
     }));
+    let [defragmentation, _] = defragmentation_units(&desired.name);
+    if desired.defragmentation_hour.is_none() {
+        // It may be left from when it was wanted.
+        queries.push(plain(format!("/etc/systemd/system/{defragmentation}")));
+    }
+    queries
+}
+
+fn certificate_queries(desired: &Desired, key: &NodeKey) -> Vec<CertificateQuery> {
     let mut certificates = Role::ALL
         .map(|role| {
             let stem = names::certificate_stem(&desired.name, key, role.as_str());
@@ -316,46 +371,5 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
             }
         }));
     }
-    let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
-    let renewals = renewals
-        .iter()
-        .flat_map(|stem| [format!("{stem}.timer"), format!("{stem}.service")]);
-    let [defragmentation, _] = defragmentation_units(&desired.name);
-    if desired.defragmentation_hour.is_none() {
-        // It may be left from when it was wanted.
-        queries.push(plain(format!("/etc/systemd/system/{defragmentation}")));
-    }
-    let others = desired.nodes.iter().filter(|(other, _)| *other != key);
-    let dials = if desired.former_places.is_empty() {
-        Vec::new()
-    } else {
-        peer_ports(desired, key)
-    };
-    ObserveRequest {
-        dials,
-        names: desired.peer_names(key),
-        listeners: vec![listeners(desired, key)],
-        files: queries,
-        peers: others.map(|(_, node)| node.address.to_string()).collect(),
-        units: std::iter::once(names::unit(&desired.name, key))
-            .chain(renewals)
-            .chain(desired.defragmentation_hour.map(|_| defragmentation))
-            .collect(),
-        certificates,
-        etcd: std::iter::once(member(desired, key))
-            .chain(beside(desired, key))
-            .collect(),
-        strangers: desired.trust == Trust::Kept,
-        ports: desired.ports().into_iter().map(u32::from).collect(),
-        users: vec![desired.user.clone()],
-        owners: vec![names::owner(&desired.name)],
-        space: desired
-            .disks
-            .by_attribute()
-            .map(|(_, path)| path)
-            .chain([space::PROGRAMS.0, space::DATA.0])
-            .map(str::to_owned)
-            .collect(),
-        ..ObserveRequest::default()
-    }
+    certificates
 }

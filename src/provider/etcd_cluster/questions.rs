@@ -7,7 +7,7 @@ use host::proto::ObserveRequest;
 use planner::{
     check::Stage,
     etcd_cluster::{
-        self as cluster, Desired, Observed, Registered, View, begun_with, leftovers, names,
+        self as cluster, Desired, Observed, Registered, View, backup_in_progress, leftovers, names,
         scope_of,
     },
     facts::Fact,
@@ -151,7 +151,7 @@ async fn ask_places(target: &Target<Desired>, view: &mut View) {
     let desired = &target.desired;
     let before = view.before.as_ref();
     let has_other_ports = before.is_some_and(|before| before.ports() != desired.ports());
-    if has_other_ports || !desired.former_places.is_empty() {
+    if has_other_ports || !desired.change.former_places.is_empty() {
         view.answers.places = answers(target, |key| observe::places(desired, key)).await;
     }
 }
@@ -174,7 +174,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
         .values()
         .filter_map(|fact| Architecture::from_machine(&fact.known()?.architecture))
         .collect();
-    let path = cluster::path(desired, &Observed::of(facts.clone()));
+    let path = cluster::version_path(desired, &Observed::of(facts.clone()));
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
     // A cluster that is not well first gets well with the version that it has.
     let is_needed = |version: &Version| {
@@ -268,7 +268,8 @@ pub(super) async fn ask_backup(
         view.answers.backup = Some((restore.from.clone(), None));
         return;
     }
-    let chosen = begun_with(&view.wanted, &view.seen).unwrap_or_else(|| restore.from.clone());
+    let chosen =
+        backup_in_progress(&view.wanted, &view.seen).unwrap_or_else(|| restore.from.clone());
     let found = match restore::find(config, name, &view.wanted.id, &chosen).await {
         Ok(found) => found,
         Err(error) => {

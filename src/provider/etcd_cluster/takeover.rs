@@ -72,7 +72,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 /// Adds the processes of members that are about to converge, which a refresh does not store. The apply checks a host again
 /// that does not answer now.
 async fn add_processes(hosts: &Hosts, view: &mut View) {
-    if !view.wanted.adoption.converges {
+    if !view.wanted.converges() {
         return;
     }
     let pending = hosts.keys().filter(|key| view.seen.origin(key).is_some());

@@ -13,13 +13,14 @@ mod steps;
 mod target;
 mod update;
 
-use std::{collections::BTreeSet, marker::PhantomData, sync::Arc, time::Duration};
+use std::{marker::PhantomData, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use planner::{
     archives::Archives,
     check::Stage,
+    consent::Consent,
     etcd_cluster::names,
     facts::Fact,
     name::NodeKey,
@@ -198,8 +199,8 @@ pub(crate) struct Job<'a, D: OnHosts> {
     pub(crate) view: View<D>,
     /// The configuration. Write-only values stand nowhere else.
     pub(crate) config: &'a Value,
-    /// Steps that the plan announced; none for a creation, which may do all that it needs.
-    pub(crate) announced: Option<BTreeSet<String>>,
+    /// Disruptions that the plan announced; none for a creation, which may do all that it needs.
+    pub(crate) announced: Option<Consent>,
 }
 
 impl<D: OnHosts> Job<'_, D> {

@@ -2,9 +2,10 @@
 
 use planner::{
     check::Stage,
+    consent::Consent,
     facts::Fact,
     observed::Observed,
-    on_hosts::{OnHosts, View, departures, outlook_of_moves},
+    on_hosts::{OnHosts, View, departures},
 };
 use tf_plugin::{
     Diagnostic, Diagnostics, Mode, Path, Value,
@@ -36,14 +37,23 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
     let mut diagnostics = errors(&diagnostics);
     diagnostics.extend(K::check(&planned, &archives));
     creation::note::<K::Desired>(setup, &change.prior);
+    let mut private = change.private.clone();
     if change.prior.is_null() {
         plan_creation::<K>(setup, &change.config, &mut planned, &read, &mut diagnostics).await;
     } else {
         match Observed::load(&change.private) {
             Ok(known) => {
                 let known = known.unwrap_or_default();
-                plan_change::<K>(setup, &change, known, &mut planned, &read, &mut diagnostics)
-                    .await;
+                let consent = plan_change::<K>(
+                    setup,
+                    &change,
+                    &known,
+                    &mut planned,
+                    &read,
+                    &mut diagnostics,
+                )
+                .await;
+                private = known.store_planned(&private, &consent);
             }
             Err(too_new) => {
                 diagnostics.error("The state is from a newer provider", format!("{too_new}."));
@@ -61,7 +71,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
     let identity = import::identity_of(&planned);
     Plan {
         planned,
-        private: change.private,
+        private,
         identity,
         diagnostics,
     }
@@ -125,19 +135,20 @@ async fn observe<K: Kind>(
     K::ask(target, Stage::PlanCreation, view, config, diagnostics).await;
 }
 
+/// Plans an update, and returns the disruptions that it announces.
 async fn plan_change<K: Kind>(
     setup: &Setup,
     change: &Change,
-    known: Observed,
+    known: &Observed,
     planned: &mut Value,
     read: &Read<K::Desired>,
     diagnostics: &mut Diagnostics,
-) {
+) -> Consent {
     let prior = &change.prior;
     let stores_settings = stores_settings(prior, planned);
     let before = K::read(prior, &setup.archives(), &mut Diagnostics::new()).desired;
     if let Some(before) = &before {
-        guard(before, &known, &change.config, prior, diagnostics);
+        guard(before, known, &change.config, prior, diagnostics);
     }
     // Also while inputs are unknown: Core plans again within the apply, and compares.
     planned.set("drift", Value::List(Vec::new()));
@@ -146,7 +157,8 @@ async fn plan_change<K: Kind>(
         common::unknown(planned, &["change_plan", "status"]);
         let what = titled::<K::Desired>(&text(prior, "name").unwrap_or_default());
         let unknown = K::unknown(planned);
-        return common::warn_unannounced(&what, K::MAY, &unknown, diagnostics);
+        common::warn_unannounced(&what, K::MAY, &unknown, diagnostics);
+        return Consent::default();
     };
     let wanted = match &before {
         Some(before) => desired.clone().succeeding(before),
@@ -157,7 +169,7 @@ async fn plan_change<K: Kind>(
         known: known.clone(),
         // Before a removal Core plans an update too, and only with this setting can it end well.
         is_forgiving: stores_settings || planned.get("forget_unreachable").as_bool() == Some(true),
-        ..View::of(wanted, known)
+        ..View::of(wanted, known.clone())
     };
     if let Some(target) = target::<K>(setup, read, &view.wanted, diagnostics) {
         look_behind::<K>(&target, prior, read, &mut view, diagnostics).await;
@@ -181,14 +193,7 @@ async fn plan_change<K: Kind>(
     let problems = K::Desired::check(Stage::PlanChange, &view);
     diagnostics.extend(report::problems(problems));
     K::set_derived(planned, desired);
-    let moves = view.before.as_ref().map(|before| {
-        let moves = before.moves(&view.wanted);
-        (before, moves)
-    });
-    let mut outlook = match moves {
-        Some((before, moves)) if moves.len() > 1 => outlook_of_moves(&view, before, moves),
-        _ => K::Desired::outlook(&view),
-    };
+    let mut outlook = K::Desired::outlook(&view);
     let departures = departures(&view);
     let place = if K::Desired::LEAVES_LAST {
         outlook.steps.len()
@@ -200,7 +205,8 @@ async fn plan_change<K: Kind>(
         // The apply ends with it.
         common::unknown(planned, &["status"]);
         let warning = Diagnostic::warning(summary, detail).at(Path::attribute(attribute));
-        return diagnostics.push(warning);
+        diagnostics.push(warning);
+        return Consent::default();
     }
     let has_drift = !texts(prior, "drift").is_empty();
     let has_steps = !outlook.steps.is_empty() || has_drift;
@@ -222,6 +228,7 @@ async fn plan_change<K: Kind>(
             );
         }
     }
+    outlook.consent
 }
 
 /// Core replaces machines before the resources on them are asked. So a plan that may replace more than can be lost is the

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use planner::{
     check::Stage,
+    consent::Consent,
     etcd_cluster::names,
     observed::Observed,
-    on_hosts::{OnHosts, View, begun},
+    on_hosts::{OnHosts, View},
 };
 use tf_plugin::{
     Diagnostics, Severity, Value,
@@ -15,7 +16,6 @@ use tf_plugin::{
 
 use super::{Job, Kind, Target, delete::take_off, observe::unseen, stored};
 use crate::{
-    change_plan,
     context::{Context, Setup, ready},
     executor::Error,
     outcome::{updated, with_settings, without_hosts},
@@ -26,18 +26,16 @@ use crate::{
 
 pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
     let mut told = Diagnostics::new();
-    for planned in on_the_way::<K>(setup, &change).await {
+    let consent = Observed::load_consent(&change.private);
+    for planned in intermediate_plans::<K>(setup, &change).await {
         let part = Change {
             planned,
             ..change.clone()
         };
-        match try_update::<K>(setup, &part).await {
+        match try_update::<K>(setup, &part, &consent).await {
             Ok(outcome) => {
                 told.extend(outcome.diagnostics);
-                // What was announced is what the plan has more than the prior state.
-                let plans = change.prior.get("change_plan").clone();
                 (change.prior, change.private) = (outcome.state, outcome.private);
-                change.prior.set("change_plan", plans);
             }
             Err(diagnostics) => {
                 told.extend(diagnostics);
@@ -45,7 +43,7 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
             }
         }
     }
-    let result = try_update::<K>(setup, &change).await;
+    let result = try_update::<K>(setup, &change, &consent).await;
     let mut outcome = updated(change, result);
     told.extend(std::mem::take(&mut outcome.diagnostics));
     outcome.diagnostics = told;
@@ -53,13 +51,12 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
 }
 
 /// What is planned before the last of several nodes moves: in each, one more is where it should be.
-async fn on_the_way<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
+async fn intermediate_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
     let read = |values| K::read(values, &setup.archives(), &mut Diagnostics::new()).desired;
     let Some((before, wanted)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
     };
-    let mut moves = before.moves(&wanted);
-    if moves.len() < 2 {
+    if before.moves(&wanted).len() < 2 {
         return Vec::new();
     }
     let target = ready(setup).and_then(|context| Target::read::<K>(&context, &change.planned));
@@ -72,22 +69,26 @@ async fn on_the_way<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
         .ok()
         .flatten()
         .unwrap_or_default();
-    let begun = begun(&before, &mut moves, &Observed::of(facts), &known);
-    let with = |count: usize| {
+    let planned = |desired: K::Desired| {
         let mut planned = change.planned.clone();
         let mut nodes = planned.get("nodes").as_map().cloned().unwrap_or_default();
-        for key in &moves[count..] {
+        for key in desired.moves(&wanted) {
             let former = change.prior.get("nodes").get(key.as_str());
             nodes.insert(key.to_string(), former.clone());
         }
         planned.set("nodes", Value::Map(nodes));
-        K::set_derived(&mut planned, &before.moved(&wanted, &moves[..count]));
+        K::set_derived(&mut planned, &desired);
         planned
     };
-    (begun.max(1)..moves.len()).map(with).collect()
+    let intermediate = before.intermediate(&wanted, &Observed::of(facts), &known);
+    intermediate.into_iter().map(planned).collect()
 }
 
-async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, Diagnostics> {
+async fn try_update<K: Kind>(
+    setup: &Setup,
+    change: &Change,
+    consent: &Consent,
+) -> Result<Outcome, Diagnostics> {
     if let Some(outcome) = without_hosts(change) {
         return Ok(outcome);
     }
@@ -131,14 +132,14 @@ async fn try_update<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     let locked = session::lock(hosts, &desired.owner(), &lockable)
         .await
         .map_err(|error| error.diagnostic(format!("{what} did not begin")))?;
-    let announced = change_plan::announced(&change.planned, &change.prior);
+
     let job = Job {
         target: &target,
         desired,
         locked: &locked,
         view,
         config: &change.config,
-        announced: Some(announced.into_iter().collect()),
+        announced: Some(consent.clone()),
     };
     let mut ran = K::run(job, limits(&context, &change.planned, "update")).await;
     locked.release().await;

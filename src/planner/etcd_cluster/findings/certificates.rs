@@ -1,14 +1,15 @@
 //! The three certificates of a member and their keys.
 
-use super::{Finding, Remedy, drift, wanted};
+use formats::role::Role;
+
 use crate::{
     etcd_cluster::{
-        certificate::{CERTIFICATE_MODE, KEY_MODE, split_sans, subject},
-        desired::Desired,
+        change::Desired,
+        findings::{Finding, Remedy, drifted, wanted},
         names,
-        role::Role,
+        render::certificate::{CERTIFICATE_MODE, KEY_MODE, split_sans, subject},
     },
-    facts::HostFacts,
+    facts::{CertificateFact, HostFacts},
     name::NodeKey,
     renewal::{is_late, lives_otherwise},
 };
@@ -24,23 +25,23 @@ pub(super) fn certificates(
         let stem = names::certificate_stem(&desired.name, key, role.as_str());
         let path = format!("{stem}.crt");
         let Some(certificate) = host.certificates.get(&path).filter(|fact| fact.present) else {
-            found.push(drift(format!("{role} certificate is missing"), remedy));
+            found.push(drifted(format!("{role} certificate is missing"), remedy));
             continue;
         };
         if !certificate.error.is_empty() {
-            found.push(drift(format!("{path} is not a certificate"), remedy));
+            found.push(drifted(format!("{path} is not a certificate"), remedy));
             continue;
         }
         let wanted_names = subject(desired, key, role, &[]);
         let ip_addresses = sorted(&certificate.ip_addresses);
         let unnamed = unnamed(host, role, &ip_addresses);
         if !certificate.chain_error.is_empty() {
-            found.push(drift(
+            found.push(drifted(
                 format!("{path} was not issued by {}", desired.issuer.name),
                 remedy,
             ));
         } else if !certificate.key_matches {
-            found.push(drift(
+            found.push(drifted(
                 format!("{role} certificate and {stem}.key do not belong together"),
                 remedy,
             ));
@@ -48,7 +49,7 @@ pub(super) fn certificates(
             || certificate.key_mode & KEY_MODE == 0
             || certificate.key_user != desired.user
         {
-            found.push(drift(
+            found.push(drifted(
                 format!(
                     "{stem}.key has mode {:04o} and owner {}, wanted {KEY_MODE:04o} and {}",
                     certificate.key_mode, certificate.key_user, desired.user
@@ -56,7 +57,7 @@ pub(super) fn certificates(
                 remedy,
             ));
         } else if !unnamed.is_empty() {
-            found.push(drift(
+            found.push(drifted(
                 format!(
                     "it calls the other members from {}, and they refuse that: its peer certificate is for \
                      {}",
@@ -68,7 +69,7 @@ pub(super) fn certificates(
         } else if sorted(&certificate.dns_names) != wanted_names.dns_names
             || !has_addresses(role, &ip_addresses, &wanted_names.ip_addresses)
             || lives_otherwise(certificate, desired.certificate_lifetime_s)
-            || desired.replaced.contains(&certificate.fingerprint)
+            || desired.change.replaced.contains(&certificate.fingerprint)
         {
             found.push(wanted(remedy));
         }
@@ -76,7 +77,7 @@ pub(super) fn certificates(
         if !certificate.user.is_empty()
             && (certificate.mode != CERTIFICATE_MODE || certificate.user != desired.user)
         {
-            found.push(drift(
+            found.push(drifted(
                 format!(
                     "{path} has mode {:04o} and owner {}, wanted {CERTIFICATE_MODE:04o} and {}",
                     certificate.mode, certificate.user, desired.user
@@ -84,22 +85,9 @@ pub(super) fn certificates(
                 remedy,
             ));
         }
-        if certificate.ends_ms() <= host.now_ms {
-            found.push(drift(
-                format!("the {role} certificate has expired, and is no longer accepted"),
-                remedy,
-            ));
-        } else if certificate.not_before_ms > host.now_ms {
-            found.push(drift(
-                format!("the {role} certificate is not valid yet by this host's clock"),
-                remedy,
-            ));
-        } else if is_late(certificate, host.now_ms) {
-            found.push(drift(
-                format!("renewal of the {role} certificate is overdue"),
-                remedy,
-            ));
-        }
+        found.extend(
+            validity_fault(role, certificate, host.now_ms).map(|fault| drifted(fault, remedy)),
+        );
     }
 }
 
@@ -149,4 +137,19 @@ fn sorted(list: &[String]) -> Vec<String> {
     list.sort();
     list.dedup();
     list
+}
+
+fn validity_fault(role: Role, certificate: &CertificateFact, now_ms: i64) -> Option<String> {
+    if certificate.ends_ms() <= now_ms {
+        Some(format!(
+            "the {role} certificate has expired, and is no longer accepted"
+        ))
+    } else if certificate.not_before_ms > now_ms {
+        Some(format!(
+            "the {role} certificate is not valid yet by this host's clock"
+        ))
+    } else {
+        is_late(certificate, now_ms)
+            .then(|| format!("renewal of the {role} certificate is overdue"))
+    }
 }

@@ -2,13 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Finding, Remedy, drift, exposed, wanted};
+use formats::member::parse;
+
 use crate::{
+    access::exposed,
     etcd_cluster::{
-        defragmentation,
-        desired::Desired,
+        change::Desired,
+        findings::{Finding, Remedy, drifted, wanted},
         names,
-        render::{self, Phase, effective, essence, parse},
+        render::{
+            defragmentation,
+            files::{self, InitialState, effective, essence},
+        },
     },
     facts::{FileFact, HostFacts, UnitFact},
     name::NodeKey,
@@ -26,12 +31,12 @@ pub(super) fn written(
     found: &mut Vec<Finding>,
 ) {
     let phase = if bootstrapped {
-        Phase::Existing
+        InitialState::Existing
     } else {
-        Phase::New
+        InitialState::New
     };
     let unit = host.units.get(&names::unit(&desired.name, key));
-    for file in render::files(desired, key, node, phase) {
+    for file in files::files(desired, key, node, phase) {
         let Some(fact) = host.files.get(&file.path) else {
             // It is unknown what the member read before it went.
             let owes = !file.unit && bootstrapped && unit.is_some_and(UnitFact::is_up);
@@ -40,7 +45,7 @@ pub(super) fn written(
             } else {
                 Remedy::Write
             };
-            found.push(drift(format!("{} is missing", file.path), remedy));
+            found.push(drifted(format!("{} is missing", file.path), remedy));
             continue;
         };
         if file.unit {
@@ -52,7 +57,7 @@ pub(super) fn written(
         }
         found.extend(
             exposed(&file.path, fact, file.mode, file.user, file.group)
-                .map(|sentence| drift(sentence, Remedy::Write)),
+                .map(|sentence| drifted(sentence, Remedy::Write)),
         );
     }
     let mut left = defragmentation::unwanted(desired).into_iter();
@@ -68,7 +73,7 @@ pub(super) fn written(
 /// `is_up` is whether a member runs that exists: another version is written right before it is restarted with that.
 fn unit_file(file: &RenderedFile, fact: &FileFact, is_up: bool) -> Option<Finding> {
     if fact.is_edited() {
-        return Some(drift(format!("{} was edited", file.path), Remedy::Write));
+        return Some(drifted(format!("{} was edited", file.path), Remedy::Write));
     }
     let content = fact.content.as_deref().unwrap_or_default();
     let program = |unit: &str| {
@@ -109,7 +114,7 @@ fn configuration(
             (Some(_), false) => "was edited, no option differs".to_owned(),
             (Some(_), true) => format!("was edited: {}", differences.join(", ")),
         };
-        return Some(drift(format!("{} {detail}", file.path), remedy));
+        return Some(drifted(format!("{} {detail}", file.path), remedy));
     }
     let state = |text: &str| parse(text).get("initial-cluster-state").cloned();
     let state_differs = state(fact.content.as_deref().unwrap_or_default()) != state(&file.content);

@@ -1,18 +1,17 @@
 //! What a member needs of its host: user, directories, programs, units that start at boot.
 
-use super::{Finding, Remedy, drift, exposed, wanted};
 use crate::{
-    access::{PUBLIC, shut},
+    access::{PUBLIC, exposed, shut},
     etcd_cluster::{
-        desired::Desired,
-        install::{idle_timers, units},
-        manifest::Manifest,
+        change::Desired,
+        findings::{Finding, Remedy, drifted, wanted},
         names,
-        trust::other_root,
+        render::install::{idle_timers, units},
+        state::{manifest::Manifest, root_certificate::other_root},
     },
     facts::HostFacts,
     name::NodeKey,
-    program::{lost_link, other_archive, program},
+    program::{lost_link, other_archive, program_fault},
     release::Program,
     version,
 };
@@ -21,7 +20,7 @@ use crate::{
 pub(super) fn user(desired: &Desired, host: &HostFacts, found: &mut Vec<Finding>) {
     let user = &desired.user;
     if !host.users.contains(user) {
-        found.push(drift(format!("user {user} is missing"), Remedy::Prepare));
+        found.push(drifted(format!("user {user} is missing"), Remedy::Prepare));
     }
 }
 
@@ -33,11 +32,11 @@ pub(super) fn prepared(
 ) {
     for data in desired.paths(key).directories() {
         match host.files.get(&data) {
-            None => found.push(drift(
+            None => found.push(drifted(
                 format!("data directory {data} is missing"),
                 Remedy::Prepare,
             )),
-            Some(fact) if !fact.stranger.is_empty() => found.push(drift(
+            Some(fact) if !fact.stranger.is_empty() => found.push(drifted(
                 format!(
                     "{} does not belong to {}, and the member cannot write it",
                     fact.stranger, desired.user
@@ -46,21 +45,21 @@ pub(super) fn prepared(
             )),
             Some(fact) => found.extend(
                 exposed(&data, fact, 0o700, &desired.user, names::GROUP)
-                    .map(|sentence| drift(sentence, Remedy::Prepare)),
+                    .map(|sentence| drifted(sentence, Remedy::Prepare)),
             ),
         }
     }
     // Absent ones show by what is missing in them.
     for (path, mode) in names::DIRECTORIES {
         let sentence = host.files.get(path).and_then(|fact| shut(path, fact, mode));
-        found.extend(sentence.map(|sentence| drift(sentence, Remedy::Prepare)));
+        found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Prepare)));
     }
     let root = desired.issuer.root_path();
     let paths = [root.clone(), desired.issuer.file_path()].into_iter();
     for path in paths.chain(desired.trusted_roots.path(&desired.name)) {
         match (host.files.get(&path), other_root(desired, host)) {
-            (None, _) => found.push(drift(format!("{path} is missing"), Remedy::Prepare)),
-            (Some(_), Some((is, should))) if path == root => found.push(drift(
+            (None, _) => found.push(drifted(format!("{path} is missing"), Remedy::Prepare)),
+            (Some(_), Some((is, should))) if path == root => found.push(drifted(
                 format!(
                     "{path} is the root {is}, and that of the CA {} is {should}",
                     desired.issuer.name
@@ -68,11 +67,11 @@ pub(super) fn prepared(
                 Remedy::Prepare,
             )),
             (Some(file), _) if file.is_edited() => {
-                found.push(drift(format!("{path} was edited"), Remedy::Prepare));
+                found.push(drifted(format!("{path} was edited"), Remedy::Prepare));
             }
             (Some(file), _) => found.extend(
                 exposed(&path, file, 0o644, "root", "root")
-                    .map(|sentence| drift(sentence, Remedy::Prepare)),
+                    .map(|sentence| drifted(sentence, Remedy::Prepare)),
             ),
         }
     }
@@ -82,7 +81,7 @@ pub(super) fn prepared(
             "{}, which renews certificates, is missing or does not start",
             names::TIMER_HELPER
         );
-        found.push(drift(sentence, Remedy::Prepare));
+        found.push(drifted(sentence, Remedy::Prepare));
     }
     // The ports that it has there are claimed with everything else.
     let manifest = Manifest::on(host);
@@ -101,26 +100,33 @@ pub(super) fn programs(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
         .into_iter()
         .chain([format!("/opt/step/{}/step", version::STEP)])
     {
-        found.extend(program(&path, host, &owner).map(|sentence| Finding {
-            sentence,
-            remedy: Remedy::Install,
-        }));
+        if let Some(fault) = program_fault(&path, host) {
+            found.push(drifted(fault, Remedy::Install));
+        } else if host
+            .files
+            .get(&path)
+            .is_some_and(|file| file.owner != owner)
+        {
+            // The ledger must list this cluster as a user, or the removal of the last other one would delete the binary.
+            found.push(wanted(Remedy::Install));
+        }
     }
     for (program, version) in [
         (Program::Etcd, &desired.version),
         (Program::Step, &version::STEP),
     ] {
         let sentence = other_archive(program, version, host, &desired.archives);
-        found.extend(sentence.map(|sentence| drift(sentence, Remedy::Install)));
+        found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
     let (link, target) = names::link(&desired.version);
-    found.extend(lost_link(&link, &target, host).map(|sentence| drift(sentence, Remedy::Install)));
+    found
+        .extend(lost_link(&link, &target, host).map(|sentence| drifted(sentence, Remedy::Install)));
     for path in names::program_directories(&desired.version) {
         let sentence = host
             .files
             .get(&path)
             .and_then(|fact| shut(&path, fact, PUBLIC));
-        found.extend(sentence.map(|sentence| drift(sentence, Remedy::Install)));
+        found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Install)));
     }
 }
 
@@ -135,7 +141,7 @@ pub(super) fn enabled(
         let fact = host.units.get(name);
         if fact.is_some_and(|fact| fact.is_up() || fact.is_enabled()) {
             let sentence = format!("timer {name} ticks or starts at boot, although it should not");
-            found.push(drift(sentence, Remedy::Enable));
+            found.push(drifted(sentence, Remedy::Enable));
         }
     }
     let wanted_units = units(desired, key);
@@ -149,15 +155,15 @@ pub(super) fn enabled(
                 "" => "not enabled",
                 state => state,
             };
-            found.push(drift(format!("unit {name} is {state}"), Remedy::Enable));
+            found.push(drifted(format!("unit {name} is {state}"), Remedy::Enable));
         }
         if *name == unit {
             continue;
         }
         if let Some(fault) = fact.timer_fault() {
-            found.push(drift(format!("timer {name} {fault}"), Remedy::Enable));
+            found.push(drifted(format!("timer {name} {fault}"), Remedy::Enable));
         } else if !fact.is_up() {
-            found.push(drift(format!("timer {name} is stopped"), Remedy::Enable));
+            found.push(drifted(format!("timer {name} is stopped"), Remedy::Enable));
         }
     }
 }

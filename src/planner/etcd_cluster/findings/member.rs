@@ -1,20 +1,18 @@
 //! The member itself: in the list, with its data, up, answering, with the options that are wanted.
 
-use super::{Finding, Remedy, drift, wanted};
+use formats::quorum::Quorum;
+
 use crate::{
     drop_in,
     etcd_cluster::{
-        corruption::verdict,
-        desired::Desired,
-        maintenance::relief,
-        membership::{Standing, standing},
+        change::Desired,
+        findings::{Finding, Remedy, drifted, space::relief, wanted},
         names,
-        observed::Observed,
-        place::no_address,
-        readdress::outdated,
-        render::fingerprint,
-        safety::quorum,
-        upgrade::runs_another,
+        render::files::fingerprint,
+        state::{
+            cluster::ClusterState, corruption::verdict, machines::no_address, membership::Standing,
+            peer_urls::outdated,
+        },
     },
     facts::{Fact, HostFacts, UnitFact},
     name::NodeKey,
@@ -25,14 +23,14 @@ use crate::{
 
 /// A cluster that had its quorum: every member should vote and answer.
 pub(super) fn running(
+    state: &ClusterState<'_>,
     desired: &Desired,
-    observed: &Observed,
     key: &NodeKey,
     node: &Node,
     host: &HostFacts,
     found: &mut Vec<Finding>,
 ) {
-    let manifest = observed.manifest(key);
+    let manifest = state.observed.manifest(key);
     if manifest
         .as_ref()
         .is_none_or(|manifest| !manifest.bootstrapped)
@@ -44,34 +42,34 @@ pub(super) fn running(
     let restart = unit.and_then(|unit| {
         let started_with = manifest.map(|manifest| manifest.started_with);
         let owed = started_with.is_some_and(|hash| hash != fingerprint(desired, key, node));
-        let is_another = runs_another(desired, observed, key);
+        let is_another = state.runs_other_version(key);
         owes(desired, host, unit, &name, owed, is_another)
     });
-    let corrupt = verdict(desired, observed).and_then(|verdict| verdict.drift(key));
-    found.extend(corrupt.map(|sentence| drift(sentence.to_owned(), Remedy::Rebuild)));
-    if let Some(sentence) = out_of_place(desired, observed, key, host) {
-        found.push(drift(sentence, Remedy::Rejoin));
+    let corrupt = verdict(state).and_then(|verdict| verdict.drift(key));
+    found.extend(corrupt.map(|sentence| drifted(sentence.to_owned(), Remedy::Rebuild)));
+    if let Some(sentence) = out_of_place(state, desired, key, host) {
+        found.push(drifted(sentence, Remedy::Rejoin));
         found.extend(restart);
         return;
     }
-    if let Some(member) = outdated(desired, observed, key) {
+    if let Some(member) = outdated(desired, &state.observed, key) {
         let sentence = format!(
             "its peer URL in the member list is {}, wanted {}",
             member.peer_urls.join(","),
             desired.peer_url(node)
         );
-        found.push(drift(sentence, Remedy::Update));
+        found.push(drifted(sentence, Remedy::Update));
     }
     if unit.is_none() {
-        found.push(drift(format!("unit {name} is stopped"), Remedy::Start));
+        found.push(drifted(format!("unit {name} is stopped"), Remedy::Start));
         return;
     }
     found.extend(restart);
     // A member that was let in keeps nothing that lets it start without data.
     let joining = names::joining(&desired.name, key);
-    let votes = matches!(standing(desired, observed, key), Standing::Voter(_));
+    let votes = matches!(state.standing(key), Standing::Voter(_));
     if votes && host.files.contains_key(&joining) {
-        found.push(drift(
+        found.push(drifted(
             format!("{joining} lets {name} start without its data"),
             Remedy::Rejoin,
         ));
@@ -83,19 +81,19 @@ pub(super) fn running(
         .etcd
         .as_ref()
         .is_some_and(|etcd| !etcd.reachable && !etcd.denied.is_empty());
-    if let Some(relief) = relief(desired, observed, key) {
+    if let Some(relief) = relief(state, key) {
         let sentence = relief.sentence(desired, key);
-        found.push(drift(sentence, Remedy::Relieve(relief)));
+        found.push(drifted(sentence, Remedy::Relieve(relief)));
     }
-    if !observed.is_healthy(key) && !refuses && !is_overridden && is_to_blame(desired, observed) {
-        let answers = match observed.member(key) {
+    if !state.is_healthy(key) && !refuses && !is_overridden && is_to_blame(state) {
+        let answers = match state.observed.member(key) {
             Some(_) => "sees no quorum",
             None => "does not answer",
         };
         let member = names::member(&desired.name, key);
         let why =
             no_address(node, host).map_or_else(String::new, |why| format!(": its host has {why}"));
-        found.push(drift(format!("{member} {answers}{why}"), Remedy::Await));
+        found.push(drifted(format!("{member} {answers}{why}"), Remedy::Await));
     }
 }
 
@@ -119,7 +117,7 @@ fn owes(
         });
     if runs_other {
         let sentence = format!("{name} runs another program than the one installed");
-        return Some(drift(sentence, Remedy::Restart));
+        return Some(drifted(sentence, Remedy::Restart));
     }
     // What it runs is exchanged first.
     let exchanged = !is_overridden
@@ -130,18 +128,18 @@ fn owes(
 
 /// Why the member cannot simply run: it is not in the list, does not vote, or has no data.
 fn out_of_place(
+    state: &ClusterState<'_>,
     desired: &Desired,
-    observed: &Observed,
     key: &NodeKey,
     host: &HostFacts,
 ) -> Option<String> {
     let name = names::member(&desired.name, key);
-    if observed.is_outdated(key) {
+    if state.observed.is_outdated(key) {
         return Some(format!(
             "{name} has data from before a restore, and the others do not take it in"
         ));
     }
-    match standing(desired, observed, key) {
+    match state.standing(key) {
         Standing::Absent => Some(format!("{name} is not in the member list")),
         Standing::Learner(_) => Some(format!("{name} is a learner and does not vote")),
         Standing::Voter(_) | Standing::Unknown => desired
@@ -153,30 +151,29 @@ fn out_of_place(
 
 /// Whether a member that does not answer can be at fault itself: without a quorum none answers, and that is for
 /// hosts that were not seen if too few were.
-fn is_to_blame(desired: &Desired, observed: &Observed) -> bool {
-    let seen = |key: &&NodeKey| matches!(observed.hosts.get(*key), Some(Fact::Known(_)));
-    let seen = desired.nodes.keys().filter(seen).count();
-    observed.members().is_some() || seen >= quorum(desired.nodes.len())
+fn is_to_blame(state: &ClusterState<'_>) -> bool {
+    let seen = |key: &&NodeKey| matches!(state.observed.hosts.get(*key), Some(Fact::Known(_)));
+    let seen = state.nodes().filter(seen).count();
+    state.observed.members().is_some() || seen >= Quorum::of(state.desired.nodes.len()).size()
 }
 
 /// A cluster that is being made.
 pub(super) fn starting(
-    desired: &Desired,
-    observed: &Observed,
+    state: &ClusterState<'_>,
     key: &NodeKey,
     host: &HostFacts,
     found: &mut Vec<Finding>,
 ) {
     found.push(wanted(Remedy::Finish));
-    if standing(desired, observed, key) == Standing::Absent {
+    if state.standing(key) == Standing::Absent {
         // The others are a cluster already, which it joins when that is written down.
         return;
     }
-    let unit = host.units.get(&names::unit(&desired.name, key));
+    let unit = host.units.get(&names::unit(&state.desired.name, key));
     if !unit.is_some_and(UnitFact::is_up) {
         found.push(wanted(Remedy::Start));
     }
-    if !observed.is_healthy(key) {
+    if !state.is_healthy(key) {
         found.push(wanted(Remedy::Await));
     }
 }

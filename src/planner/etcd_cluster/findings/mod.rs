@@ -4,33 +4,41 @@
 //! comes out of nowhere.
 
 mod certificates;
+pub(crate) mod drift;
 mod files;
 mod host;
 mod member;
+pub(crate) mod space;
 mod tmpfiles;
 
-use super::{
-    desired::Desired,
-    maintenance::Relief,
-    names,
-    observed::Observed,
-    role::Role,
-    user::{as_it_runs, former_user},
+use std::collections::BTreeMap;
+
+use formats::role::Role;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        findings::space::Relief,
+        names,
+        render::running::{as_it_runs, former_user},
+        state::cluster::ClusterState,
+    },
+    facts::HostFacts,
+    name::NodeKey,
+    node::Node,
 };
-use crate::{access::exposed, facts::HostFacts, name::NodeKey, node::Node};
 
 /// Something on a host that is not as it should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Finding {
-    /// Without the node in front; empty for what is no drift but work that is wanted or owed.
-    pub(super) sentence: String,
-    /// What mends it.
-    pub(super) remedy: Remedy,
+pub(crate) struct Finding {
+    /// The drift, without the node in front. `None` for work that a changed configuration asks for.
+    pub(crate) drift: Option<String>,
+    pub(crate) remedy: Remedy,
 }
 
-/// What mends a finding, in the order in which it is done.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Remedy {
+/// What repairs a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Remedy {
     TakeOver,
     Prepare,
     InstallTmpfilesRule,
@@ -51,53 +59,81 @@ pub(super) enum Remedy {
     Claim,
 }
 
-fn drift(sentence: String, remedy: Remedy) -> Finding {
-    Finding { sentence, remedy }
-}
-
-fn wanted(remedy: Remedy) -> Finding {
+fn drifted(sentence: String, remedy: Remedy) -> Finding {
     Finding {
-        sentence: String::new(),
+        drift: Some(sentence),
         remedy,
     }
 }
 
-/// Findings on all hosts that were seen, by node.
-pub(super) fn all<'a>(
-    desired: &'a Desired,
-    observed: &Observed,
-) -> Vec<(&'a NodeKey, Vec<Finding>)> {
-    let bootstrapped = observed.bootstrapped();
-    let of_node = |(key, node)| {
-        let host = observed.host(key)?;
-        Some((
-            key,
-            findings(desired, observed, bootstrapped, key, node, host),
-        ))
-    };
-    desired.nodes.iter().filter_map(of_node).collect()
+fn wanted(remedy: Remedy) -> Finding {
+    Finding {
+        drift: None,
+        remedy,
+    }
 }
 
-/// The same without what waits for the CA: new certificates, and everything on nodes whose members cannot run
-/// without them.
-pub(super) fn without_ca<'a>(
-    desired: &'a Desired,
-    observed: &Observed,
-) -> Vec<(&'a NodeKey, Vec<Finding>)> {
-    let mut all = all(desired, observed);
-    all.retain(|(key, _)| {
-        let desired = as_it_runs(desired, observed, key);
-        let host = observed.host(key);
-        host.is_some_and(|host| certificates::are_valid(&desired, key, host))
-    });
-    for (_, found) in &mut all {
-        found.retain(|finding| !matches!(finding.remedy, Remedy::Issue(_)));
+/// The findings on all hosts that were observed.
+#[derive(Clone, Debug)]
+pub(crate) struct Findings<'a>(BTreeMap<&'a NodeKey, Vec<Finding>>);
+
+impl<'a> Findings<'a> {
+    pub(crate) fn all(state: &ClusterState<'a>) -> Self {
+        let of_node =
+            |(key, node)| Some((key, findings(state, key, node, state.observed.host(key)?)));
+        Self(state.desired.nodes.iter().filter_map(of_node).collect())
     }
-    all
+
+    /// The same without what waits for the CA: new certificates, and everything on nodes whose members cannot run
+    /// without them.
+    pub(crate) fn without_ca(state: &ClusterState<'a>) -> Self {
+        let mut all = Self::all(state);
+        all.0.retain(|key, _| {
+            let desired = as_it_runs(state.desired, &state.observed, key);
+            let host = state.observed.host(key);
+            host.is_some_and(|host| certificates::are_valid(&desired, key, host))
+        });
+        all.retain(|_, remedy| !matches!(remedy, Remedy::Issue(_)));
+        all
+    }
+
+    pub(crate) fn retain(&mut self, keep: impl Fn(&NodeKey, Remedy) -> bool) {
+        for (key, found) in &mut self.0 {
+            found.retain(|finding| keep(key, finding.remedy));
+        }
+    }
+
+    pub(crate) fn by_node(&self) -> impl Iterator<Item = (&'a NodeKey, &[Finding])> {
+        self.0.iter().map(|(key, found)| (*key, found.as_slice()))
+    }
+
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &'a NodeKey> {
+        self.0.keys().copied()
+    }
+
+    pub(crate) fn nodes_with(&self, remedy: Remedy) -> impl Iterator<Item = &'a NodeKey> {
+        self.nodes().filter(move |key| self.has(key, remedy))
+    }
+
+    /// The first finding of a node with this remedy.
+    pub(crate) fn get(&self, key: &NodeKey, remedy: Remedy) -> Option<&Finding> {
+        self.0
+            .get(key)?
+            .iter()
+            .find(|finding| finding.remedy == remedy)
+    }
+
+    pub(crate) fn has(&self, key: &NodeKey, remedy: Remedy) -> bool {
+        self.get(key, remedy).is_some()
+    }
+
+    pub(crate) fn needs_restart(&self, key: &NodeKey) -> bool {
+        self.has(key, Remedy::Restart) || self.has(key, Remedy::WriteAndRestart)
+    }
 }
 
 /// Whether the programs of a cluster are not on a host as they should be.
-pub(super) fn lacks_programs(desired: &Desired, host: &HostFacts) -> bool {
+pub(crate) fn lacks_programs(desired: &Desired, host: &HostFacts) -> bool {
     let mut found = Vec::new();
     host::programs(desired, host, &mut found);
     !found.is_empty()
@@ -105,39 +141,37 @@ pub(super) fn lacks_programs(desired: &Desired, host: &HostFacts) -> bool {
 
 /// Findings on the host of one node.
 fn findings(
-    desired: &Desired,
-    observed: &Observed,
-    bootstrapped: bool,
+    state: &ClusterState<'_>,
     key: &NodeKey,
     node: &Node,
     host: &HostFacts,
 ) -> Vec<Finding> {
-    let mut found = Vec::new();
-    if !desired.adoption.converges && observed.is_adopted() {
+    let (bootstrapped, mut found) = (state.is_bootstrapped(), Vec::new());
+    if !state.desired.converges() && state.observed.is_adopted() {
         // The older tool looks after its members.
         return found;
     }
-    if let Some(origin) = observed.origin(key) {
+    if let Some(origin) = state.observed.origin(key) {
         // Nothing else is there before.
         let sentence = format!("{} still runs its member", origin.unit);
-        return vec![drift(sentence, Remedy::TakeOver)];
+        return vec![drifted(sentence, Remedy::TakeOver)];
     }
-    match former_user(desired, key, host) {
-        None => host::user(desired, host, &mut found),
+    match former_user(state.desired, key, host) {
+        None => host::user(state.desired, host, &mut found),
         Some(user) => {
-            let name = names::member(&desired.name, key);
-            let sentence = format!("{name} runs as {user}, wanted {}", desired.user);
-            found.push(drift(sentence, Remedy::Restart));
+            let name = names::member(&state.desired.name, key);
+            let sentence = format!("{name} runs as {user}, wanted {}", state.desired.user);
+            found.push(drifted(sentence, Remedy::Restart));
         }
     }
-    if observed.is_on_other_disks(desired, key) {
-        let now = &observed.located(desired, key).disks;
-        found.push(drift(
-            format!("its data lies in {now}, wanted {}", desired.disks),
+    if state.observed.is_on_other_disks(state.desired, key) {
+        let now = &state.observed.located(state.desired, key).disks;
+        found.push(drifted(
+            format!("its data lies in {now}, wanted {}", state.desired.disks),
             Remedy::Relocate,
         ));
         // Whether they can be made shows before any member leaves.
-        if !desired.paths(key).directories().iter().all(|path| {
+        if !state.desired.paths(key).directories().iter().all(|path| {
             host.files
                 .get(path)
                 .is_some_and(|file| !file.owner.is_empty())
@@ -145,7 +179,7 @@ fn findings(
             found.push(wanted(Remedy::Prepare));
         }
     }
-    let desired = &*as_it_runs(desired, observed, key);
+    let desired = &*as_it_runs(state.desired, &state.observed, key);
     host::prepared(desired, key, host, &mut found);
     found.extend(tmpfiles::rule(desired, host));
     host::programs(desired, host, &mut found);
@@ -153,9 +187,9 @@ fn findings(
     files::written(desired, key, node, host, bootstrapped, &mut found);
     host::enabled(desired, key, host, &mut found);
     if bootstrapped {
-        member::running(desired, observed, key, node, host, &mut found);
+        member::running(state, desired, key, node, host, &mut found);
     } else {
-        member::starting(desired, observed, key, host, &mut found);
+        member::starting(state, key, host, &mut found);
     }
     // An entry of another creation is not ours to close.
     let ours = |id: &str| id == desired.id;

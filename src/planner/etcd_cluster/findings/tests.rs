@@ -4,14 +4,15 @@ use super::*;
 use crate::{
     archives::Archives,
     etcd_cluster::{
-        drift as sentences,
+        findings::drift::drift as sentences,
         fixture::{
-            NOW_MS, desired, edit, file_mut, host_mut, lose, lose_data, observed, planned, relist,
-            silence, stop, unit_mut, unlist, without_quorum,
+            NOW_MS, desired, edit, file_mut, host_mut, key, lose, lose_data, observed, planned,
+            relist, silence, stop, unit_mut, unlist, without_quorum,
         },
         names,
     },
     facts::{EtcdFact, JournalFact},
+    observed::Observed,
 };
 
 const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-2-conf.yaml";
@@ -175,7 +176,7 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
 
 #[test]
 fn finds_what_the_members_service_can_not_run_or_pass() {
-    let program = format!("{}/etcd", names::programs(&desired(3).version));
+    let program = format!("{}/etcd", names::programs(&desired(3).spec.version));
     check(
         |seen| file_mut(seen, "2", &program).mode = 0,
         &expect![
@@ -187,7 +188,7 @@ fn finds_what_the_members_service_can_not_run_or_pass() {
         &expect!["2 (10.0.1.12): /opt/etcd has mode 0700 and owner root, wanted 0755 and root"],
     );
     let unlinked = |seen: &mut Observed| {
-        let (link, _) = names::link(&desired(3).version);
+        let (link, _) = names::link(&desired(3).spec.version);
         "/bin/true".clone_into(&mut file_mut(seen, "2", &link).link_target);
         assert!(host_mut(seen, "3").files.remove(&link).is_some());
     };
@@ -221,7 +222,7 @@ fn finds_what_the_members_service_can_not_run_or_pass() {
             .map(|(path, _)| path.to_owned())
             .into_iter();
         let host = host_mut(seen, "2");
-        for path in directories.chain(names::program_directories(&desired(3).version)) {
+        for path in directories.chain(names::program_directories(&desired(3).spec.version)) {
             assert!(host.files.remove(&path).is_some(), "{path}");
         }
     };
@@ -702,9 +703,8 @@ fn closes_only_its_own_journal() {
     let desired = desired(1);
     let mut seen = observed(&desired);
     let claims = |seen: &Observed| {
-        let all = all(&desired, seen);
-        let mut found = all.iter().flat_map(|(_, found)| found);
-        found.any(|finding| finding.remedy == Remedy::Claim)
+        let findings = Findings::all(&ClusterState::new(&desired, seen));
+        findings.has(&key("1"), Remedy::Claim)
     };
     assert!(!claims(&seen));
     let journal = |id: &str| JournalFact {
@@ -749,7 +749,7 @@ fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
     let files = &mut host_mut(&mut seen, "2").files;
     files.insert(vendor, crate::facts::FileFact::default());
     assert_eq!(
-        crate::etcd_cluster::drift(&desired, &seen),
+        sentences(&desired, &seen),
         [
             "2 (10.0.1.12): /etc/tmpfiles.d/00-etcd-k8s.conf, which keeps /var/lib/etcd accessible after a reboot, is missing"
         ]

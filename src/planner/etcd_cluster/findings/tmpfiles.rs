@@ -1,8 +1,11 @@
 //! The systemd-tmpfiles rule that lets members reach their data after a reboot.
 
-use super::{Finding, Remedy, drift};
 use crate::{
-    etcd_cluster::{desired::Desired, names},
+    etcd_cluster::{
+        change::Desired,
+        findings::{Finding, Remedy, drifted},
+        names,
+    },
     facts::HostFacts,
 };
 
@@ -16,5 +19,5 @@ pub(super) fn rule(desired: &Desired, host: &HostFacts) -> Option<Finding> {
     };
     let home = names::HOME;
     let sentence = format!("{path}, which keeps {home} accessible after a reboot, {fault}");
-    Some(drift(sentence, Remedy::InstallTmpfilesRule))
+    Some(drifted(sentence, Remedy::InstallTmpfilesRule))
 }

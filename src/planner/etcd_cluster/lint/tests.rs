@@ -1,8 +1,7 @@
 use super::*;
 use crate::etcd_cluster::{
-    Restore,
-    fixture::{desired, lose, lose_data, observed, relist, unlist, without_quorum},
-    fixture::{id, key},
+    fixture::{desired, id, key, lose, lose_data, observed, relist, unlist, without_quorum},
+    spec::restore::Restore,
 };
 
 /// What is wrong with a plan of these steps for three healthy members after a change.
@@ -151,7 +150,7 @@ fn restore_violation(
         ..Restore::default()
     });
     change(&mut desired, &mut observed);
-    broken(&desired, &observed, step)
+    broken(&ClusterState::new(&desired, &observed), step)
 }
 
 #[test]
@@ -168,7 +167,7 @@ fn a_restore_is_requested_once_and_reaches_every_member() {
     let lose_third = |_: &mut Desired, seen: &mut Observed| lose(seen, "3");
     assert_eq!(restore_violation(third_is_gone, lose_third, &two), None);
     let finish = |desired: &mut Desired, _: &mut Observed| {
-        desired.restore.as_mut().expect("a restore").is_over = true;
+        desired.change.is_restore_applied = true;
     };
     let lose_two = |_: &mut Desired, seen: &mut Observed| {
         lose(seen, "2");
@@ -198,7 +197,7 @@ fn a_restore_is_requested_once_and_reaches_every_member() {
 
 #[test]
 fn a_new_cluster_is_forced_only_when_quorum_cannot_return() {
-    let step = Step::GoOnAlone { node: key("1") };
+    let step = Step::ForceNewCluster { node: key("1") };
     let lose_two = |_: &mut Desired, seen: &mut Observed| {
         without_quorum(seen);
         lose(seen, "2");

@@ -1,45 +1,46 @@
 //! What stands against taking a cluster over, and what a person should know before it.
 
+use formats::role::Role;
 use semver::Version;
 
 use crate::{
     etcd_cluster::{
-        desired::Desired,
-        kept::{self, Trust},
-        membership::{Standing, called, standing, unknown_members},
+        change::Desired,
         names,
-        observed::Observed,
-        origin::Origin,
-        quota::mebibytes,
-        reach::port_conflict,
         refusal::Refusal,
-        role::Role,
+        spec::trust::{self, Trust},
+        state::{
+            membership::{Standing, called, standing, unknown_members},
+            origin::Origin,
+            port_conflict,
+            quota::mebibytes,
+        },
         step::Step,
+        takeover::{
+            dependents,
+            find::BY_SNAPSHOT,
+            losses::{self, Losses},
+            report::report,
+        },
     },
     facts::{EtcdFact, HostFacts},
     name::NodeKey,
+    observed::Observed,
     problem::Problems,
     version,
-};
-
-use super::{
-    dependents,
-    find::BY_SNAPSHOT,
-    losses::{self, Losses},
-    report::report,
 };
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
 /// What a creation is announced as that takes members over.
-pub(in crate::etcd_cluster) fn announce(desired: &Desired) -> Vec<String> {
+pub(crate) fn announce(desired: &Desired) -> Vec<String> {
     let hosts = desired.nodes.keys().map(|key| desired.called(key));
     let hosts: Vec<String> = hosts.collect();
     let mut steps = vec![
         format!("install etcd {} on {}", desired.version, hosts.join(", ")),
         "copy the certificates that its members have".to_owned(),
     ];
-    if desired.adoption.converges {
+    if desired.converges() {
         steps.push(
             "restart each member once with its data, one at a time, the leader last".to_owned(),
         );
@@ -56,11 +57,7 @@ pub(in crate::etcd_cluster) fn announce(desired: &Desired) -> Vec<String> {
 }
 
 /// Refuses to take over what cannot be, or only a part of a cluster, and says what changes for each member.
-pub(in crate::etcd_cluster) fn check(
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
+pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if desired.trust != Trust::Kept {
         return;
     }
@@ -86,7 +83,7 @@ pub(in crate::etcd_cluster) fn check(
     if !problems.has_errors() {
         whole(desired, observed, problems);
     }
-    if !problems.has_errors() && desired.adoption.converges {
+    if !problems.has_errors() && desired.converges() {
         check_side_effects(desired, observed, problems);
     }
     if !problems.has_errors() {
@@ -95,7 +92,7 @@ pub(in crate::etcd_cluster) fn check(
 }
 
 /// Refuses changes that must wait until all members have converged, and to converge what is no longer fit for it.
-pub(in crate::etcd_cluster) fn check_change(
+pub(crate) fn check_change(
     before: &Desired,
     wanted: &Desired,
     observed: &Observed,
@@ -118,14 +115,8 @@ pub(in crate::etcd_cluster) fn check_change(
             "version",
             before.version.minor != wanted.version.minor && !observed.is_adopted(),
         ),
-        ("renew_trigger", wanted.is_renewed),
-        (
-            "restore",
-            wanted
-                .restore
-                .as_ref()
-                .is_some_and(|restore| !restore.is_over),
-        ),
+        ("renew_trigger", wanted.change.is_renewed),
+        ("restore", wanted.has_new_restore()),
     ];
     for (attribute, _) in changes.into_iter().filter(|(_, changes)| *changes) {
         problems.error(
@@ -134,7 +125,7 @@ pub(in crate::etcd_cluster) fn check_change(
             "Nothing was changed.\nHint: Set converge = \"now\" alone, apply, and make this change after it.",
         );
     }
-    if problems.has_errors() || !wanted.adoption.converges || !observed.is_adopted() {
+    if problems.has_errors() || !wanted.converges() || !observed.is_adopted() {
         return;
     }
     // The older tool may have changed much since the adoption.
@@ -180,7 +171,7 @@ fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Pro
 /// A certificate or key of the older tool that lies where this provider writes one.
 fn name_taken(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(String, String)> {
     let own = Role::ALL.map(|role| names::certificate_stem(&desired.name, key, role.as_str()));
-    let kept = [Role::Peer, Role::Server].map(|role| kept::stem(&desired.name, key, role));
+    let kept = [Role::Peer, Role::Server].map(|role| trust::stem(&desired.name, key, role));
     let path = own.iter().chain(&kept).find_map(|stem| {
         let fact = host
             .certificates
@@ -347,7 +338,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     let of_node = |key| {
         let host = observed.host(key)?;
         let ends = [Role::Peer, Role::Server].into_iter().filter_map(|role| {
-            let path = format!("{}.crt", kept::stem(&desired.name, key, role));
+            let path = format!("{}.crt", trust::stem(&desired.name, key, role));
             let fact = host.certificates.get(&path).filter(|fact| fact.present)?;
             Some((fact.not_after_ms - host.now_ms) / DAY_MS)
         });
@@ -372,7 +363,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
 }
 
 /// Refuses changes that a cluster with certificates of an older tool cannot go through.
-pub(in crate::etcd_cluster) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
+pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
     let place = ["take_over"];
     if prior.trust != Trust::Kept {
         if wanted.trust == Trust::Kept {

@@ -1,7 +1,9 @@
 //! Services that systemd would stop together with the unit of the previous tool.
 
+use formats::role::Role;
+
 use crate::{
-    etcd_cluster::{desired::Desired, names, role::Role},
+    etcd_cluster::{change::Desired, names},
     facts::Process,
     name::NodeKey,
     problem::Problems,

@@ -5,12 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use formats::member::parse;
+
 use crate::{
     etcd_cluster::{
-        desired::Desired,
-        origin::{Origin, Pair},
+        change::Desired,
         refusal::Refusal,
-        render::parse,
+        state::origin::{Origin, Pair},
     },
     facts::{HostFacts, Process},
     name::NodeKey,

@@ -2,9 +2,12 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
-use super::find::{options_of, urls};
 use crate::{
-    etcd_cluster::{desired::Desired, render::effective},
+    etcd_cluster::{
+        change::Desired,
+        render::files::effective,
+        takeover::find::{options_of, urls},
+    },
     facts::{HostFacts, Process},
     name::NodeKey,
     problem::Problems,

@@ -2,27 +2,28 @@
 
 use std::collections::BTreeSet;
 
-use super::{
-    dependents,
-    find::options_of,
-    losses::{self, Losses},
-};
 use crate::{
     etcd_cluster::{
-        desired::Desired, kept::Trust, names, observed::Observed, origin::Origin, render::effective,
+        change::Desired,
+        names,
+        render::files::effective,
+        spec::trust::Trust,
+        state::origin::Origin,
+        takeover::{
+            dependents,
+            find::options_of,
+            losses::{self, Losses},
+        },
     },
     facts::Process,
     name::NodeKey,
+    observed::Observed,
     options::found::{is_switched_off, with_defaults},
     problem::Problems,
 };
 
 /// Says it in warnings, so that the plan stays empty.
-pub(in crate::etcd_cluster) fn report(
-    desired: &Desired,
-    observed: &Observed,
-    problems: &mut Problems,
-) {
+pub(crate) fn report(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if desired.trust == Trust::Kept {
         members(desired, observed, problems);
         jobs(desired, observed, problems);
@@ -102,9 +103,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
          certificates stay as they are. From then on, and {accepted}",
         desired.user
     ));
-    let summary = if desired.adoption.converges
-        || (observed.bootstrapped() && !observed.is_adopted())
-    {
+    let summary = if desired.converges() || (observed.bootstrapped() && !observed.is_adopted()) {
         format!("Cluster {name} takes over members of another tool")
     } else {
         lines.insert(

@@ -1,32 +1,38 @@
 use expect_test::{Expect, expect};
 
-use super::{check, check_change, options_of, refuse, warn};
 use crate::{
     etcd_cluster::{
-        Adoption, Desired, Note, Notes, Observed, Origin, Trust,
+        apply::notes::{Note, Notes},
+        change::Desired,
+        findings::drift::drift,
         fixture::{
-            bare, config, desired, host, host_mut, key, observed, planned, read, relist, silence,
-            stop,
+            bare, config, desired, forecast, host, host_mut, key, observed, planned, read, relist,
+            silence, stop,
         },
-        kept_copies, names, stages_to_issuer,
+        names,
+        phases::transitions::migrate_certificates::{self, stages_to_issuer},
+        render::install::kept_copies,
+        spec::{adoption::Adoption, trust::Trust},
+        state::{origin::Origin, status::status},
+        takeover::{check::check, check_change, options_of, refuse, warn},
     },
     facts::{CertificateFact, Fact, HostFacts, OwnerFact, Process, UnitFact},
     name::NodeKey,
+    observed::Observed,
     on_hosts::OnHosts as _,
     problem::Problems,
 };
 
 /// `k8s` as it is to be taken over.
 fn wanted(members: usize) -> Desired {
-    Desired {
-        trust: Trust::Kept,
-        adoption: Adoption {
+    desired(members).with(|next| {
+        next.trust = Trust::Kept;
+        next.adoption = Adoption {
             converges: true,
             keeps_gateway: true,
             ..Adoption::default()
-        },
-        ..desired(members)
-    }
+        };
+    })
 }
 
 /// The member of a node as etcd-ansible leaves it.
@@ -158,7 +164,7 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     take(&desired, &mut seen, "3");
     take(&desired, &mut seen, "1");
     assert_eq!(planned(&desired, &seen), "");
-    assert_eq!(super::super::drift(&desired, &seen), [""; 0]);
+    assert_eq!(drift(&desired, &seen), [""; 0]);
 }
 
 #[test]
@@ -171,11 +177,11 @@ fn a_member_that_is_left_to_the_older_tool_is_drift_and_nothing_else() {
     take(&desired, &mut seen, "2");
     take(&desired, &mut seen, "3");
     assert_eq!(
-        super::super::drift(&desired, &seen),
+        drift(&desired, &seen),
         ["1 (10.0.1.11): etcd-k8s-1.service still runs its member"]
     );
     assert_eq!(
-        super::super::status(&desired, &seen),
+        status(&desired, &seen),
         "3 of 3 members healthy; etcd-k8s-1.service still runs 1 (10.0.1.11)"
     );
 }
@@ -431,10 +437,7 @@ fn members_show_new_certificates_before_the_former_are_refused() {
             .collect(),
     );
     assert_eq!(planned(&kept, &seen), "");
-    let own = Desired {
-        was_kept: true,
-        ..desired(3)
-    };
+    let own = desired(3).with(|next| next.change.was_kept = true);
     expect![[r#"
         let all members show certificates of main
         restart 2, 3, 1 one at a time, the leader last
@@ -452,16 +455,17 @@ fn members_show_new_certificates_before_the_former_are_refused() {
         restart 1; 0 further failures tolerated meanwhile
         restart 2; 0 further failures tolerated meanwhile
         restart 3; 0 further failures tolerated meanwhile"#]]
-    .assert_eq(&super::super::from_kept::announce(&own, &seen).join("\n"));
+    .assert_eq(
+        &forecast(migrate_certificates::announce, &own, &seen)
+            .steps
+            .join("\n"),
+    );
     let trusts = |seen: &Observed| {
         let stages = stages_to_issuer(&own, seen);
         stages.iter().map(|stage| stage.trust).collect::<Vec<_>>()
     };
     assert_eq!(trusts(&seen), [Trust::Both, Trust::Issuer]);
-    let both = Desired {
-        trust: Trust::Both,
-        ..desired(3)
-    };
+    let both = desired(3).with(|next| next.trust = Trust::Both);
     for node in ["1", "2", "3"] {
         *host_mut(&mut seen, node) = host(&both, &key(node));
     }
@@ -499,10 +503,7 @@ fn a_kept_certificate_that_ends_soon_is_told() {
 
 #[test]
 fn listeners_and_limits_that_go_are_told_and_a_taken_port_is_refused() {
-    let desired = Desired {
-        metrics_port: Some(9100),
-        ..wanted(1)
-    };
+    let desired = wanted(1).with(|next| next.metrics_port = Some(9100));
     let mut seen = older(&desired);
     host_mut(&mut seen, "1").processes[0].configuration +=
         "  allowed-cn: member\nlisten-client-urls: https://0.0.0.0:2379\n";
@@ -531,10 +532,7 @@ fn kept_certificates_keep_their_user_and_names() {
 
 /// A cluster after the apply that adopts it.
 fn adopted() -> (Desired, Observed) {
-    let desired = Desired {
-        adoption: Adoption::default(),
-        ..wanted(3)
-    };
+    let desired = wanted(3).with(|next| next.adoption = Adoption::default());
     let mut seen = older(&desired);
     for node in ["1", "2", "3"] {
         prepare(&desired, &mut seen, node);

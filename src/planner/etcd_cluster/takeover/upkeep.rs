@@ -1,20 +1,21 @@
 //! What is looked after while `take_over` is set: copies of certificates, and jobs of the older tool.
 
+use formats::role::Role;
+
 use crate::{
     etcd_cluster::{
-        desired::Desired,
-        kept::{self, Trust},
+        change::Desired,
         names,
-        observed::Observed,
-        origin::Origin,
-        role::Role,
+        spec::trust::{self, Trust},
+        state::origin::Origin,
         step::Step,
     },
     name::NodeKey,
+    observed::Observed,
 };
 
 /// Steps for it. None stops a member.
-pub(in crate::etcd_cluster) fn upkeep(desired: &Desired, observed: &Observed) -> Vec<Step> {
+pub(crate) fn upkeep(desired: &Desired, observed: &Observed) -> Vec<Step> {
     let mut steps = Vec::new();
     if desired.trust != Trust::Kept || !observed.bootstrapped() {
         return steps;
@@ -53,11 +54,7 @@ impl Origin {
 }
 
 /// Why they must be copied again, as sentences of drift.
-pub(in crate::etcd_cluster) fn stale_copies(
-    desired: &Desired,
-    observed: &Observed,
-    key: &NodeKey,
-) -> Vec<String> {
+pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
     let mut found = Vec::new();
     let Some(host) = observed.host(key).filter(|_| desired.trust == Trust::Kept) else {
         return found;
@@ -71,7 +68,7 @@ pub(in crate::etcd_cluster) fn stale_copies(
             origin.unit
         ));
     }
-    let roots = kept::roots_path(&desired.name);
+    let roots = trust::roots_path(&desired.name);
     if host
         .certificates
         .get(&roots)
@@ -79,7 +76,7 @@ pub(in crate::etcd_cluster) fn stale_copies(
     {
         found.push(format!("{roots} is missing"));
     }
-    let kept = |role| kept::stem(&desired.name, key, role);
+    let kept = |role| trust::stem(&desired.name, key, role);
     let client = names::certificate_stem(&desired.name, key, Role::Client.as_str());
     let copies = [
         (kept(Role::Peer), &origin.peer),

@@ -3,7 +3,7 @@
 use futures::future::join_all;
 use host::proto::{control_unit_request::Verb, failure::Kind};
 use planner::{
-    etcd_cluster::{self as cluster, Desired, Note, Phase, names},
+    etcd_cluster::{self as cluster, Desired, InitialState, Note, names},
     name::NodeKey,
 };
 
@@ -88,7 +88,7 @@ impl ClusterWork<'_> {
     pub(super) async fn write(
         &self,
         key: &NodeKey,
-        phase: Phase,
+        phase: InitialState,
         note: Note,
     ) -> Result<Ensure, HostError> {
         let items = cluster::written(&self.for_now(key), key, phase);

@@ -1,6 +1,6 @@
 //! Starting, restarting and waiting for members, and their place in the member list.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use futures::future::join_all;
 use host::proto::{
@@ -197,7 +197,7 @@ impl ClusterWork<'_> {
             reason => format!("; etcd says: {}", reason.replace('\n', " / ")),
         };
         let mut hint = common::journal(&unit, &self.hosts.target(key).host);
-        if !self.desired.former.is_empty() && held(&self.last).members().is_none() {
+        if !self.desired.change.former.is_empty() && held(&self.last).members().is_none() {
             hint.push_str(" No apply repairs a member that leaves: if the quorum needs it, give nodes as they were and apply first.");
         }
         if !held(&self.notes).is_bootstrapped() {
@@ -223,7 +223,7 @@ impl ClusterWork<'_> {
 
     /// What helps where a member ends again and again: its data may be damaged.
     fn crashed(&self, key: &NodeKey, error: HostError) -> HostError {
-        if !error.failed_with(Kind::UnitFailed) || self.spokesman(key).is_err() {
+        if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
         }
         let data = self.for_now(key).paths(key).data;
@@ -264,8 +264,8 @@ impl ClusterWork<'_> {
     }
 
     /// The node whose member is asked for a change of the member list.
-    fn spokesman(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
-        let via = cluster::spokesman(self.desired, &held(&self.last), key);
+    fn healthy_peer(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
+        let via = cluster::healthy_peer(self.desired, &held(&self.last), key);
         Ok(via?.clone())
     }
 
@@ -319,7 +319,7 @@ impl ClusterWork<'_> {
         key: &NodeKey,
         member_id: u64,
     ) -> Result<Ensure, HostError> {
-        let via = self.spokesman(key)?;
+        let via = self.healthy_peer(key)?;
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, &via)),
             member_id,
@@ -336,7 +336,7 @@ impl ClusterWork<'_> {
 
     /// Takes a former member out of the list. One that leads hands over first, or none would lead until an election.
     pub(super) async fn retire(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
-        let via = self.spokesman(key)?;
+        let via = self.healthy_peer(key)?;
         let (successor, leader) = {
             let last = held(&self.last);
             let seen = last.member(&via);
@@ -344,7 +344,7 @@ impl ClusterWork<'_> {
         };
         // A node that has moved twice has two, and only the leader takes the request.
         let leads = |former: &&cluster::Former| former.key == *key && leader == member_id;
-        let leaders: Vec<_> = self.desired.former.iter().filter(leads).collect();
+        let leaders: Vec<_> = self.desired.change.former.iter().filter(leads).collect();
         for former in leaders {
             let request = MemberRequest {
                 etcd: Some(observe::distant(
@@ -374,7 +374,7 @@ impl ClusterWork<'_> {
         member_id: u64,
         peer_url: &str,
     ) -> Result<Ensure, HostError> {
-        let via = cluster::speaker(self.desired, &held(&self.last), key)?.clone();
+        let via = cluster::healthy_peer_or_self(self.desired, &held(&self.last), key)?.clone();
         let request = MemberRequest {
             etcd: Some(observe::member(self.desired, &via)),
             member_id,
@@ -405,7 +405,7 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn add_learner(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let via = self.spokesman(key)?;
+        let via = self.healthy_peer(key)?;
         let request = AddLearnerRequest {
             etcd: Some(observe::member(self.desired, &via)),
             peer_urls: vec![self.desired.peer_url(&self.desired.nodes[key])],
@@ -430,7 +430,7 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn promote(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
-        let via = self.spokesman(key)?;
+        let via = self.healthy_peer(key)?;
         let (has_data, runs) = self.learner(key).await?;
         if !has_data {
             let lacks = format!("{} has no data yet", self.desired.called(key));
@@ -458,22 +458,6 @@ impl ClusterWork<'_> {
                 }
             })?;
         Ok(Ensure::Updated)
-    }
-
-    /// Takes the learner of one of these new nodes out of the cluster, if there is one.
-    pub(super) async fn take_back(&self, joining: &BTreeSet<NodeKey>) -> Result<(), HostError> {
-        if joining.is_empty() {
-            return Ok(());
-        }
-        self.locked.keep().await?;
-        let (facts, _) = observe::all(self.hosts, self.desired, LOOK, false).await;
-        let observed = Observed::of(facts);
-        let steps = cluster::roll_back_join(self.desired, &observed, joining);
-        self.take(observed);
-        for step in &steps? {
-            self.carry_out(step).await?;
-        }
-        Ok(())
     }
 
     /// Whether a member that joins has its own data yet, and whether it runs.

@@ -1,14 +1,13 @@
 //! The steps of a cluster, carried out by the helpers on its hosts.
 
-mod alone;
-mod from_kept;
+mod force_new_cluster;
 mod install;
 mod maintenance;
 mod members;
-mod other_ca;
 mod restore;
+mod rollout;
+mod roots;
 mod signing;
-mod stages;
 mod takeover;
 mod upgrade;
 
@@ -21,9 +20,7 @@ use std::{
 use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
 use planner::{
-    etcd_cluster::{
-        self as cluster, Desired, Note, Notes, Observed, Phase, Run, Step, Trust, names,
-    },
+    etcd_cluster::{Desired, InitialState, Note, Notes, Observed, Run, Step, Trust, names},
     item::Item,
     name::NodeKey,
 };
@@ -31,12 +28,14 @@ use semver::Version;
 use tf_plugin::Value;
 use tokio::{sync::OnceCell, time::Instant};
 
+pub(super) use rollout::run;
+
 use crate::{
     common::{self, control, held},
     etcd_cluster::observe,
-    executor::{Ensure, Error, Limits, Next, Retry, Work},
+    executor::{Ensure, Next, Retry, Work},
     hosts::Hosts,
-    on_hosts::{self, Job, Ran},
+    on_hosts::Job,
     report::HostError,
     session::{self, Locked},
 };
@@ -88,144 +87,37 @@ struct ClusterWork<'a> {
     root: OnceCell<String>,
 }
 
-/// Takes the steps of a cluster on its hosts until none is left.
-pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
-    if job.desired.former_issuer.is_some() {
-        return Box::pin(other_ca::go_to(job, limits)).await;
+impl<'a> ClusterWork<'a> {
+    fn new(job: &'a Job<'_, Desired>, desired: &'a Desired, run: Run, seen: &Observed) -> Self {
+        let work = Self {
+            config: job.config,
+            hosts: &job.target.hosts,
+            ca: &job.target.ca,
+            desired,
+            locked: job.locked,
+            joining: &job.view.joining,
+            run,
+            awaits: Mutex::default(),
+            archives: Mutex::default(),
+            last: Mutex::default(),
+            notes: Mutex::default(),
+            waiting: Mutex::default(),
+            changed: Mutex::default(),
+            signs_last: Mutex::default(),
+            root: OnceCell::new(),
+        };
+        work.take(seen.clone());
+        work
     }
-    if job.desired.was_kept {
-        return Box::pin(from_kept::go_on(job, limits)).await;
-    }
-    let desired = cluster::renewing(job.desired, &job.view.seen);
-    let desired = cluster::knowing(desired, &job.view.known);
-    let hosts = &job.target.hosts;
-    let renewing = Job {
-        desired: &desired,
-        view: job.view.clone(),
-        announced: job.announced.clone(),
-        ..job
-    };
-    let mut ran = Box::pin(through_versions(renewing, limits)).await;
-    if ran.result.is_ok()
-        && !desired.replaced.is_empty()
-        && let Err(error) = signing::are_shown(hosts, &desired, &ran.seen).await
-    {
-        ran.result = Err(Error::Observe(error));
-    }
-    // Links follow the new roots when the state does: not while a host is away.
-    let is_everywhere = hosts.keys().all(|key| ran.seen.host(key).is_some());
-    if ran.result.is_ok() && desired.has_new_roots && is_everywhere {
-        ran.result = other_ca::clean(&job, &ran.seen)
-            .await
-            .map_err(Error::Observe);
-    }
-    ran
-}
 
-/// Takes them for each version on the way to the one that is wanted.
-async fn through_versions(job: Job<'_, Desired>, limits: Limits) -> Ran {
-    let begun = Instant::now();
-    let path = match &job.announced {
-        // No member runs anything yet.
-        None => Ok(vec![job.desired.version.clone()]),
-        Some(_) => cluster::path(job.desired, &job.view.seen),
-    };
-    let (last, before) = match path.as_deref() {
-        Ok([before @ .., last]) => (last, before),
-        Ok([]) => (&job.desired.version, &[][..]),
-        Err(refusal) => {
-            return Ran {
-                result: Err(Error::Observe(refusal.clone().into())),
-                seen: job.view.seen,
-                exists: true,
-                found: Vec::new(),
-            };
-        }
-    };
-    let rest = || Limits {
-        timeout: limits.timeout.saturating_sub(begun.elapsed()),
-        ..limits.clone()
-    };
-    let mut awaits = None;
-    for version in before {
-        let ran = bring_to(&job, version, awaits, rest()).await;
-        if ran.result.is_err() {
-            return upgrade::put_back(&job, version, ran, rest()).await;
-        }
-        awaits = Some(version.clone());
-    }
-    let ran = bring_to(&job, last, awaits, rest()).await;
-    if ran.result.is_ok() && cluster::changes_minor(job.desired, &job.view.seen) {
-        let found = ran.found;
-        let settled = bring_to(&job, last, Some(last.clone()), rest()).await;
-        return Ran { found, ..settled };
-    }
-    upgrade::put_back(&job, last, ran, rest()).await
-}
-
-/// Brings all members to one version, when they have settled on the one before.
-async fn bring_to(
-    job: &Job<'_, Desired>,
-    version: &Version,
-    awaits: Option<Version>,
-    limits: Limits,
-) -> Ran {
-    let desired = cluster::at(job.desired, version);
-    let mut machines = job.view.known.clone();
-    let seen = job.view.seen.hosts.iter();
-    // A node that moves is told by the machine that it was on.
-    let moves = |key: &NodeKey| desired.former.iter().any(|former| former.key == *key);
-    let seen = seen.filter(|(key, fact)| fact.known().is_some() && !moves(key));
-    machines
-        .hosts
-        .extend(seen.map(|(key, fact)| (key.clone(), fact.clone())));
-    let work = ClusterWork {
-        config: job.config,
-        hosts: &job.target.hosts,
-        ca: &job.target.ca,
-        desired: &desired,
-        locked: job.locked,
-        joining: &job.view.joining,
-        run: Run {
-            machines,
-            announced: job.announced.clone(),
-        },
-        awaits: Mutex::new(awaits),
-        archives: Mutex::default(),
-        last: Mutex::default(),
-        notes: Mutex::default(),
-        waiting: Mutex::default(),
-        changed: Mutex::default(),
-        signs_last: Mutex::default(),
-        root: OnceCell::new(),
-    };
-    work.take(job.view.seen.clone());
-    let result = on_hosts::run(&work, limits).await;
-    if matches!(result, Err(Error::Step { .. } | Error::Deadline { .. }))
-        && let Err(error) = Box::pin(work.take_back(&job.view.joining)).await
-    {
-        tracing::warn!(%error, "a learner was not taken back");
-    }
-    work.end(result)
-}
-
-impl ClusterWork<'_> {
-    fn end(self, result: Result<(), Error<String, HostError>>) -> Ran {
-        let seen = self.last.into_inner().unwrap_or_default();
-        let notes = self.notes.into_inner().unwrap_or_default();
+    /// Whether the cluster may hold something of value by now.
+    fn exists(&self) -> bool {
+        let seen = held(&self.last);
         // Members of another tool are well before anything is done.
         let is_own = self.desired.trust != Trust::Kept;
-        let exists = seen.bootstrapped()
-            || notes.is_bootstrapped()
-            || (is_own && seen.hosts.keys().any(|key| seen.is_healthy(key)));
-        let archives = self.archives.into_inner().unwrap_or_default().into_iter();
-        let archives = archives.map(|(architecture, sha256)| (architecture, Value::string(sha256)));
-        Ran {
-            result,
-            seen,
-            exists,
-            found: vec![("release_sha256", Value::Map(archives.collect()))],
-        }
+        seen.bootstrapped()
+            || held(&self.notes).is_bootstrapped()
+            || (is_own && seen.hosts.keys().any(|key| seen.is_healthy(key)))
     }
 
     fn take(&self, observed: Observed) {
@@ -317,7 +209,7 @@ impl Work for ClusterWork<'_> {
         Ok(Next {
             wave,
             left: plan.steps,
-            blocked: plan.blocked,
+            blocked: plan.blocked.iter().map(ToString::to_string).collect(),
         })
     }
 
@@ -374,7 +266,7 @@ impl ClusterWork<'_> {
             Step::Disarm { node } => self.maintain(node, Care::Disarm, "").await,
             Step::DisarmCorrupt { node } => self.maintain(node, Care::DisarmCorrupt, "").await,
             Step::RestoreMembers { nodes, stops, .. } => self.restore(nodes, *stops).await,
-            Step::GoOnAlone { node } => self.go_on_alone(node).await,
+            Step::ForceNewCluster { node } => self.force_new_cluster(node).await,
             Step::KeepCertificates { node, .. } => self.keep_certificates(node).await,
             Step::Adopt { node } => self.adopt(node).await,
             Step::RetireJob { node, job } => self.retire_job(node, job).await,
@@ -385,7 +277,8 @@ impl ClusterWork<'_> {
             }
             Step::AwaitHealthy { nodes } => self.healthy(nodes).await,
             Step::FinishBootstrap { node } => {
-                self.write(node, Phase::Existing, Note::Bootstrapped).await
+                self.write(node, InitialState::Existing, Note::Bootstrapped)
+                    .await
             }
             Step::MoveLeader { node, to } => self.move_leader(node, to).await,
             Step::UpdateMember {

@@ -3,7 +3,7 @@
 use futures::future::try_join_all;
 use host::proto::{RestoreDataRequest, StageHeader, control_unit_request::Verb};
 use planner::{
-    etcd_cluster::{self as cluster, Desired, Note, Phase, Restoration, Restored, names},
+    etcd_cluster::{self as cluster, InitialState, Note, Restoration, Restored, Spec, names},
     item::Item,
     name::NodeKey,
 };
@@ -23,21 +23,21 @@ impl ClusterWork<'_> {
         nodes: &[NodeKey],
         stops: bool,
     ) -> Result<Ensure, HostError> {
-        let begun = cluster::begun_with(self.desired, &held(&self.last));
+        let begun = cluster::backup_in_progress(self.desired, &held(&self.last));
         let wanted = self
             .desired
             .restore
             .as_ref()
             .map(|restore| restore.from.clone());
         let from = begun.or(wanted).unwrap_or_default();
-        let Desired { name, id, .. } = self.desired;
+        let Spec { name, id, .. } = &self.desired.spec;
         let backup = restore::find(self.config, name, id, &from).await;
         let backup = backup.map_err(|error| HostError::Refused {
             hint: error.hint(),
             why: error.to_string(),
         })?;
         let unfit = match &backup.manifest {
-            Some(manifest) => cluster::unfit(self.desired, manifest),
+            Some(manifest) => cluster::check_backup(self.desired, manifest),
             None => cluster::too_large(self.desired, backup.size()),
         };
         if let Some(refusal) = unfit {
@@ -147,7 +147,8 @@ impl ClusterWork<'_> {
                 .await?;
             self.set_aside(key).await?;
             // A member that was to go on alone, and did not come up, would forget the others.
-            self.write(key, Phase::Existing, Note::Nothing).await?;
+            self.write(key, InitialState::Existing, Note::Nothing)
+                .await?;
             if self.gets_another_user(key) {
                 self.hand_to_user(key).await?;
             }

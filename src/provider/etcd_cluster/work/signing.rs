@@ -35,18 +35,8 @@ pub(super) async fn are_shown(
         Ok::<_, HostError>((key, hosts.observe(key, request).await?.shown))
     });
     for (key, shown) in try_join_all(shown).await? {
-        let is_new = |port: &String| {
-            let fingerprint = shown.get(port);
-            let mut files = seen
-                .host(key)
-                .into_iter()
-                .flat_map(|host| host.certificates.values());
-            fingerprint.is_some_and(|shown| {
-                !desired.replaced.contains(shown) && files.any(|file| file.fingerprint == *shown)
-            })
-        };
-        let ports = cluster::tls_ports(desired, key);
-        if let Some(port) = ports.iter().find(|port| !is_new(port)) {
+        let shown = shown.into_iter().collect();
+        if let Some(port) = cluster::stale_port(desired, seen, key, &shown) {
             let unit = names::unit(&desired.name, key);
             return Err(HostError::Refused {
                 why: format!(

@@ -2,7 +2,7 @@
 
 use host::proto::{CopiedFile, RetireJobRequest, TakeOverRequest};
 use planner::{
-    etcd_cluster::{self as cluster, Note, Origin, Phase, names},
+    etcd_cluster::{self as cluster, InitialState, Note, Origin, names},
     item::Item,
     name::NodeKey,
 };
@@ -75,7 +75,7 @@ impl ClusterWork<'_> {
         self.ask_to_take_over(key, &origin, true).await?;
         let mut items = cluster::prepared(self.desired, key, root);
         items.extend(cluster::borrowed_client(self.desired, key));
-        items.extend(cluster::written(self.desired, key, Phase::Existing));
+        items.extend(cluster::written(self.desired, key, InitialState::Existing));
         let mut request = self.request(items);
         request.claims_ports = true;
         request.ports = self.desired.ports().into_iter().map(u32::from).collect();
@@ -98,7 +98,12 @@ impl ClusterWork<'_> {
             group: names::GROUP.to_owned(),
             mode,
         });
-        let files = cluster::files(self.desired, key, &self.desired.nodes[key], Phase::Existing);
+        let files = cluster::files(
+            self.desired,
+            key,
+            &self.desired.nodes[key],
+            InitialState::Existing,
+        );
         let request = TakeOverRequest {
             owner: self.owner(),
             id: self.desired.id.clone(),

@@ -2,85 +2,18 @@
 
 use futures::future::try_join_all;
 use host::proto::{
-    EtcdFact, FindV2ContentRequest, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest,
-    StageHeader,
+    FindV2ContentRequest, KeepSnapshotRequest, ObserveRequest, ReadSnapshotRequest, StageHeader,
 };
 use planner::{
-    etcd_cluster::{self as cluster, Desired, Observed, View, names},
+    etcd_cluster::{self as cluster, names},
     name::NodeKey,
 };
-use semver::Version;
 
-use super::{ClusterWork, LOOK, bring_to, held};
+use super::{ClusterWork, held};
 use crate::{
-    common::ensured,
-    etcd_cluster::observe,
-    executor::{Ensure, Error, Limits},
-    on_hosts::{Job, Ran},
-    report::{HostError, chain},
+    common::ensured, etcd_cluster::observe, executor::Ensure, facts::from_response,
+    report::HostError,
 };
-
-/// Puts the first member that did not come up with `version` back to the one that all others still run, and adds to the
-/// failure what holds then.
-pub(super) async fn put_back(
-    job: &Job<'_, Desired>,
-    version: &Version,
-    failed: Ran,
-    limits: Limits,
-) -> Ran {
-    let Err(Error::Step { step, source, left }) = &failed.result else {
-        return failed;
-    };
-    let wanted = cluster::at(job.desired, version);
-    // What was seen last is from before the step.
-    let (facts, _) = observe::all(&job.target.hosts, &wanted, LOOK, false).await;
-    let seen = Observed::of(facts);
-    let Some(former) = cluster::former_version(&wanted, &seen) else {
-        return failed;
-    };
-    // Options that came with the version go with it.
-    let before = job.view.before.as_ref();
-    let before =
-        before.filter(|before| before.version == former && before.nodes == job.desired.nodes);
-    let desired = before.unwrap_or(job.desired);
-    let sick = desired.nodes.keys().find(|key| !seen.is_healthy(key));
-    let ways = sick.map(|key| cluster::ways_back(&cluster::at(desired, &former), key));
-    let mut announced = job.announced.clone().unwrap_or_default();
-    announced.extend(ways.into_iter().flatten());
-    let back = Job {
-        desired,
-        announced: Some(announced),
-        view: View {
-            seen,
-            ..job.view.clone()
-        },
-        ..*job
-    };
-    let back = bring_to(&back, &former, None, limits).await;
-    let mut keys = job.desired.nodes.keys();
-    let state = match &back.result {
-        _ if keys.all(|key| back.seen.is_healthy(key)) => {
-            format!("all members run etcd {former} again and serve")
-        }
-        Err(error) => format!(
-            "it could not be put back to etcd {former}: {}",
-            chain(error)
-        ),
-        Ok(()) => format!("it does not serve as etcd {former} yet"),
-    };
-    let source = HostError::Refused {
-        why: format!("{}; {state}", source.line()),
-        hint: source.hint(),
-    };
-    Ran {
-        result: Err(Error::Step {
-            step: step.clone(),
-            source,
-            left: left.clone(),
-        }),
-        ..back
-    }
-}
 
 impl ClusterWork<'_> {
     /// Waits until the members have settled on the version that they were brought to last: the cluster takes it some
@@ -112,16 +45,10 @@ impl ClusterWork<'_> {
                 ..ObserveRequest::default()
             };
             let response = self.hosts.observe(key, request).await?;
-            Ok::<_, HostError>((key, response.etcd.into_iter().next().unwrap_or_default()))
+            Ok::<_, HostError>((key, from_response(response, "").etcd.unwrap_or_default()))
         });
-        let is_of = |text: &str| text == line || text.starts_with(&format!("{line}."));
-        let has_settled = |etcd: &EtcdFact| {
-            // A member of 3.5 does not tell the format of its data.
-            let tells = !etcd.version.starts_with("3.5.");
-            is_of(&etcd.cluster_version) && (!tells || is_of(&etcd.storage_version))
-        };
         for (key, etcd) in try_join_all(asked).await? {
-            if !has_settled(&etcd) {
+            if !cluster::has_settled(&etcd, line) {
                 let called = self.desired.called(key);
                 return Err(HostError::NotYet(format!(
                     "{called} does not work as etcd {line} yet"

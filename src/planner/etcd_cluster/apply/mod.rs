@@ -1,0 +1,5 @@
+//! What an apply needs beside the plan: guards for each wave, and the records on hosts.
+
+pub(crate) mod notes;
+pub(crate) mod rollout;
+pub(crate) mod run;

@@ -1,0 +1,235 @@
+//! The stages of one apply: the provider asks for a task, performs it, and asks again.
+
+use std::collections::VecDeque;
+
+use semver::Version;
+
+use crate::{
+    consent::Consent,
+    etcd_cluster::{
+        apply::run::Run,
+        change::Desired,
+        phases::{
+            plan::transition,
+            table::ROLLBACKS,
+            transitions::stage::{Failure, Halt, Progress, Stage, Target, Task},
+        },
+    },
+    name::NodeKey,
+    observed::Observed,
+    on_hosts::View,
+};
+
+/// An apply in progress.
+pub struct Rollout<'a> {
+    view: &'a View<Desired>,
+    /// `None` for a creation, which needs no consent.
+    consent: Option<Consent>,
+    stages: VecDeque<Stage>,
+    /// The machines that the nodes were seen on.
+    machines: Observed,
+    /// The target of the current task, if it has one.
+    target: Option<Box<Target>>,
+    has_failed: bool,
+}
+
+impl<'a> Rollout<'a> {
+    /// Begins an apply towards `desired`.
+    pub fn new(view: &'a View<Desired>, desired: &Desired, consent: Option<Consent>) -> Self {
+        Self {
+            view,
+            consent,
+            stages: [Stage::decide(transition(desired).stages, desired)].into(),
+            machines: view.known.clone(),
+            target: None,
+            has_failed: false,
+        }
+    }
+
+    /// The next task by the latest observation; `None` when the apply is over.
+    pub fn next_task(&mut self, seen: &Observed) -> Option<Result<Task, Halt>> {
+        self.target = None;
+        loop {
+            match self.stages.pop_front()? {
+                Stage::Perform(task) => {
+                    if let Task::Converge(target) = &task {
+                        self.remember_machines(&target.desired, seen);
+                        self.target = Some(target.clone());
+                    }
+                    return Some(Ok(task));
+                }
+                Stage::Decide(decision, desired) => {
+                    match decision(&self.progress(seen), &desired) {
+                        Ok(stages) => {
+                            self.stages = stages.into_iter().chain(self.stages.drain(..)).collect();
+                        }
+                        Err(halt) => return Some(Err(halt)),
+                    }
+                }
+            }
+        }
+    }
+
+    /// The guards for the waves of the current task.
+    pub fn guards(&self) -> Run {
+        let mut announced = self.consent.clone();
+        if let Some(rollback) = self
+            .target
+            .as_ref()
+            .and_then(|target| target.rollback.clone())
+        {
+            announced.get_or_insert_default().extend(rollback);
+        }
+        Run {
+            machines: self.machines.clone(),
+            announced,
+        }
+    }
+
+    /// Replaces the remaining stages by the rollbacks. A rollback that fails does not stop the next one.
+    pub fn fail(&mut self, failure: Failure, seen: &Observed) {
+        if std::mem::replace(&mut self.has_failed, true) {
+            return;
+        }
+        let (progress, mut stages) = (self.progress(seen), VecDeque::new());
+        if let Some(target) = &self.target {
+            stages.extend(
+                ROLLBACKS
+                    .iter()
+                    .flat_map(|rollback| rollback(&progress, target, failure)),
+            );
+        }
+        self.stages = stages;
+    }
+
+    /// The version that the current task rolls a member back to, if it is such a rollback.
+    pub fn rollback_version(&self) -> Option<Version> {
+        let target = self
+            .target
+            .as_ref()
+            .filter(|target| target.rollback.is_some())?;
+        Some(target.desired.version.clone())
+    }
+
+    fn progress<'b>(&'b self, seen: &'b Observed) -> Progress<'b> {
+        Progress {
+            view: self.view,
+            seen,
+            is_creation: self.consent.is_none(),
+        }
+    }
+
+    fn remember_machines(&mut self, desired: &Desired, seen: &Observed) {
+        // A node that moves is identified by the machine that it was on.
+        let moves = |key: &NodeKey| {
+            desired
+                .change
+                .former
+                .iter()
+                .any(|former| former.key == *key)
+        };
+        let seen = seen
+            .hosts
+            .iter()
+            .filter(|(key, fact)| fact.known().is_some() && !moves(key));
+        self.machines
+            .hosts
+            .extend(seen.map(|(key, fact)| (key.clone(), fact.clone())));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::fixture::{desired, etcd_mut, observed, silence, unit_mut},
+        name::Name,
+        on_hosts::OnHosts as _,
+    };
+
+    fn view(before: &Desired, edit: impl FnOnce(&mut Desired)) -> View<Desired> {
+        View {
+            before: Some(before.clone()),
+            ..View::of(before.with(edit).succeeding(before), observed(before))
+        }
+    }
+
+    fn next(rollout: &mut Rollout<'_>, seen: &Observed) -> String {
+        match rollout.next_task(seen) {
+            Some(Ok(Task::Converge(target))) => format!(
+                "converge {} after {:?}",
+                target.desired.version,
+                target.awaits.map(|version| version.minor)
+            ),
+            Some(Ok(Task::Observe(_))) => "observe".to_owned(),
+            Some(Ok(Task::InstallRoots(_))) => "install roots".to_owned(),
+            other => format!("{other:?}"),
+        }
+    }
+
+    fn upgrade() -> View<Desired> {
+        let before = desired(3).with(|next| next.version = Version::new(3, 5, 35));
+        view(&before, |next| next.version = Version::new(3, 7, 3))
+    }
+
+    #[test]
+    fn each_version_hop_waits_for_the_one_before() {
+        let view = upgrade();
+        let mut rollout = Rollout::new(&view, &view.wanted, Some(Consent::default()));
+        let tasks = [(); 4].map(|()| next(&mut rollout, &view.seen));
+        assert_eq!(
+            tasks,
+            [
+                "converge 3.6.16 after None",
+                "converge 3.7.3 after Some(6)",
+                "converge 3.7.3 after Some(7)",
+                "None"
+            ]
+        );
+    }
+
+    #[test]
+    fn only_a_failed_step_rolls_the_first_upgraded_member_back() {
+        let view = upgrade();
+        let mut seen = view.seen.clone();
+        silence(&mut seen, "2");
+        unit_mut(&mut seen, "2").exec_start = vec!["/opt/bin/etcd-3.6.16".to_owned()];
+        let failed = |failure| {
+            let mut rollout = Rollout::new(&view, &view.wanted, Some(Consent::default()));
+            next(&mut rollout, &view.seen);
+            rollout.fail(failure, &view.seen);
+            rollout
+        };
+        assert_eq!(next(&mut failed(Failure::Other), &seen), "None");
+
+        let mut rollout = failed(Failure::Step);
+        assert_eq!(next(&mut rollout, &seen), "observe");
+        assert_eq!(next(&mut rollout, &seen), "converge 3.5.35 after None");
+        assert_eq!(rollout.rollback_version(), Some(Version::new(3, 5, 35)));
+        assert_ne!(rollout.guards().announced, Some(Consent::default()));
+        assert_eq!(next(&mut rollout, &seen), "None");
+
+        // A second member runs the new version, so the first one is no canary.
+        "3.6.16".clone_into(&mut etcd_mut(&mut seen, "3").version);
+        let mut rollout = failed(Failure::Step);
+        assert_eq!(
+            [(); 2].map(|()| next(&mut rollout, &seen)),
+            ["observe", "None"]
+        );
+    }
+
+    #[test]
+    fn a_ca_rotation_issues_nothing_until_all_members_trust_both_roots() {
+        let view = view(&desired(3), |next| {
+            next.issuer.name = Name::parse("next").expect("a name");
+        });
+        let mut rollout = Rollout::new(&view, &view.wanted, Some(Consent::default()));
+        assert_eq!(next(&mut rollout, &view.seen), "install roots");
+        assert_eq!(next(&mut rollout, &view.seen), "observe");
+        assert!(next(&mut rollout, &view.seen).starts_with("converge"));
+        assert_eq!(
+            next(&mut rollout, &view.seen),
+            "Some(Err(Blocked(BothRootsNotTrusted)))"
+        );
+    }
+}

@@ -1,0 +1,310 @@
+//! What a change does next, by the current facts, and what stops it.
+
+use crate::{
+    consent::Consent,
+    etcd_cluster::{
+        blocker::{Blocker, sentences},
+        change::Desired,
+        lint::check_safety,
+        phases::plan::{plan, plan_without_ca},
+        plan::Plan,
+        preflight::lost_ledger::forgotten,
+        refusal::Refusal,
+        state::{machines::wrong_machine, status::status},
+        step::Step,
+    },
+    facts::Fact,
+    observed::Observed,
+};
+
+/// A change under way.
+#[derive(Clone, Debug)]
+pub struct Run {
+    /// The machines that it began on.
+    pub machines: Observed,
+    /// Disruptive steps that the plan announced; `None` while the cluster is being made.
+    pub announced: Option<Consent>,
+}
+
+impl Run {
+    /// Whether it can do nothing before every host was seen: one that is missing would never get its member.
+    pub fn needs_every_host(&self, observed: &Observed) -> bool {
+        self.announced.is_none() && !observed.bootstrapped()
+    }
+
+    /// What is to be done now. `is_ca_silent` is whether the CA did not sign: then comes first what needs no signature.
+    ///
+    /// # Errors
+    /// Something is as it must not be, and a person has to look.
+    pub fn next(
+        &self,
+        desired: &Desired,
+        observed: &Observed,
+        is_ca_silent: bool,
+    ) -> Result<Plan, Refusal> {
+        self.check_hosts(desired, observed)?;
+        let rest = is_ca_silent.then(|| plan_without_ca(desired, observed));
+        let rest = rest.filter(|plan| !plan.steps.is_empty());
+        let mut plan = match rest {
+            Some(rest) => rest,
+            None if desired.is_leaving_its_ca() => plan_without_ca(desired, observed),
+            None => plan(desired, observed),
+        };
+        if self.announced.is_none() {
+            // Its object stands in no state yet.
+            plan.steps
+                .retain(|step| !matches!(step, Step::ClaimCreation { .. }));
+        }
+        check_safety(desired, observed, &plan)?;
+        self.check_consent(desired, observed, plan)
+    }
+
+    /// Whether these are the hosts that it began on, and what is on them is this cluster.
+    fn check_hosts(&self, desired: &Desired, observed: &Observed) -> Result<(), Refusal> {
+        let refuse = |why: String, hint: &str| {
+            let hint = hint.to_owned();
+            Err(Refusal { why, hint })
+        };
+        let forgotten = forgotten(desired, observed);
+        if let (Some(key), true) = (forgotten.first(), self.announced.is_some()) {
+            let host = &desired.nodes[*key].host;
+            return refuse(
+                format!("the ledger on {host} does not know this cluster any more"),
+                "run plan again: it says what to do.",
+            );
+        }
+        let wrong = wrong_machine(desired, observed, &self.machines);
+        if !wrong.is_empty() {
+            return refuse(
+                sentences(&wrong).join("; "),
+                "give each node the host that it had, and run plan again.",
+            );
+        }
+        let mut hosts = observed.hosts.values().filter_map(Fact::known);
+        let is_known = hosts.any(|host| {
+            let owner = host.owner.as_ref();
+            owner.is_some_and(|owner| owner.id == desired.id)
+        });
+        if self.announced.is_some() && !is_known {
+            return refuse(
+                "no host that answers knows this cluster any more".to_owned(),
+                "see that the right hosts answer and that their disks are mounted, then run plan again.",
+            );
+        }
+        Ok(())
+    }
+
+    /// Refuses a disruptive step that the plan did not announce, and blocks one that has become riskier than announced.
+    /// A cluster that has become healthier since the plan needs no new consent.
+    fn check_consent(
+        &self,
+        desired: &Desired,
+        observed: &Observed,
+        plan: Plan,
+    ) -> Result<Plan, Refusal> {
+        let Some(announced) = &self.announced else {
+            return Ok(plan);
+        };
+        for step in plan.wave().iter().filter(|step| step.needs_consent()) {
+            let grant = step
+                .grant()
+                .and_then(|needed| announced.grant(&needed.disruption));
+            let Some(promised) = grant.map(|grant| grant.tolerance) else {
+                return Err(Refusal {
+                    why: format!("the facts changed since the plan: it did not say \"{step}\""),
+                    hint: "run plan again, read what it says now, and apply that.".to_owned(),
+                });
+            };
+            // Stopping a member that does not serve costs no fault tolerance.
+            if let Some((node, tolerance)) = step.outage()
+                && tolerance < promised
+                && observed.is_healthy(node)
+            {
+                // Blocked and not refused, so that the apply waits for a host that is unreachable only briefly.
+                let reason = Blocker::LessToleranceThanAnnounced {
+                    announced: Box::new(step.with_tolerance(promised)),
+                    status: status(desired, observed),
+                };
+                return Ok(Plan {
+                    steps: Vec::new(),
+                    blocked: vec![reason],
+                });
+            }
+        }
+        Ok(plan)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::etcd_cluster::{
+        apply::notes::{Note, Notes},
+        fixture::{desired, host_mut, key, lose, lose_data, observed, relist, silence, stop},
+        phases::transitions::roll_back::roll_back_join,
+        render::files::{InitialState, fingerprint},
+        spec::restore::{Restore, Restored},
+        state::healthy_peer::healthy_peer,
+    };
+
+    fn run(announced: Option<&[&Step]>) -> Run {
+        Run {
+            machines: Observed::default(),
+            announced: announced
+                .map(|steps| steps.iter().filter_map(|step| step.grant()).collect()),
+        }
+    }
+
+    #[test]
+    fn a_disruptive_step_waits_for_consent_and_others_do_not() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        stop(&mut seen, "2");
+        assert!(run(Some(&[])).next(&desired, &seen, false).is_ok());
+        lose_data(&desired, &mut seen, "3");
+        let mut seen = observed(&desired);
+        lose_data(&desired, &mut seen, "3");
+        let plan = run(None).next(&desired, &seen, false).expect("a plan");
+        let step = &plan.steps[0];
+        let refused = run(Some(&[])).next(&desired, &seen, false);
+        let refused = refused.expect_err("nobody was told");
+        assert!(refused.why.contains(&step.to_string()), "{refused:?}");
+        assert!(run(Some(&[step])).next(&desired, &seen, false).is_ok());
+    }
+
+    #[test]
+    fn consent_survives_the_private_state_and_covers_one_target() {
+        let (desired, node) = (desired(3), key("2"));
+        let seen = observed(&desired);
+        let restart = |version: &str| Step::RestartMember {
+            node: node.clone(),
+            tolerance: Some(0),
+            user: None,
+            version: Some(version.to_owned()),
+        };
+        let consent: Consent = restart("3.6.16").grant().into_iter().collect();
+        let planned = seen.store_planned(&seen.store(), &consent);
+        assert_eq!(Observed::load(&planned), Ok(Some(seen.clone())));
+        let loaded = Observed::load_consent(&planned);
+        let covers = |step: Step| {
+            loaded
+                .grant(&step.grant().expect("a disruption").disruption)
+                .is_some()
+        };
+        assert!(covers(restart("3.6.16")) && !covers(restart("3.7.3")));
+        // A failed apply leaves the planned private state behind, and the next plan must not inherit its consent.
+        assert_eq!(
+            seen.store_planned(&planned, &Consent::default()),
+            seen.store()
+        );
+        assert_eq!(Observed::load_consent(&seen.store()), Consent::default());
+    }
+
+    #[test]
+    fn the_rollback_of_a_join_is_linted() {
+        let desired = desired(3);
+        let (mut seen, joining) = (observed(&desired), BTreeSet::from([key("3")]));
+        assert_eq!(roll_back_join(&desired, &seen, &joining), Ok(Vec::new()));
+        silence(&mut seen, "3");
+        relist(&mut seen, |members| members[2].is_learner = true);
+        let steps = roll_back_join(&desired, &seen, &joining).expect("a rollback");
+        assert!(
+            matches!(
+                steps[..],
+                [Step::RemoveMember { .. }, Step::StopMember { .. }]
+            ),
+            "{steps:?}"
+        );
+        for node in ["1", "2", "3"] {
+            host_mut(&mut seen, node).owner = None;
+        }
+        let refusal =
+            roll_back_join(&desired, &seen, &joining).expect_err("no host knows the cluster");
+        assert!(
+            refusal.why.contains("breaks a rule of safety"),
+            "{refusal:?}"
+        );
+    }
+
+    #[test]
+    fn hosts_that_do_not_know_the_cluster_are_left_alone() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        for node in ["1", "2", "3"] {
+            host_mut(&mut seen, node).owner = None;
+            host_mut(&mut seen, node).files.clear();
+        }
+        let refused = run(Some(&[])).next(&desired, &seen, false);
+        let refused = refused.expect_err("it may be another disk");
+        assert!(
+            refused.why.starts_with("no host that answers"),
+            "{refused:?}"
+        );
+        assert!(run(None).needs_every_host(&seen));
+        assert!(!run(None).needs_every_host(&observed(&desired)));
+    }
+
+    #[test]
+    fn the_leader_speaks_for_others_and_no_sick_member_does() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        let leader = seen.hosts.keys().find(|key| seen.leads(key));
+        let leader = leader.expect("one leads").clone();
+        let other = desired.nodes.keys().find(|key| **key != leader);
+        let other = other.expect("another").clone();
+        assert_eq!(healthy_peer(&desired, &seen, &other), Ok(&leader));
+        assert_ne!(healthy_peer(&desired, &seen, &leader), Ok(&leader));
+        lose(&mut seen, leader.as_str());
+        for key in desired.nodes.keys().filter(|key| **key != leader) {
+            silence(&mut seen, key.as_str());
+        }
+        assert!(healthy_peer(&desired, &seen, &other).is_err());
+    }
+
+    #[test]
+    fn a_host_notes_what_its_member_was_started_with() {
+        let desired = desired(3);
+        let (one, mut notes) = (key("1"), Notes::default());
+        assert_eq!(notes.phase(), InitialState::New);
+        notes.take(&observed(&desired));
+        assert_eq!(notes.phase(), InitialState::Existing);
+        let owed = notes.manifest(&desired, &one, Note::OwesRestart);
+        assert_eq!((&*owed.started_with, owed.bootstrapped), ("", true));
+        notes.wrote(&one, &owed);
+        assert_eq!(
+            notes.manifest(&desired, &one, Note::Nothing).started_with,
+            ""
+        );
+        let started = notes.manifest(&desired, &one, Note::Started);
+        assert_eq!(
+            started.started_with,
+            fingerprint(&desired, &one, &desired.nodes[&one])
+        );
+    }
+
+    #[test]
+    fn a_member_has_the_restore_of_the_others_from_its_start_on() {
+        let restore = |trigger: &str| Restore {
+            trigger: Some(trigger.to_owned()),
+            ..Restore::default()
+        };
+        let desired = desired(3).with(|next| next.restore = Some(restore("new")));
+        let mut notes = Notes::default();
+        for (node, trigger) in [("1", "new"), ("2", "old")] {
+            let done = Restored {
+                is_done: true,
+                ..Restored::begin(Some(&restore(trigger)), "a.db".to_owned(), 0)
+            };
+            let manifest = notes.manifest(&desired, &key(node), Note::Restored(done));
+            notes.wrote(&key(node), &manifest);
+        }
+        let trigger = |node, note| notes.manifest(&desired, &key(node), note).restored?.trigger;
+        // A host that was wiped in the middle of the restore still has to get the backup.
+        assert_eq!(trigger("3", Note::Nothing), None);
+        for node in ["2", "3"] {
+            assert_eq!(trigger(node, Note::Started).as_deref(), Some("new"));
+        }
+    }
+}

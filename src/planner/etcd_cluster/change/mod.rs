@@ -1,0 +1,161 @@
+//! How a configuration differs from the previous one.
+
+pub(crate) mod ca_rotation;
+pub(crate) mod diff;
+pub(crate) mod former;
+pub(crate) mod nodes;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::{Deref, DerefMut},
+};
+
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        change::{
+            ca_rotation::{Overlap, QuorumExceptions},
+            former::{Former, FormerPlace},
+        },
+        spec::{
+            Spec,
+            config::Config,
+            trust::{Trust, roots_path},
+        },
+    },
+    issuer::Issuer,
+    name::NodeKey,
+    problem::Problems,
+};
+
+/// The target of the next plan: a [`Spec`], and the [`Change`] that leads to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Desired {
+    /// What is configured. Its fields are also reachable through `Deref`.
+    pub spec: Spec,
+    /// Empty for a creation, and for a cluster that is only inspected.
+    pub change: Change,
+}
+
+/// How a [`Spec`] differs from the one that was applied last, and how far the apply has come.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is independent of the others"
+)]
+pub struct Change {
+    /// Members that the configuration no longer has, or has on another machine.
+    pub former: Vec<Former>,
+    /// Nodes that the previous configuration did not have.
+    pub new_nodes: Vec<NodeKey>,
+    /// Previous addresses of members that get other ports, addresses or names on their machines.
+    pub former_places: BTreeMap<NodeKey, FormerPlace>,
+    /// The previous CA, if the change rotates it.
+    pub former_issuer: Option<Issuer>,
+    /// `trusted_roots` has changed.
+    pub has_new_roots: bool,
+    /// `renew_trigger` has changed.
+    pub is_renewed: bool,
+    /// `take_over` was removed, so members give up the certificates of the previous tool.
+    pub was_kept: bool,
+    /// A changed setting only takes effect under this provider's units, so adopted members converge.
+    pub forces_convergence: bool,
+    /// The state has the restore trigger already, whatever hosts that joined since have recorded.
+    pub is_restore_applied: bool,
+    /// Fingerprints of the certificates that the change replaces.
+    pub replaced: BTreeSet<String>,
+    /// The configured version, while the spec has an intermediate one.
+    pub final_version: Option<Version>,
+    /// Both CAs, during the stages of a rotation in which members trust both.
+    pub overlap: Option<Overlap>,
+    /// Quorum exceptions allowed during a CA rotation.
+    pub exceptions: Option<QuorumExceptions>,
+}
+
+impl Deref for Desired {
+    type Target = Spec;
+
+    fn deref(&self) -> &Spec {
+        &self.spec
+    }
+}
+
+impl DerefMut for Desired {
+    fn deref_mut(&mut self) -> &mut Spec {
+        &mut self.spec
+    }
+}
+
+impl Desired {
+    /// Validates a configuration. Returns `None` if `problems` has an error afterwards.
+    pub fn read(config: &Config, issuer: Issuer, problems: &mut Problems) -> Option<Self> {
+        let spec = Spec::read(config, issuer, problems)?;
+        Some(Self {
+            spec,
+            change: Change::default(),
+        })
+    }
+
+    /// Returns an edited copy.
+    #[must_use]
+    pub fn with(&self, edit: impl FnOnce(&mut Self)) -> Self {
+        let mut copy = self.clone();
+        edit(&mut copy);
+        copy
+    }
+
+    /// A node as sentences call it: `1 (10.0.1.10)`.
+    pub fn called(&self, key: &NodeKey) -> String {
+        self.nodes
+            .get(key)
+            .map_or_else(|| key.to_string(), |node| format!("{key} ({})", node.host))
+    }
+
+    /// Whether adopted members move to this provider's units now.
+    pub fn converges(&self) -> bool {
+        self.adoption.converges || self.change.forces_convergence
+    }
+
+    /// Whether the configuration has a `restore` block whose trigger the state does not have yet.
+    pub(crate) fn has_new_restore(&self) -> bool {
+        self.restore.is_some() && !self.change.is_restore_applied
+    }
+
+    /// The roots that its members trust.
+    pub fn trusted_path(&self) -> String {
+        match (&self.change.overlap, self.trust) {
+            (Some(overlap), _) => overlap.path(),
+            (None, Trust::Issuer) => self
+                .trusted_roots
+                .path(&self.name)
+                .unwrap_or_else(|| self.issuer.root_path()),
+            (None, Trust::Kept | Trust::Both) => roots_path(&self.name),
+        }
+    }
+
+    /// The roots by which the helper checks its member. New `trusted_roots` are not on the host when their change begins.
+    pub fn checking_path(&self) -> String {
+        if self.change.has_new_roots && self.change.overlap.is_none() {
+            self.issuer.root_path()
+        } else {
+            self.trusted_path()
+        }
+    }
+
+    /// Whether the change under way replaces the data by that of a backup.
+    pub(crate) fn gets_backup(&self) -> bool {
+        let restore = self.restore.as_ref();
+        restore.is_some_and(|restore| {
+            restore.trigger.is_some()
+                && !self.change.is_restore_applied
+                && restore.survivor().is_none()
+        })
+    }
+
+    /// Whether nothing is asked of its CA any more.
+    pub(crate) fn is_leaving_its_ca(&self) -> bool {
+        let overlap = self.change.overlap.as_ref();
+        overlap.is_some_and(|overlap| overlap.former == self.issuer)
+    }
+}

@@ -1,0 +1,114 @@
+//! Drift: the differences between the configuration and the observed hosts.
+
+use formats::role::Role;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        findings::{Findings, Remedy},
+        names,
+        state::{cluster::ClusterState, machines, port_conflict, split_brain::split_brain},
+        takeover,
+    },
+    name::NodeKey,
+    observed::Observed,
+    renewal::unrenewable,
+};
+
+/// One difference. Code decides by `node` and `kind`, never by the sentence.
+pub(crate) struct Drift {
+    /// `None` if it concerns the cluster as a whole.
+    pub(crate) node: Option<NodeKey>,
+    pub(crate) kind: DriftKind,
+    pub(crate) sentence: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DriftKind {
+    SplitBrain,
+    /// Another service listens on the port of a member.
+    PortTaken,
+    /// A certificate has expired or is not valid yet.
+    InvalidCertificate,
+    Other,
+}
+
+/// The `drift` attribute: sorted, and free of values that change by themselves.
+pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
+    let entries = drift_entries(desired, observed).into_iter();
+    let mut sentences: Vec<String> = entries.map(|entry| entry.sentence).collect();
+    sentences.sort();
+    sentences.dedup();
+    sentences
+}
+
+/// Empty until the cluster is bootstrapped.
+pub(crate) fn drift_entries(desired: &Desired, observed: &Observed) -> Vec<Drift> {
+    if !observed.bootstrapped() {
+        return Vec::new();
+    }
+    let of_cluster = |kind, sentence| Drift {
+        node: None,
+        kind,
+        sentence,
+    };
+    // On the wrong machine everything would appear to be missing.
+    let machines = machines::wrong_machine(desired, observed, &Observed::default()).into_iter();
+    let mut entries: Vec<Drift> = machines
+        .map(|blocker| of_cluster(DriftKind::Other, blocker.to_string()))
+        .collect();
+    // In a split brain, the member list of one side says nothing about the other.
+    entries.extend(
+        split_brain(desired, observed).map(|sentence| of_cluster(DriftKind::SplitBrain, sentence)),
+    );
+    if !entries.is_empty() {
+        return entries;
+    }
+    let mut add = |key: &NodeKey, kind, sentence: String| {
+        entries.push(Drift {
+            node: Some(key.clone()),
+            kind,
+            sentence: format!("{}: {sentence}", desired.called(key)),
+        });
+    };
+    for (key, found) in Findings::all(&ClusterState::new(desired, observed)).by_node() {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        let certificate = |role: Role| {
+            let stem = names::certificate_stem(&desired.name, key, role.as_str());
+            host.certificates.get(&format!("{stem}.crt"))
+        };
+        let is_invalid =
+            |role| certificate(role).is_some_and(|fact| fact.is_outside_validity(host.now_ms));
+        for conflict in observed.port_conflicts(key) {
+            let kind = if conflict.held_address.is_some() {
+                DriftKind::PortTaken
+            } else {
+                DriftKind::Other
+            };
+            add(key, kind, port_conflict::describe(desired, key, conflict));
+        }
+        for finding in found {
+            let Some(sentence) = finding.drift.clone() else {
+                continue;
+            };
+            let kind = match finding.remedy {
+                Remedy::Issue(role) if is_invalid(role) => DriftKind::InvalidCertificate,
+                _ => DriftKind::Other,
+            };
+            add(key, kind, sentence);
+        }
+        let renewals = Role::ALL.into_iter().filter_map(|role| {
+            unrenewable(
+                &format!("the {role} certificate"),
+                certificate(role)?,
+                host.now_ms,
+            )
+        });
+        for sentence in renewals.chain(takeover::stale_copies(desired, observed, key)) {
+            add(key, DriftKind::Other, sentence);
+        }
+    }
+    entries
+}

@@ -1,0 +1,86 @@
+//! Starts a new cluster, and records on its hosts that it exists.
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        change::Desired,
+        findings::Remedy,
+        phases::draft::{Draft, Flow},
+        state::{cluster::ClusterState, root_certificate::without_ca},
+        step::Step,
+    },
+    name::NodeKey,
+};
+
+/// Why a new cluster does not start: hosts that cannot reach its CA. Later that would show when the first
+/// certificate ends, years after a person closed a port.
+pub(crate) fn require_ca(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    if plan.findings().nodes_with(Remedy::Start).next().is_none() {
+        return Flow::Continue;
+    }
+    let desired = state.desired;
+    let blocker = |(key, why): (&NodeKey, &str)| Blocker::CaUnreachable {
+        node: Location::of(desired, key),
+        ca: desired.issuer.name.clone(),
+        why: why.to_owned(),
+    };
+    plan.stop_if(
+        without_ca(desired, &state.observed)
+            .into_iter()
+            .map(blocker),
+    )
+}
+
+/// Members of a new cluster: none becomes ready before a majority runs, so they start together.
+pub(crate) fn start(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let findings = plan.findings();
+    let down: Vec<NodeKey> = findings.nodes_with(Remedy::Start).cloned().collect();
+    if !down.is_empty() {
+        plan.push(Step::StartMembers { nodes: down });
+    }
+    let waiting: Vec<NodeKey> = findings.nodes_with(Remedy::Await).cloned().collect();
+    if !waiting.is_empty() {
+        plan.push(Step::AwaitHealthy { nodes: waiting });
+    }
+}
+
+/// Records the first quorum on hosts that do not know of it.
+pub(crate) fn record(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    for key in plan.findings().nodes_with(Remedy::Finish) {
+        plan.push(Step::FinishBootstrap { node: key.clone() });
+    }
+}
+
+pub(crate) fn close_journal(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    for key in plan.findings().nodes_with(Remedy::Claim) {
+        plan.push(Step::ClaimCreation { node: key.clone() });
+    }
+}
+
+/// What a creation is announced as, before any fact is known.
+pub(crate) fn announce_creation(desired: &Desired) -> Vec<String> {
+    let hosts: Vec<String> = desired
+        .nodes
+        .keys()
+        .map(|key| desired.called(key))
+        .collect();
+    let mut steps = vec![
+        format!("install etcd {} on {}", desired.version, hosts.join(", ")),
+        format!(
+            "issue peer, server and client certificates from {} for each",
+            desired.issuer.name
+        ),
+    ];
+    if let Some(restore) = &desired.restore {
+        steps.push(format!(
+            "give all members the data of backup {}",
+            restore.from
+        ));
+    }
+    steps.push(format!(
+        "start {} member{} side by side and wait until all vote",
+        hosts.len(),
+        if hosts.len() == 1 { "" } else { "s" }
+    ));
+    steps
+}

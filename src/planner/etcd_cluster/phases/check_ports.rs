@@ -1,0 +1,18 @@
+//! Stops a plan while another service competes for the ports of a member.
+
+use crate::etcd_cluster::{
+    blocker::Blocker,
+    phases::{
+        draft::{Draft, Flow},
+        restore,
+    },
+    state::{cluster::ClusterState, port_conflict},
+};
+
+/// A service that is only enabled does not block a restore. One that listens does: the member could not start again.
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    let (desired, observed) = (state.desired, &*state.observed);
+    let conflict = port_conflict::blocker(desired, observed)
+        .filter(|_| port_conflict::is_port_taken(desired, observed) || !restore::is_pending(state));
+    plan.stop_if(conflict.map(|diagnosis| Blocker::PortConflict { diagnosis }))
+}

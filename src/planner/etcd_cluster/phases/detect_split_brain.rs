@@ -1,0 +1,26 @@
+//! Stops a plan where members disagree or are cut off, and only an operator can choose the way out.
+
+use crate::etcd_cluster::{
+    blocker::Blocker,
+    phases::draft::{Draft, Flow},
+    state::{
+        cluster::ClusterState,
+        reachability::rejected_move,
+        split_brain::{outnumbered, outvoted, split_brain},
+    },
+};
+
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    let (desired, observed) = (state.desired, &*state.observed);
+    let blocker = split_brain(desired, observed)
+        .or_else(|| outnumbered(desired, observed))
+        .map(|diagnosis| Blocker::SplitBrain { diagnosis })
+        .or_else(|| {
+            outvoted(desired, observed).map(|diagnosis| Blocker::UnstartedVoter { diagnosis })
+        })
+        .or_else(|| {
+            rejected_move(desired, observed)
+                .map(|diagnosis| Blocker::PeerPortRejected { diagnosis })
+        });
+    plan.stop_if(blocker)
+}

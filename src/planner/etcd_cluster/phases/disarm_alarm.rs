@@ -1,0 +1,18 @@
+//! Disarms the NOSPACE alarm.
+
+use crate::etcd_cluster::{
+    findings::{Remedy, space::Relief},
+    phases::{draft::Draft, rolling_restart::pending_voters},
+    state::cluster::ClusterState,
+    step::Step,
+};
+
+/// It waits until no member needs a restart or a defragmentation, either of which may be what makes room.
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let findings = plan.findings();
+    if pending_voters(state, &findings).is_empty()
+        && let Some(key) = findings.nodes_with(Remedy::Relieve(Relief::Disarm)).next()
+    {
+        plan.push(Step::Disarm { node: key.clone() });
+    }
+}

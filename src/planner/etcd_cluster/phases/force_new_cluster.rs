@@ -1,0 +1,264 @@
+//! The way out when a quorum is lost for good: one member goes on alone with its data, and the others join it.
+
+use formats::quorum::Quorum;
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        phases::{draft::Draft, join_members::add, prepare_hosts::for_restore},
+        spec::restore::Restore,
+        state::cluster::ClusterState,
+        step::Step,
+    },
+    name::NodeKey,
+};
+
+/// etcd forgets all other members at a start with this option, and keeps what its log has.
+pub const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
+
+/// The plan for that. `is_resumed` is whether it was cut off: then it is resumed, whatever the members say meanwhile.
+pub(crate) fn force_new_cluster(
+    state: &ClusterState<'_>,
+    restore: &Restore,
+    is_resumed: bool,
+    plan: &mut Draft<'_>,
+) {
+    let survivor = restore.survivor().unwrap_or_default();
+    let has_data = |key: &NodeKey| state.has_data(key);
+
+    let node = state.nodes().find(|key| key.as_str() == survivor);
+    let Some(node) = node.filter(|key| has_data(key)) else {
+        plan.block(Blocker::SurvivorWithoutData {
+            member: survivor.to_owned(),
+        });
+        return;
+    };
+    let others = || state.nodes().filter(|key| *key != node);
+    let may_return = |key: &&NodeKey| {
+        has_data(key) || (state.observed.host(key).is_none() && !restore.is_gone(key))
+    };
+    let returning: Vec<&NodeKey> = others().filter(may_return).collect();
+    let new = returning
+        .iter()
+        .filter(|key| state.desired.change.new_nodes.contains(key))
+        .count();
+    let mut returning: Vec<Location> = returning
+        .into_iter()
+        .map(|key| Location::of(state.desired, key))
+        .collect();
+    // Those that the configuration has no place for any more may be back with their data too.
+    let former = state
+        .desired
+        .change
+        .former
+        .iter()
+        .filter(|former| !restore.is_gone(&former.key));
+    returning.extend(former.map(Location::of_former));
+    let removed = state.desired.change.former.iter();
+    let removed = removed.filter(|former| !state.desired.nodes.contains_key(&former.key));
+    let voters = state.desired.nodes.len() + removed.count() - state.desired.change.new_nodes.len();
+    // Those that return know the cluster as it was, or with new nodes that an earlier apply has let join.
+    let is_quorum = |others: usize, voters| others > 0 && others + 1 >= Quorum::of(voters).size();
+    let may_serve =
+        is_quorum(returning.len() - new, voters) || is_quorum(returning.len(), voters + new);
+    if !is_resumed && state.observed.members().is_some() {
+        plan.block(Blocker::ForceNewClusterWithQuorum);
+        // Left by an apply that was killed: the next start of the member would split the cluster.
+        let configuration = state.observed.configuration(&state.desired.name, node);
+        if configuration.is_some_and(|text| text.contains(FORGETS_OTHERS)) {
+            let (node, owes_restart) = (node.clone(), false);
+            plan.push(Step::WriteFiles { node, owes_restart });
+        }
+        return;
+    }
+    if !is_resumed && may_serve {
+        plan.block(Blocker::MembersMayReturn {
+            survivor: Location::of(state.desired, node),
+            returning,
+        });
+        return;
+    }
+    for_restore(state, plan);
+    plan.push(Step::ForceNewCluster { node: node.clone() });
+    for key in others() {
+        if let Some(host) = state.observed.host(key) {
+            add(state.desired, key, host, plan);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::{
+            blocker::sentences,
+            change::{Desired, nodes::former_members},
+            fixture::{
+                config, desired, host_mut, key, lose, lose_data, observed, read, without_quorum,
+            },
+            phases::plan::plan,
+            spec::restore::Restored,
+            state::manifest::Manifest,
+        },
+        facts::{Fact, HostFacts},
+        observed::Observed,
+        on_hosts::OnHosts as _,
+    };
+
+    fn wanted(from: &str, gone: &[&str]) -> Desired {
+        let restore = Restore {
+            from: from.to_owned(),
+            trigger: Some("fire".to_owned()),
+            gone: gone.iter().map(ToString::to_string).collect(),
+            scope: None,
+        };
+        desired(3).with(|next| next.restore = Some(restore))
+    }
+
+    fn why_not(desired: &Desired, seen: &Observed) -> String {
+        let plan = plan(desired, seen);
+        assert_eq!(plan.steps, []);
+        sentences(&plan.blocked).join("; ")
+    }
+
+    #[test]
+    fn a_member_goes_on_alone_when_the_others_cannot_come_back() {
+        let alone = "let 1 go on alone with its data: what only other members had is lost";
+        let mut seen = observed(&desired(3));
+        without_quorum(&mut seen);
+        for node in ["2", "3"] {
+            lose(&mut seen, node);
+        }
+        let steps = plan(&wanted("member:1", &["2", "3"]), &seen).steps;
+        assert_eq!(steps[0].to_string(), alone);
+        // Hosts that lost their data are there to join.
+        let mut seen = observed(&desired(3));
+        for node in ["2", "3"] {
+            lose_data(&desired(3), &mut seen, node);
+        }
+        without_quorum(&mut seen);
+        let steps = plan(&wanted("member:1", &[]), &seen).steps;
+        let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
+        assert!(steps.contains(&alone.to_owned()), "{steps:?}");
+        assert!(
+            steps.contains(&"add 3 as a learner".to_owned()),
+            "{steps:?}"
+        );
+    }
+
+    #[test]
+    fn nobody_goes_on_alone_while_a_quorum_is_there_or_may_return() {
+        let mut seen = observed(&desired(3));
+        let quorum = why_not(&wanted("member:1", &[]), &seen);
+        assert!(quorum.contains("has a quorum"), "{quorum}");
+        without_quorum(&mut seen);
+        lose(&mut seen, "3");
+        let returning = why_not(&wanted("member:1", &["3"]), &seen);
+        assert!(
+            returning.starts_with("2 (10.0.1.12) may come back with data"),
+            "{returning}"
+        );
+        for wrong in ["member:9", "member:3"] {
+            let unseen = why_not(&wanted(wrong, &[]), &seen);
+            assert!(unseen.contains("cannot go on alone"), "{unseen}");
+        }
+    }
+
+    #[test]
+    fn nodes_that_were_taken_away_may_return_with_their_data() {
+        let mut wanted = wanted("member:1", &[]);
+        wanted.change.former = former_members(&desired(3), &read(&config(1)));
+        wanted.nodes.retain(|node, _| *node == key("1"));
+        let mut seen = observed(&desired(3));
+        without_quorum(&mut seen);
+        seen.hosts.retain(|node, _| *node == key("1"));
+        let returning = why_not(&wanted, &seen);
+        assert!(
+            returning.starts_with("2 (10.0.1.12), 3 (10.0.1.13) may come back"),
+            "{returning}"
+        );
+        let gone = ["2", "3"].map(str::to_owned).to_vec();
+        wanted.restore.as_mut().expect("it").gone = gone;
+        assert_eq!(plan(&wanted, &seen).blocked, []);
+    }
+
+    #[test]
+    fn a_member_that_never_went_on_alone_does_not_do_so_later_by_itself() {
+        let wanted = wanted("member:1", &[]);
+        let mut seen = observed(&desired(3));
+        let manifest = Manifest {
+            restored: Some(Restored {
+                trigger: Some("fire".to_owned()),
+                backup: "member:1".to_owned(),
+                revision_bump: 0,
+                is_done: false,
+            }),
+            ..seen.manifest(&key("1")).expect("a manifest")
+        };
+        let owner = host_mut(&mut seen, "1").owner.as_mut().expect("an owner");
+        owner.manifest = manifest.to_json();
+        assert!(why_not(&wanted, &seen).contains("has a quorum"));
+        // Without the block all is as it was.
+        assert_eq!(plan(&desired(3), &seen).blocked, []);
+        // The option that would make it do so goes, with the block or without.
+        let files = &mut host_mut(&mut seen, "1").files;
+        let file = files
+            .get_mut("/etc/etcd/etcd-k8s-1-conf.yaml")
+            .expect("a configuration");
+        file.content
+            .as_mut()
+            .expect("its text")
+            .push_str(FORGETS_OTHERS);
+        (file.sha256, file.recorded_sha256) = (String::new(), String::new());
+        for wanted in [wanted, desired(3)] {
+            assert_eq!(
+                plan(&wanted, &seen).steps[0].to_string(),
+                "write configuration and units on 1"
+            );
+        }
+    }
+
+    #[test]
+    fn the_machine_of_the_last_member_is_not_replaced() {
+        let mut seen = observed(&desired(3));
+        without_quorum(&mut seen);
+        for node in ["2", "3"] {
+            lose(&mut seen, node);
+        }
+        let replace = |node: &str| desired(3).dies_without(&[node.to_owned()], &seen);
+        assert_eq!((replace("1"), replace("2")), (Some(1), None));
+    }
+
+    #[test]
+    fn new_nodes_make_no_minority_of_those_that_may_return() {
+        let mut seen = observed(&desired(3));
+        without_quorum(&mut seen);
+        seen.hosts.retain(|node, _| *node == key("1"));
+        let mut wanted = wanted("member:1", &[]).with(|next| next.nodes = desired(6).spec.nodes);
+        wanted
+            .nodes
+            .retain(|node, _| !["2", "3"].contains(&node.as_str()));
+        for node in ["4", "5", "6"] {
+            seen.hosts
+                .insert(key(node), Fact::Known(HostFacts::default()));
+        }
+        let returning = why_not(&wanted.succeeding(&desired(3)), &seen);
+        assert!(
+            returning.starts_with("2 (10.0.1.12), 3 (10.0.1.13) may come back"),
+            "{returning}"
+        );
+    }
+
+    #[test]
+    fn a_growth_that_was_cut_off_does_not_bar_the_way_out() {
+        let mut seen = observed(&desired(5));
+        without_quorum(&mut seen);
+        for node in ["2", "3", "5"] {
+            lose(&mut seen, node);
+        }
+        let wanted =
+            wanted("member:1", &["2", "3", "5"]).with(|next| next.nodes = desired(5).spec.nodes);
+        assert_eq!(plan(&wanted.succeeding(&desired(3)), &seen).blocked, []);
+    }
+}

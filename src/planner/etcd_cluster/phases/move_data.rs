@@ -1,0 +1,219 @@
+//! Members whose data goes to other directories on their hosts.
+//!
+//! No file is copied. One at a time, a member leaves the cluster, its data is moved aside, and it joins again on the new
+//! disks. So there is never a second copy under the same member id that a start could pick up. Its manifest says where its
+//! data is at each moment.
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        findings::Remedy,
+        phases::{
+            draft::Draft,
+            join_members::{can_run, join, join_obstacle},
+            move_leader::move_leader_first,
+        },
+        state::{
+            cluster::ClusterState, membership::Standing, safety::may_disrupt,
+            status::why_not_healthy, voters::tolerance,
+        },
+        step::{Removal, Step},
+    },
+    name::NodeKey,
+};
+
+/// Fewest members of which one can leave while the others keep two copies.
+pub(crate) const FEWEST: usize = 3;
+
+/// Adds the steps for voters whose data is in other directories: first one that is down, the leader last.
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let mut nodes: Vec<&NodeKey> = plan
+        .findings()
+        .nodes_with(Remedy::Relocate)
+        .filter(|key| can_run(state, key) && !state.observed.is_outdated(key))
+        .collect();
+    nodes.sort_by_key(|key| (state.is_healthy(key), state.observed.leads(key)));
+    for key in nodes {
+        let member_id = match may_relocate(plan.state(), key) {
+            Ok(member_id) => member_id,
+            Err(why) => {
+                plan.block(Blocker::CannotMoveData {
+                    node: Location::of(state.desired, key),
+                    why,
+                });
+                continue;
+            }
+        };
+        let node = || key.clone();
+        plan.extend(move_leader_first(state, key));
+        plan.extend([
+            Step::RemoveMember {
+                node: node(),
+                member_id,
+                why: Removal::Relocated(tolerance(state.desired)),
+            },
+            Step::StopMember { node: node() },
+            Step::ChangeDisks {
+                node: node(),
+                to: state.desired.disks.to_string(),
+            },
+        ]);
+        plan.extend(join(key));
+    }
+}
+
+/// Whether a member that is down moves without being started first: its disk may be full, and the reason for the move.
+pub(crate) fn replaces_start(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    !state.is_healthy(key)
+        && state.observed.is_on_other_disks(state.desired, key)
+        && may_relocate(state, key).is_ok()
+}
+
+/// The id of a member that may leave . Nothing is urgent here, so all others must be healthy.
+fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, String> {
+    if state.desired.nodes.len() < FEWEST {
+        return Err(format!("that takes {FEWEST} members"));
+    }
+
+    let mut others = state.nodes().filter(|other| *other != key);
+    if let Some(sick) =
+        others.find(|other| !state.is_healthy(other) && !state.recovering().contains(*other))
+    {
+        return Err(why_not_healthy(state.desired, &state.observed, sick));
+    }
+    if let Err(reason) = may_disrupt(state, key) {
+        return Err(reason.to_string());
+    }
+    if let Some(why) = join_obstacle(state) {
+        return Err(why);
+    }
+    match state.standing(key) {
+        Standing::Voter(member) => Ok(member.id),
+        // Foreseen: the steps before it bring a quorum back.
+        _ if !state.recovering().is_empty() => Ok(0),
+        _ => Err("no member returned the member list".to_owned()),
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests {
+    use expect_test::expect;
+
+    use crate::{
+        etcd_cluster::{
+            change::Desired,
+            fixture::{data_mut, desired, host_mut, key, lose, observed, planned, stop, unlist},
+            preflight::data_directories::{admit, refuse},
+            spec::disks::Disks,
+        },
+        observed::Observed,
+        problem::Problems,
+    };
+
+    fn moved(members: usize) -> Desired {
+        let disks = Disks {
+            data: "/srv/data".to_owned(),
+            wal: Some("/srv/wal".to_owned()),
+        };
+        desired(members).with(|next| next.disks = disks)
+    }
+
+    #[test]
+    fn members_join_anew_one_at_a_time_and_the_leader_last() {
+        expect![[r#"
+            prepare the host of 1
+            prepare the host of 2
+            prepare the host of 3
+            take 2 out of the cluster to move its data; 0 further failures tolerated meanwhile
+            stop 2, which is not in the member list
+            move the data of 2 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
+            add 2 as a learner
+            start 2
+            promote 2 when it has caught up
+            take 3 out of the cluster to move its data; 0 further failures tolerated meanwhile
+            stop 3, which is not in the member list
+            move the data of 3 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
+            add 3 as a learner
+            start 3
+            promote 3 when it has caught up
+            move leadership from 1 to 2
+            take 1 out of the cluster to move its data; 0 further failures tolerated meanwhile
+            stop 1, which is not in the member list
+            move the data of 1 aside, and give it empty directories in /srv/data (write-ahead log in /srv/wal)
+            add 1 as a learner
+            start 1
+            promote 1 when it has caught up
+        "#]].assert_eq(&planned(&moved(3), &observed(&desired(3))));
+        assert_eq!(planned(&moved(3), &observed(&moved(3))), "");
+    }
+
+    #[test]
+    fn a_member_that_has_left_is_back_before_the_next_one_leaves() {
+        let mut seen = observed(&desired(3));
+        unlist(&mut seen, "3");
+        let plan = planned(&moved(3), &seen);
+        assert!(
+            plan.find("promote 3").expect("it joins") < plan.find("take 2 out").expect("it moves"),
+            "{plan}"
+        );
+    }
+
+    #[test]
+    fn no_data_moves_while_a_host_is_away() {
+        let mut seen = observed(&desired(5));
+        lose(&mut seen, "5");
+        let plan = planned(&moved(5), &seen);
+        assert!(
+            plan.contains("cannot move") && !plan.contains("out of the cluster"),
+            "{plan}"
+        );
+    }
+
+    #[test]
+    fn a_member_that_lost_either_disk_has_no_data() {
+        let cluster = moved(3);
+        for path in cluster.paths(&key("2")).contents() {
+            let mut seen = observed(&cluster);
+            host_mut(&mut seen, "2").files.remove(&path);
+            assert!(
+                planned(&cluster, &seen).contains("of 2, whose data is lost"),
+                "{path}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_directory_of_another_user_and_a_single_member_are_refused() {
+        let (mut seen, mut problems) = (observed(&desired(1)), Problems::default());
+        let of_member = data_mut(&mut seen, "1").clone();
+        host_mut(&mut seen, "1")
+            .files
+            .insert("/srv/wal".to_owned(), of_member);
+        admit(&moved(1), &seen, &mut problems);
+        refuse(&desired(1), &moved(1), false, &mut problems);
+        let places: Vec<_> = problems
+            .0
+            .iter()
+            .map(|problem| problem.place.join("."))
+            .collect();
+        assert_eq!(places, ["wal_dir", "data_dir"]);
+    }
+
+    #[test]
+    fn the_only_member_that_is_down_moves_first_and_is_not_started_before() {
+        let mut seen = observed(&desired(3));
+        stop(&mut seen, "3");
+        let first = |seen: &Observed| {
+            let plan = planned(&moved(3), seen);
+            assert!(!plan.contains("blocked"), "{plan}");
+            plan.lines()
+                .find(|line| !line.starts_with("prepare"))
+                .expect("a step")
+                .to_owned()
+        };
+        assert!(first(&seen).starts_with("take 3 out"));
+        stop(&mut seen, "2");
+        assert!(first(&seen).starts_with("start"));
+    }
+}

@@ -1,0 +1,23 @@
+//! Moves leadership before a leader is disrupted.
+
+use crate::{
+    etcd_cluster::{
+        state::{cluster::ClusterState, permission::denied},
+        step::Step,
+    },
+    name::NodeKey,
+};
+
+/// Moves leadership to a healthy member before the one that has it is disrupted. Where this is not allowed
+/// a member that stops hands it over itself (`TryLeadershipTransferOnShutdown`), to any voter.
+pub(crate) fn move_leader_first(state: &ClusterState<'_>, key: &NodeKey) -> Option<Step> {
+    if denied(state.desired, &state.observed).is_some() {
+        return None;
+    }
+    let mut others = state.nodes().filter(|other| *other != key);
+    let to = others.find(|other| state.observed.leads(key) && state.is_healthy(other))?;
+    Some(Step::MoveLeader {
+        node: key.clone(),
+        to: to.clone(),
+    })
+}

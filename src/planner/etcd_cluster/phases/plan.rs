@@ -1,0 +1,69 @@
+//! Walks the phase table.
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        phases::{
+            draft::{Ca, Draft, Flow, Phase, When},
+            table::{PHASES, REPAIRS, TRANSITIONS},
+            transitions::stage::Transition,
+        },
+        plan::Plan,
+        state::cluster::ClusterState,
+    },
+    observed::Observed,
+};
+
+/// Steps from `observed` to `desired`, in order; empty when nothing is left to do.
+pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
+    plan_with(desired, observed, Ca::Available)
+}
+
+/// What can be done for a cluster that exists while its CA signs nothing.
+pub fn plan_without_ca(desired: &Desired, observed: &Observed) -> Plan {
+    plan_with(desired, observed, Ca::Unavailable)
+}
+
+pub(crate) fn plan_with(desired: &Desired, observed: &Observed, ca: Ca) -> Plan {
+    let state = ClusterState::new(desired, observed);
+    if ca == Ca::Unavailable && !state.is_bootstrapped() {
+        return Plan::default();
+    }
+    let mut draft = Draft::new(state, ca);
+    if walk(PHASES, &mut draft) == Flow::RepairsOnly {
+        walk(REPAIRS, &mut draft);
+    }
+    draft.finish()
+}
+
+/// The first transition of the table that applies to a change.
+pub(crate) fn transition(desired: &Desired) -> &'static Transition {
+    let found = TRANSITIONS
+        .iter()
+        .find(|transition| (transition.applies)(desired));
+    found.expect("the last transition applies to every change")
+}
+
+fn walk(phases: &[Phase], draft: &mut Draft<'_>) -> Flow {
+    for phase in phases {
+        let state = draft.state().clone();
+        let applies = |when: &When| match when {
+            When::Always => true,
+            When::Creation => !state.is_bootstrapped(),
+            When::Existing => state.is_bootstrapped(),
+        };
+        match phase {
+            Phase::Steps(when, append) if applies(when) => append(&state, draft),
+            Phase::Gate(when, decide) if applies(when) => match decide(&state, draft) {
+                Flow::Continue => {}
+                flow => return flow,
+            },
+            Phase::Steps(..) | Phase::Gate(..) => {}
+        }
+    }
+    Flow::Continue
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests;

@@ -1,0 +1,161 @@
+//! Installs what a member needs on its host: user, directories, binaries, certificates and files.
+
+use formats::role::Role;
+
+use crate::{
+    etcd_cluster::{
+        findings::{Findings, Remedy},
+        names,
+        phases::{
+            draft::Draft,
+            join_members::{can_run, is_idle},
+            move_data::replaces_start,
+            restart_all,
+        },
+        render::{files::fingerprint, running::is_torn},
+        state::{
+            cluster::ClusterState,
+            peer_urls::{is_expected_back, is_renamed},
+            safety::may_disrupt_now,
+        },
+        step::Step,
+    },
+    facts::UnitFact,
+    name::NodeKey,
+};
+
+/// Drops findings whose repair could not help.
+pub(crate) fn skip_futile_repairs(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let idle: Vec<&NodeKey> = state.nodes().filter(|key| is_idle(state, key)).collect();
+    let moving: Vec<&NodeKey> = state
+        .nodes()
+        .filter(|key| replaces_start(state, key))
+        .collect();
+    plan.retain_findings(|key, remedy| match remedy {
+        Remedy::Rejoin => true,
+        Remedy::Start | Remedy::Await if moving.contains(&key) => false,
+        _ => !idle.contains(&key),
+    });
+}
+
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let findings = &*plan.findings();
+    for key in findings.nodes() {
+        install(state, key, plan);
+        if !(state.is_bootstrapped() && defers_certificates(state, findings, key)) {
+            issue_certificates(key, &Role::ALL, plan);
+        } else if !state.is_healthy(key) {
+            // It may not answer for want of these, and other members never see them.
+            issue_certificates(key, &[Role::Server, Role::Client], plan);
+        }
+        if !defers_files(state, findings, key) {
+            write_files(key, plan);
+        }
+    }
+}
+
+/// What hosts lack for a restore. That starts all members, so no restart is owed.
+pub(crate) fn for_restore(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let findings = plan.findings();
+    for key in findings.nodes() {
+        install(state, key, plan);
+        issue_certificates(key, &Role::ALL, plan);
+        if findings.has(key, Remedy::Write) {
+            plan.push(Step::WriteFiles {
+                node: key.clone(),
+                owes_restart: false,
+            });
+        }
+    }
+}
+
+/// Issues the certificates that were deferred until the restart of a member.
+pub(crate) fn deferred_certificates(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) {
+    if defers_certificates(state, &plan.findings(), key) {
+        issue_certificates(key, &Role::ALL, plan);
+    }
+}
+
+/// Writes the files that were deferred until the restart of a member.
+pub(crate) fn deferred_files(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) {
+    if defers_files(state, &plan.findings(), key) {
+        write_files(key, plan);
+    }
+}
+
+fn install(state: &ClusterState<'_>, key: &NodeKey, plan: &mut Draft<'_>) {
+    let findings = plan.findings();
+    if findings.has(key, Remedy::Prepare) {
+        plan.push(Step::PrepareHost { node: key.clone() });
+    } else if findings.has(key, Remedy::InstallTmpfilesRule) {
+        plan.push(Step::InstallTmpfilesRule { node: key.clone() });
+    }
+    if findings.has(key, Remedy::Install) {
+        plan.push(Step::InstallPrograms {
+            node: key.clone(),
+            version: state.desired.version.to_string(),
+        });
+    }
+}
+
+fn issue_certificates(key: &NodeKey, roles: &[Role], plan: &mut Draft<'_>) {
+    for &role in roles {
+        if plan.findings().has(key, Remedy::Issue(role)) {
+            plan.push(Step::IssueCertificate {
+                node: key.clone(),
+                role,
+            });
+        }
+    }
+}
+
+fn write_files(key: &NodeKey, plan: &mut Draft<'_>) {
+    let findings = plan.findings();
+    let owes_restart = findings.has(key, Remedy::WriteAndRestart);
+    if owes_restart || findings.has(key, Remedy::Write) {
+        plan.push(Step::WriteFiles {
+            node: key.clone(),
+            owes_restart,
+        });
+    }
+    if findings.has(key, Remedy::Enable) {
+        plan.push(Step::EnableUnits { node: key.clone() });
+    }
+}
+
+/// Whether a member needs the names in its certificates until it is restarted.
+fn defers_certificates(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey) -> bool {
+    findings.needs_restart(key)
+        && can_run(state, key)
+        && is_renamed(state.desired, &state.observed, key)
+}
+
+/// Whether files are written only right before the restart that shows what they are worth: an option that
+/// etcd does not take must be met by one member, and not wait for the crash of the next.
+fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey) -> bool {
+    let (desired, observed) = (state.desired, &*state.observed);
+    if restart_all::is_needed(state) {
+        return false;
+    }
+    // The file may be all that tells which entry of the member list is this member.
+    if (findings.has(key, Remedy::Update) && findings.needs_restart(key))
+        || is_expected_back(desired, observed, key)
+    {
+        return true;
+    }
+    let Some(finding) = findings.get(key, Remedy::WriteAndRestart) else {
+        return false;
+    };
+    // What it was started with last is known to be good.
+    let is_proven = observed.manifest(key).is_some_and(|manifest| {
+        manifest.started_with == fingerprint(desired, key, &desired.nodes[key])
+            && !state.runs_other_version(key)
+    });
+    // A member that does not serve, and whose files are broken, has nothing to lose.
+    let is_broken = finding.drift.is_some() && !state.is_healthy(key);
+    // One that is down alone starts with them: what it was stopped with may be why.
+    let unit = names::unit(&desired.name, key);
+    let unit = observed.host(key).and_then(|host| host.units.get(&unit));
+    let is_down = !unit.is_some_and(UnitFact::is_up) && may_disrupt_now(state, key).is_ok();
+    !is_proven && !is_broken && !is_down && !is_torn(desired, observed, key)
+}

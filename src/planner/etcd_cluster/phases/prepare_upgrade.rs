@@ -1,0 +1,123 @@
+//! What must precede the first restart with another etcd version.
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        names,
+        phases::{draft::Draft, join_members},
+        state::{
+            cluster::ClusterState,
+            versions::{running, runs_another},
+        },
+        step::Step,
+    },
+    facts::EtcdFact,
+    name::NodeKey,
+    observed::Observed,
+    version,
+};
+
+/// How old a snapshot may be when the first member goes to another version, in milliseconds.
+const FRESH_MS: i64 = 3_600_000;
+
+/// The last minor version with the v2 API.
+const HAS_V2: u64 = 5;
+
+pub(crate) fn snapshot(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    plan.extend(snapshot_first(state.desired, &state.observed));
+}
+
+/// Enables or cancels a downgrade.
+pub(crate) fn storage_version(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    if let Some(step) = change_format(state.desired, &state.observed) {
+        // etcd changes the format only when it has heard from every member.
+        join_members::remove_lost(state, plan);
+        plan.push(step);
+    }
+}
+
+/// What lets all members write data that the wanted version reads, before the first one runs it; or their own again, if
+/// they are on the way down and should not be.
+pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<Step> {
+    let wanted = Some(desired.version.minor);
+    let minor = |text: &str| version::plain(text).map(|version| version.minor);
+    let members: Vec<&EtcdFact> = desired
+        .nodes
+        .keys()
+        .filter_map(|key| observed.member(key))
+        .collect();
+    let is_too_low = members.iter().any(|etcd| {
+        let target = minor(&etcd.downgrade_target);
+        target.is_some() && target < wanted
+    });
+    let runs_newer = members.iter().any(|etcd| minor(&etcd.version) > wanted);
+    let writes_newer = members.iter().any(|etcd| {
+        let is_untold = etcd.cluster_version.is_empty();
+        is_untold || minor(&etcd.cluster_version) > wanted || minor(&etcd.storage_version) > wanted
+    });
+    let mut keys = desired.nodes.keys();
+    let node = keys.find(|key| observed.is_healthy(key))?;
+    (is_too_low || (runs_newer && writes_newer)).then(|| Step::ChangeFormat {
+        node: node.clone(),
+        line: format!("3.{}", desired.version.minor),
+        is_older: !is_too_low,
+    })
+}
+
+/// Members whose data is searched for content of the v2 API before a snapshot, each with the etcdutl that can do it.
+pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a NodeKey, String)> {
+    let leaves = desired
+        .change
+        .final_version
+        .as_ref()
+        .unwrap_or(&desired.version)
+        .minor
+        > HAS_V2;
+    let check = |key: &'a NodeKey| {
+        let runs = running(desired, observed, key).filter(|runs| runs.minor == HAS_V2)?;
+        // The patch that comes next may be the first one that reads the log too.
+        let version = if desired.version.minor == HAS_V2 {
+            &desired.version
+        } else {
+            &runs
+        };
+        Some((key, format!("{}/etcdutl", names::programs(version))))
+    };
+    desired
+        .nodes
+        .keys()
+        .filter(|key| leaves && observed.has_data(desired, key))
+        .filter_map(check)
+        .collect()
+}
+
+/// A snapshot of the data before the first member runs another version, unless a host has it already.
+pub(crate) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<Step> {
+    let kept = names::kept(&desired.name, &desired.version);
+    let mut nodes = desired.nodes.keys();
+    let has_begun = nodes
+        .clone()
+        .any(|key| running(desired, observed, key).as_ref() == Some(&desired.version));
+    let has_it = |key: &NodeKey| {
+        let host = observed.host(key);
+        let file = host.and_then(|host| Some((host, host.files.get(&kept)?)));
+        file.is_some_and(|(host, file)| {
+            // One from before the last start of the member belongs to another change. A start in the future says
+            // nothing: the clock was set back.
+            let unit = host.units.get(&names::unit(&desired.name, key));
+            let since = file.modified_ms + 1..=host.now_ms;
+            let was_restarted = unit.is_some_and(|unit| since.contains(&unit.active_since_ms));
+            has_begun || (host.now_ms - file.modified_ms < FRESH_MS && !was_restarted)
+        })
+    };
+    let is_due = nodes
+        .clone()
+        .any(|key| runs_another(desired, observed, key))
+        && !nodes.clone().any(has_it);
+    let node = nodes.find(|key| observed.is_healthy(key))?;
+    is_due.then(|| Step::KeepSnapshot {
+        node: node.clone(),
+        version: desired.version.to_string(),
+        checks_v2: !v2_checks(desired, observed).is_empty(),
+    })
+}

@@ -1,0 +1,479 @@
+//! Members that the cluster still has and the configuration does not: nodes that are gone, or have moved to another
+//! machine. A dead one leaves before others join, because it counts against the quorum. A live one leaves after
+//! them, so that the cluster never tolerates fewer failures than before.
+
+use formats::quorum::Quorum;
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        change::{Desired, former::Former},
+        phases::{
+            draft::{Draft, Flow},
+            join_members::first_lost,
+        },
+        state::{
+            cluster::ClusterState,
+            interrupted_join::added,
+            membership::{Standing, listed_former},
+            safety::{check_member_list_known, may_leave},
+            voters::{healthy_ids, is_unreachable},
+        },
+        step::Step,
+    },
+    facts::MemberFact,
+    name::NodeKey,
+    observed::Observed,
+    version,
+};
+
+/// The same, knowing which former members were healthy at the refresh. Plan and apply both go by that, and so agree on the
+/// order; whether a member may leave is asked again when its turn comes.
+pub(crate) fn with_former_health(mut desired: Desired, known: &Observed) -> Desired {
+    for former in &mut desired.change.former {
+        // One that runs another version would hold back those that join.
+        let runs_it = known.member(&former.key).is_some_and(|etcd| {
+            version::plain(&etcd.version).as_ref() == Some(&desired.spec.version)
+        });
+        former.is_live = runs_it && known.is_healthy(&former.key);
+    }
+    desired.change.former.extend(added(&desired, known));
+    desired
+}
+
+/// Nodes that are still to become voters.
+fn joiners<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
+    let joins =
+        |key: &&NodeKey| matches!(state.standing(key), Standing::Absent | Standing::Learner(_));
+    state.nodes().filter(joins).collect()
+}
+
+/// What a cluster tolerates before it grows, and after each promotion; `None` if it does not grow.
+pub(crate) fn growth(before: &Desired, wanted: &Desired, observed: &Observed) -> Option<String> {
+    let (from, to) = (before.nodes.len(), wanted.nodes.len());
+    let keys = wanted.nodes.keys();
+    let down = keys.filter(|key| is_unreachable(observed, key)).count();
+    let tolerated = (from..=to).map(|voters| {
+        let failures = Quorum::of(voters).fault_tolerance().saturating_sub(down);
+        format!("{failures} of {voters}")
+    });
+    let tolerated = tolerated.collect::<Vec<_>>().join(", then ");
+    (from < to)
+        .then(|| format!("grow to {to} voters, one at a time; failures tolerated: {tolerated}"))
+}
+
+/// Removes dead former members, and live ones too if no node is left to join.
+pub(crate) fn dead(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    if let Some(blocker) = unknown_member_list(state) {
+        plan.block(blocker);
+    }
+    match due_removals(state) {
+        Ok(steps) => {
+            plan.extend(steps);
+            Flow::Continue
+        }
+        Err(blocker) => {
+            // Removing a member without data lowers the quorum, which may be enough.
+            if first_lost(state, &plan.findings()).is_none() {
+                plan.block(blocker);
+            }
+            Flow::RepairsOnly
+        }
+    }
+}
+
+/// What takes them out of the list, one after the other, or why the first cannot go now.
+pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocker> {
+    let (mut listed, healthy) = (
+        listed_former(state.desired, &state.observed),
+        healthy_ids(state.desired, &state.observed),
+    );
+    if !joiners(state).is_empty() {
+        listed.retain(|(former, _)| !former.is_live);
+    }
+    // A learner goes first, then dead members: they count against the quorum. A plan does not see the former host of a node
+    // that moves, so such a node keeps its place in the order.
+    listed.sort_by_key(|(former, member)| {
+        let is_late = healthy.contains(&member.id) || state.desired.nodes.contains_key(&former.key);
+        (!member.is_learner, is_late)
+    });
+    if let Some((former, member)) = listed.first()
+        && let Err(reason) = may_leave(state, &former.key, member.id)
+    {
+        return Err(Blocker::UnsafeRemoval {
+            node: Location::of_former(former),
+            reason,
+        });
+    }
+    Ok(retirements(&listed, state.quorum().voters()))
+}
+
+/// Foresees that live members leave when the steps of `plan` have let all others join.
+pub(crate) fn live(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let mut live = listed_former(state.desired, &state.observed);
+    live.retain(|(former, _)| former.is_live);
+    let joiners = joiners(state);
+    let Some((first, _)) = live.first().filter(|_| !joiners.is_empty()) else {
+        return;
+    };
+    if let Some(key) = joiners.iter().find(|key| !state.recovering().contains(key)) {
+        plan.block(Blocker::RemovalAwaitsJoin {
+            node: Location::of_former(first),
+            successor: Location::of(state.desired, key),
+        });
+    } else {
+        let voters = state.quorum().voters() + joiners.len();
+        plan.extend(retirements(&live, voters));
+    }
+}
+
+fn retirements(listed: &[(&Former, &MemberFact)], voters: usize) -> Vec<Step> {
+    let mut members = voters;
+    let steps = listed.iter().map(|(former, member)| {
+        members = members.saturating_sub(usize::from(!member.is_learner));
+        Step::RetireMember {
+            node: former.key.clone(),
+            host: former.host.clone(),
+            member_id: member.id,
+            members,
+            tolerance: Quorum::of(members).fault_tolerance(),
+        }
+    });
+    steps.collect()
+}
+
+/// Why former members cannot leave while the member list is not told: they may still vote, and a member that is taken off
+/// its host before it has left the list is a vote that is lost.
+fn unknown_member_list(state: &ClusterState<'_>) -> Option<Blocker> {
+    let former = state.desired.change.former.first()?;
+    if state.observed.members().is_some() {
+        return None;
+    }
+    let reason = check_member_list_known(state).err()?;
+    Some(Blocker::UnsafeRemoval {
+        node: Location::of_former(former),
+        reason,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        check::Stage,
+        etcd_cluster::{
+            blocker::sentences,
+            change::nodes::{former_members, joining},
+            fixture::{config, desired, host_mut, key, lose_data, observed, read, silence, unlist},
+            phases::plan::plan,
+            preflight::membership,
+            spec::restore::Restore,
+        },
+        facts::{Fact, HostFacts},
+        on_hosts::{OnHosts as _, View},
+        problem::Problems,
+    };
+
+    fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
+        changed_of(3, change)
+    }
+
+    /// A cluster after a change of its nodes, and what hosts say that stay.
+    fn changed_of(members: usize, change: impl Fn(&mut Desired)) -> (Desired, Observed) {
+        let before = desired(members);
+        let mut wanted = before.clone();
+        change(&mut wanted);
+        wanted.change.former = former_members(&before, &wanted);
+        let mut seen = observed(&before);
+        seen.hosts.retain(|key, _| wanted.nodes.contains_key(key));
+        for key in joining(&before, &wanted).nodes.keys() {
+            let bare = Fact::Known(HostFacts::default());
+            seen.hosts.insert(key.clone(), bare);
+        }
+        (wanted, seen)
+    }
+
+    fn steps(wanted: &Desired, seen: &Observed) -> Vec<String> {
+        let steps = plan(wanted, seen).steps;
+        let loud = steps.iter().filter(|step| step.ends_wave());
+        loud.map(ToString::to_string).collect()
+    }
+
+    fn fourth(wanted: &mut Desired) -> crate::node::Node {
+        let node = read(&config(4)).nodes[&key("4")].clone();
+        wanted.nodes.remove(&key("4"));
+        node
+    }
+
+    #[test]
+    fn a_node_more_joins_as_a_learner() {
+        let (wanted, seen) = changed(|wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("4"), node);
+        });
+        assert_eq!(
+            steps(&wanted, &seen),
+            [
+                "add 4 as a learner",
+                "start 4",
+                "promote 4 when it has caught up"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_node_less_leaves_the_list_while_the_others_are_a_quorum() {
+        let (wanted, mut seen) = changed(|wanted| drop(wanted.nodes.remove(&key("3"))));
+        let leaves = "remove 3 (10.0.1.13) from the cluster, which has 2 members then and tolerates no failure";
+        assert_eq!(steps(&wanted, &seen), [leaves]);
+        silence(&mut seen, "2");
+        let blocked = plan(&wanted, &seen).blocked;
+        assert!(
+            blocked[0]
+                .to_string()
+                .starts_with("3 (10.0.1.13) cannot leave: 1 of the other 2"),
+            "{blocked:?}"
+        );
+        // Down to one: the other that leaves must be well, or what is left has no quorum for a moment.
+        let (wanted, mut seen) = changed(|wanted| {
+            wanted.nodes.remove(&key("2"));
+            wanted.nodes.remove(&key("3"));
+        });
+        assert_eq!(steps(&wanted, &seen), [""; 0]);
+        let third = crate::etcd_cluster::fixture::id(&key("3"));
+        host_mut(&mut seen, "1").heard.insert(third);
+        assert_eq!(steps(&wanted, &seen).len(), 2);
+    }
+
+    #[test]
+    fn no_member_leaves_while_the_list_is_not_told() {
+        let (wanted, mut seen) = changed(|wanted| drop(wanted.nodes.remove(&key("3"))));
+        for node in ["1", "2"] {
+            let etcd = host_mut(&mut seen, node).etcd.as_mut().expect("a member");
+            etcd.members.clear();
+            etcd.error = "permission denied".to_owned();
+        }
+        let blocked = plan(&wanted, &seen).blocked;
+        let reason =
+            "3 (10.0.1.13) cannot leave: no member that sees a quorum returned the member list";
+        assert!(blocked[0].to_string().starts_with(reason), "{blocked:?}");
+    }
+
+    #[test]
+    fn members_without_data_make_way_for_one_that_cannot_leave_before() {
+        let (wanted, mut seen) = changed_of(5, |wanted| drop(wanted.nodes.remove(&key("1"))));
+        let first = crate::etcd_cluster::fixture::id(&key("1"));
+        host_mut(&mut seen, "2").heard.insert(first);
+        for node in ["3", "4"] {
+            lose_data(&wanted, &mut seen, node);
+        }
+        assert_eq!(plan(&wanted, &seen).blocked, []);
+        assert_eq!(
+            steps(&wanted, &seen),
+            ["remove member 8e9e0033 of 3, whose data is lost"]
+        );
+        unlist(&mut seen, "3");
+        assert!(
+            steps(&wanted, &seen)[0].starts_with("remove 1 (10.0.1.11) from the cluster"),
+            "{:?}",
+            steps(&wanted, &seen)
+        );
+    }
+
+    #[test]
+    fn a_dead_host_is_replaced_by_another_one() {
+        let (wanted, seen) = changed(|wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("2"), node);
+        });
+        let steps = steps(&wanted, &seen);
+        assert!(
+            steps[0].starts_with("remove 2 (10.0.1.12) from the cluster"),
+            "{steps:?}"
+        );
+        assert_eq!(
+            steps[1..],
+            [
+                "add 2 as a learner",
+                "start 2",
+                "promote 2 when it has caught up"
+            ]
+        );
+    }
+
+    #[test]
+    fn no_more_members_go_than_a_cluster_can_lose() {
+        let check = |change: &dyn Fn(&mut Desired)| {
+            let before = desired(3);
+            let mut wanted = before.clone();
+            change(&mut wanted);
+            let mut problems = Problems::default();
+            membership::check(&before, &wanted, &mut problems);
+            let mut found = problems.0.into_iter();
+            found.next().map(|problem| problem.summary)
+        };
+        let exchange = |wanted: &mut Desired, nodes: &[&str]| {
+            let others = read(&config(9)).spec.nodes;
+            for (node, other) in nodes.iter().zip(["7", "8", "9"]) {
+                wanted.nodes.insert(key(node), others[&key(other)].clone());
+            }
+        };
+        assert_eq!(check(&|wanted| exchange(wanted, &["2"])), None);
+        let lone = {
+            let (before, mut wanted, mut problems) = (desired(1), desired(1), Problems::default());
+            exchange(&mut wanted, &["1"]);
+            membership::check(&before, &wanted, &mut problems);
+            problems.0.remove(0).summary
+        };
+        assert_eq!(lone, "No member would stay");
+        let two = check(&|wanted| exchange(wanted, &["2", "3"]));
+        assert_eq!(two.as_deref(), Some("2 members would be exchanged at once"));
+        let named = |wanted: &mut Desired| {
+            exchange(wanted, &["1", "2"]);
+            for node in wanted.nodes.values_mut() {
+                node.machine = Some(node.host.clone());
+            }
+        };
+        assert_eq!(check(&named), None);
+        let all = check(&|wanted| exchange(wanted, &["1", "2", "3"]));
+        assert_eq!(all.as_deref(), Some("3 members would be exchanged at once"));
+        let and_more = check(&|wanted| {
+            named(wanted);
+            wanted.client_port += 1;
+        });
+        assert_eq!(
+            and_more.as_deref(),
+            Some("Members move by an apply of their own")
+        );
+        let restored = check(&|wanted| {
+            wanted.nodes.remove(&key("3"));
+            wanted.restore = Some(Restore {
+                from: "latest".to_owned(),
+                trigger: Some("now".to_owned()),
+                ..Restore::default()
+            });
+        });
+        assert_eq!(
+            restored.as_deref(),
+            Some("Members leave by an apply of their own")
+        );
+        let renamed = check(&|wanted| {
+            let node = wanted.nodes.remove(&key("3")).expect("a node");
+            wanted.nodes.insert(key("4"), node);
+        });
+        assert_eq!(renamed.as_deref(), Some("Node \"3\" cannot be renamed"));
+        assert_eq!(check(&|wanted| drop(wanted.nodes.remove(&key("2")))), None);
+    }
+
+    #[test]
+    fn a_mistyped_host_costs_no_member() {
+        let (wanted, mut seen) = changed(|wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("2"), node);
+        });
+        seen.hosts
+            .insert(key("2"), Fact::Unknown("timed out".to_owned()));
+        let view = View {
+            before: Some(desired(3)),
+            joining: [key("2")].into(),
+            ..View::of(wanted, seen)
+        };
+        let problems = Desired::check(Stage::Change, &view);
+        assert!(problems.has_errors());
+        assert_eq!(
+            problems.0[0].summary,
+            "The new host of node 2 (10.0.1.14) is unreachable"
+        );
+    }
+
+    #[test]
+    fn a_dead_member_leaves_before_one_that_serves() {
+        let (wanted, mut seen) = changed(|wanted| wanted.nodes.retain(|node, _| *node == key("1")));
+        let second = crate::etcd_cluster::fixture::id(&key("2"));
+        host_mut(&mut seen, "1").heard.insert(second);
+        let steps = steps(&wanted, &seen);
+        assert!(
+            steps[0].starts_with("remove 3") && steps[1].starts_with("remove 2"),
+            "{steps:?}"
+        );
+    }
+
+    #[test]
+    fn the_lock_of_a_node_that_is_out_of_the_list_is_not_waited_for() {
+        let (cluster, mut seen) = changed(|_| {});
+        assert_eq!(cluster.lost(&cluster, &seen), []);
+        unlist(&mut seen, "3");
+        assert_eq!(cluster.lost(&cluster, &seen), [key("3")]);
+    }
+
+    #[test]
+    fn a_plan_says_that_growth_goes_through_two_voters() {
+        let view = View {
+            before: Some(desired(1)),
+            ..View::of(desired(3), observed(&desired(1)))
+        };
+        assert_eq!(
+            Desired::outlook(&view).steps[0],
+            "grow to 3 voters, one at a time; failures tolerated: 0 of 1, then 0 of 2, then 1 of 3"
+        );
+    }
+
+    #[test]
+    fn a_live_member_leaves_only_after_its_successor_votes() {
+        let (wanted, mut seen) = changed(|wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("2"), node);
+        });
+        let wanted = with_former_health(wanted, &observed(&desired(3)));
+        assert_eq!(
+            steps(&wanted, &seen),
+            [
+                "add 2 as a learner",
+                "start 2",
+                "promote 2 when it has caught up",
+                "remove 2 (10.0.1.12) from the cluster, which has 3 members then and tolerates 1 failure"
+            ]
+        );
+        seen.hosts
+            .insert(key("2"), Fact::Unknown("no route".to_owned()));
+        let plan = plan(&wanted, &seen);
+        assert_eq!(plan.steps, []);
+        assert_eq!(
+            sentences(&plan.blocked),
+            ["2 (10.0.1.12) stays until 2 (10.0.1.14) has joined"]
+        );
+    }
+
+    #[test]
+    fn the_only_member_does_not_move() {
+        let (wanted, _) = changed_of(1, |wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("1"), node);
+        });
+        let mut problems = Problems::default();
+        membership::check(&desired(1), &wanted, &mut problems);
+        assert_eq!(problems.0[0].summary, "No member would stay");
+    }
+
+    #[test]
+    fn a_voter_without_data_is_out_before_a_new_node_joins() {
+        let (wanted, mut seen) = changed(|wanted| {
+            let node = fourth(wanted);
+            wanted.nodes.insert(key("4"), node);
+        });
+        lose_data(&wanted, &mut seen, "3");
+        let steps = steps(&wanted, &seen);
+        assert!(steps[0].ends_with("of 3, whose data is lost"), "{steps:?}");
+    }
+
+    #[test]
+    fn restarts_are_announced_for_the_cluster_that_is_left() {
+        let mut wanted = desired(3);
+        wanted.options.set("snapshot-count", "20000");
+        let (wanted, seen) = (wanted.succeeding(&desired(5)), observed(&desired(5)));
+        assert_eq!(plan(&wanted, &seen).blocked, []);
+        let steps = steps(&wanted, &seen);
+        let restarts = steps.iter().filter(|step| step.starts_with("restart"));
+        assert_eq!(restarts.count(), 3, "{steps:?}");
+    }
+}

@@ -1,0 +1,539 @@
+//! Data out of a backup: for a cluster that is being made, or in place of what a cluster has.
+
+use formats::quorum::Quorum;
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        phases::{
+            draft::{Draft, Flow},
+            force_new_cluster::force_new_cluster,
+            prepare_hosts::for_restore,
+            remove_members::due_removals,
+        },
+        spec::restore::{Restore, Restored},
+        state::{cluster::ClusterState, unobserved::why_unobserved},
+        step::Step,
+    },
+    name::NodeKey,
+};
+
+/// Gives the backup to the nodes of a new cluster that have no data yet.
+pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let nodes: Vec<NodeKey> = state
+        .nodes()
+        .filter(|key| !state.has_data(key))
+        .cloned()
+        .collect();
+    if let Some(restore) = state.desired.restore.as_ref().filter(|_| !nodes.is_empty()) {
+        plan.push(Step::RestoreMembers {
+            nodes,
+            from: restore.from.clone(),
+            stops: false,
+        });
+    }
+}
+
+/// A recovery that is requested or unfinished.
+enum Recovery<'a> {
+    Blocked(Blocker),
+    FromBackup(&'a Restore),
+    ForceNewCluster {
+        restore: &'a Restore,
+        is_resumed: bool,
+    },
+}
+
+/// Replaces the data of a cluster that exists, if the user asked for it and it was not done.
+pub(crate) fn in_place(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    match pending(state) {
+        None => return Flow::Continue,
+        Some(Recovery::Blocked(blocker)) => plan.block(blocker),
+        Some(Recovery::FromBackup(restore)) => from_backup(state, restore, plan),
+        Some(Recovery::ForceNewCluster {
+            restore,
+            is_resumed,
+        }) => force_new_cluster(state, restore, is_resumed, plan),
+    }
+    Flow::Stop
+}
+
+/// Whether [`in_place`] has something to do or to report.
+pub(crate) fn is_pending(state: &ClusterState<'_>) -> bool {
+    pending(state).is_some()
+}
+
+fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
+    let desired = state.desired;
+    let marks: Vec<Restored> = state
+        .nodes()
+        .filter_map(|key| state.observed.manifest(key)?.restored)
+        .collect();
+    let unfinished = marks.iter().find(|mark| is_unfinished(state, &marks, mark));
+    let restore = desired
+        .restore
+        .as_ref()
+        .filter(|restore| restore.trigger.is_some());
+    // A backup that turns out to be unusable must not keep the cluster down: a new restore gives all members other data.
+    if let Some(mark) = unfinished
+        && mark.trigger.as_deref() != desired.restore_trigger()
+        && !desired.gets_backup()
+    {
+        return Some(Recovery::Blocked(Blocker::UnfinishedRestore {
+            backup: mark.backup.clone(),
+            trigger: mark.trigger.clone().unwrap_or_default(),
+        }));
+    }
+    let restore = restore?;
+    // One that joined since has no mark, and got its data from the others.
+    let is_applied =
+        desired.change.is_restore_applied || marks.iter().any(|mark| is_done(mark, restore));
+    if unfinished.is_none() && is_applied {
+        return None;
+    }
+    if restore.survivor().is_some() {
+        let is_own =
+            |mark: &Restored| mark.backup == restore.from && mark.trigger == restore.trigger;
+        let is_finished = marks.iter().any(|mark| is_own(mark) && mark.is_done);
+        let is_resumed = unfinished.is_some_and(is_own);
+        return (!is_finished).then_some(Recovery::ForceNewCluster {
+            restore,
+            is_resumed,
+        });
+    }
+    if unfinished.is_some() {
+        return Some(Recovery::FromBackup(restore));
+    }
+    // One that leaves would go on with the old data, alone: it leaves while the others are a quorum.
+    match due_removals(state) {
+        Ok(removals) => removals.is_empty().then_some(Recovery::FromBackup(restore)),
+        Err(removal) => Some(Recovery::Blocked(Blocker::RestoreAwaitsRemoval {
+            removal: Box::new(removal),
+        })),
+    }
+}
+
+fn is_done(mark: &Restored, restore: &Restore) -> bool {
+    mark.is_done && mark.trigger == restore.trigger
+}
+
+/// Whether `mark`, one of the `marks` on all hosts, is of a restore that has to be completed.
+fn is_unfinished(state: &ClusterState<'_>, marks: &[Restored], mark: &Restored) -> bool {
+    let is_obsolete = if mark.is_of_survivor() {
+        // A member that was to force a new cluster and never did is one of them as before, as long as others serve.
+        state
+            .observed
+            .members()
+            .is_some_and(|members| members.len() > 1)
+    } else {
+        // A restore touches no data before a majority has its mark. One that a majority does not know was replaced while
+        // this host was away, or never began.
+        let others = marks
+            .iter()
+            .filter(|other| other.is_done && other.trigger != mark.trigger);
+        Quorum::of(state.desired.nodes.len()).is_met_by(others.count())
+    };
+    !mark.is_done && !is_obsolete
+}
+
+fn from_backup(state: &ClusterState<'_>, restore: &Restore, plan: &mut Draft<'_>) {
+    let (desired, observed) = (state.desired, &*state.observed);
+    let is_gone = |key: &NodeKey| observed.host(key).is_none() && restore.is_gone(key);
+    let (gone, all): (Vec<NodeKey>, Vec<NodeKey>) = state.nodes().cloned().partition(is_gone);
+    if !Quorum::of(desired.nodes.len()).is_met_by(all.len()) {
+        let gone = gone.iter().map(|key| Location::of(desired, key)).collect();
+        return plan.block(Blocker::RestoreWithoutQuorum { gone });
+    }
+    let unobserved = all
+        .iter()
+        .filter_map(|key| why_unobserved(desired, observed, key));
+    if plan.stop_if(unobserved.map(|host| Blocker::RestoreAwaitsHost {
+        host: Box::new(host),
+    })) == Flow::Stop
+    {
+        return;
+    }
+    let is_restored = |key: &NodeKey| {
+        let mark = observed
+            .manifest(key)
+            .and_then(|manifest| manifest.restored);
+        mark.is_some_and(|mark| is_done(&mark, restore))
+    };
+    for_restore(state, plan);
+    plan.push(Step::RestoreMembers {
+        nodes: all
+            .iter()
+            .filter(|key| !is_restored(key))
+            .cloned()
+            .collect(),
+        from: restore.from.clone(),
+        stops: true,
+    });
+    plan.push(Step::StartMembers { nodes: all.clone() });
+    plan.push(Step::AwaitHealthy { nodes: all });
+}
+
+#[cfg(test)]
+mod tests {
+    use semver::Version;
+
+    use crate::{
+        backup::{self, REVISION_BUMP as BUMP},
+        check::Stage,
+        etcd_cluster::{
+            change::{Desired, nodes::former_members},
+            fixture::{desired, etcd_mut, host_mut, key, lose, observed, unlist},
+            phases::plan::plan,
+            plan::Plan,
+            preflight::backup::{check_backup, scope},
+            render::restoration::{backup_in_progress, revision_bump},
+            spec::restore::{Restore, Restored},
+            state::manifest::Manifest,
+        },
+        facts::OwnerFact,
+        observed::Observed,
+        on_hosts::{OnHosts as _, View},
+    };
+
+    fn wanted(trigger: Option<&str>) -> Desired {
+        let restore = Restore {
+            from: "latest".to_owned(),
+            trigger: trigger.map(str::to_owned),
+            ..Restore::default()
+        };
+        desired(3).with(|next| next.restore = Some(restore))
+    }
+
+    fn mark(seen: &mut Observed, node: &str, trigger: &str, is_done: bool) {
+        let manifest = seen.manifest(&key(node)).expect("a manifest");
+        let restored = Restored {
+            trigger: Some(trigger.to_owned()),
+            backup: "a".to_owned(),
+            revision_bump: BUMP,
+            is_done,
+        };
+        let manifest = Manifest {
+            restored: Some(restored),
+            ..manifest
+        };
+        let id = manifest.id.clone();
+        host_mut(seen, node).owner = Some(OwnerFact {
+            id,
+            manifest: manifest.to_json(),
+        });
+    }
+
+    fn unmark(seen: &mut Observed, node: &str) {
+        let manifest = seen.manifest(&key(node)).expect("a manifest");
+        let manifest = Manifest {
+            restored: None,
+            ..manifest
+        };
+        host_mut(seen, node).owner.as_mut().expect("it").manifest = manifest.to_json();
+    }
+
+    fn steps(desired: &Desired, seen: &Observed) -> Vec<String> {
+        plan(desired, seen)
+            .steps
+            .iter()
+            .map(ToString::to_string)
+            .collect()
+    }
+
+    #[test]
+    fn a_cluster_that_exists_keeps_its_data_until_somebody_asks() {
+        let seen = observed(&desired(3));
+        assert_eq!(steps(&wanted(None), &seen), [""; 0]);
+        let asked = steps(&wanted(Some("now")), &seen);
+        assert_eq!(
+            asked,
+            [
+                "stop all members and give 1, 2, 3 the data of backup latest: what was written since is lost, and no \
+                 client is served meanwhile",
+                "start 1, 2, 3",
+                "wait until 1, 2, 3 are healthy"
+            ]
+        );
+    }
+
+    #[test]
+    fn the_title_of_a_failed_restore_does_not_claim_data_loss() {
+        let steps = plan(&wanted(Some("now")), &observed(&desired(3))).steps;
+        assert_eq!(
+            format!("{:#}", steps[0]),
+            "restore backup latest on 1, 2, 3"
+        );
+    }
+
+    #[test]
+    fn no_member_is_stopped_for_a_restore_while_a_port_is_taken() {
+        let desired = wanted(Some("now"));
+        let mut seen = observed(&desired);
+        assert!(!plan(&desired, &seen).steps.is_empty());
+        host_mut(&mut seen, "2").port_conflicts = vec![crate::facts::PortConflict {
+            service: "etcd.service".to_owned(),
+            held_address: Some("10.0.1.12:2379".to_owned()),
+        }];
+        let blocked = plan(&desired, &seen);
+        assert_eq!((blocked.steps.len(), blocked.blocked.len()), (0, 1));
+    }
+
+    #[test]
+    fn a_restore_that_was_cut_off_goes_on_with_the_same_backup() {
+        let wanted = wanted(Some("now"));
+        let mut seen = observed(&desired(3));
+        for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
+            mark(&mut seen, node, "now", is_done);
+        }
+        assert!(steps(&wanted, &seen)[0].contains("give 2, 3 the data"));
+        // It was cut off while it wrote the marks.
+        let mut torn = seen.clone();
+        unmark(&mut torn, "3");
+        assert!(steps(&wanted, &torn)[0].contains("give 2, 3 the data"));
+        assert_eq!(backup_in_progress(&wanted, &seen).as_deref(), Some("a"));
+        for node in ["2", "3"] {
+            mark(&mut seen, node, "now", true);
+        }
+        assert_eq!(steps(&wanted, &seen), [""; 0]);
+        // A member that joined later knows nothing of it.
+        unmark(&mut seen, "3");
+        assert_eq!(steps(&wanted, &seen), [""; 0]);
+        mark(&mut seen, "3", "before", true);
+        assert_eq!(steps(&wanted, &seen), [""; 0]);
+    }
+
+    #[test]
+    fn a_restore_that_stands_in_the_state_is_over_whoever_came_since() {
+        let mut wanted = wanted(Some("now"));
+        let restore = wanted.restore.as_mut().expect("it");
+        restore.from = "member:3".to_owned();
+        let seen = observed(&wanted);
+        assert!(!plan(&wanted, &seen).blocked.is_empty());
+        let wanted = wanted.clone().succeeding(&wanted);
+        assert_eq!(plan(&wanted, &seen), Plan::default());
+    }
+
+    #[test]
+    fn a_restore_that_was_begun_cannot_be_forgotten() {
+        let mut seen = observed(&desired(3));
+        mark(&mut seen, "1", "now", false);
+        let of_state = wanted(Some("before"));
+        for other in [
+            desired(3),
+            wanted(None),
+            of_state.clone().succeeding(&of_state),
+        ] {
+            let plan = plan(&other, &seen);
+            assert_eq!(plan.steps, []);
+            assert!(
+                plan.blocked[0].to_string().contains("trigger = \"now\""),
+                "{:?}",
+                plan.blocked
+            );
+        }
+    }
+
+    #[test]
+    fn a_host_that_was_installed_anew_is_prepared_first() {
+        let mut seen = observed(&desired(3));
+        host_mut(&mut seen, "2").files.clear();
+        let steps = steps(&wanted(Some("now")), &seen);
+        assert_eq!(steps[0], "prepare the host of 2");
+        assert!(
+            steps
+                .iter()
+                .any(|step| step.starts_with("stop all members")),
+            "{steps:?}"
+        );
+    }
+
+    #[test]
+    fn nothing_is_restored_while_a_member_may_run_unseen() {
+        let mut seen = observed(&desired(3));
+        lose(&mut seen, "2");
+        let plan = plan(&wanted(Some("now")), &seen);
+        assert_eq!(plan.steps, []);
+        assert!(
+            plan.blocked[0]
+                .to_string()
+                .contains("all members must be stopped"),
+            "{:?}",
+            plan.blocked
+        );
+    }
+
+    #[test]
+    fn who_leaves_is_out_before_a_backup_is_put_back() {
+        let before = desired(3);
+        let mut wanted = wanted(Some("now"));
+        wanted.nodes.remove(&key("3"));
+        wanted.change.former = former_members(&before, &wanted);
+        let mut seen = observed(&before);
+        seen.hosts.remove(&key("3"));
+        let leaving = steps(&wanted, &seen);
+        assert!(leaving[0].starts_with("remove 3 (10.0.1.13) from the cluster"));
+        assert!(
+            !leaving.iter().any(|step| step.contains("data of")),
+            "{leaving:?}"
+        );
+        lose(&mut seen, "2");
+        let plan = plan(&wanted, &seen);
+        assert_eq!(plan.steps, []);
+        assert!(
+            plan.blocked[0]
+                .to_string()
+                .contains("3 (10.0.1.13) cannot leave")
+        );
+        assert!(
+            plan.blocked[0]
+                .to_string()
+                .contains("Give nodes as they were")
+        );
+        seen = observed(&before);
+        seen.hosts.remove(&key("3"));
+        unlist(&mut seen, "3");
+        let steps = steps(&wanted, &seen);
+        assert!(
+            steps.iter().any(|step| step.contains("give 1, 2 the data")),
+            "{steps:?}"
+        );
+    }
+
+    #[test]
+    fn a_host_that_is_lost_for_good_is_not_waited_for() {
+        let mut wanted = wanted(Some("now"));
+        let mut seen = observed(&desired(3));
+        lose(&mut seen, "2");
+        wanted.restore.as_mut().expect("it").gone = vec!["1".to_owned(), "2".to_owned()];
+        let steps = steps(&wanted, &seen);
+        assert!(
+            steps[0].contains("give 1, 3 the data"),
+            "1 answers: {steps:?}"
+        );
+        lose(&mut seen, "1");
+        let plan = plan(&wanted, &seen);
+        assert_eq!(plan.steps, []);
+        assert!(
+            plan.blocked[0].to_string().contains("no quorum"),
+            "{:?}",
+            plan.blocked
+        );
+    }
+
+    #[test]
+    fn a_member_that_missed_the_restore_joins_anew() {
+        let wanted = wanted(Some("now"));
+        let mut seen = observed(&desired(3));
+        for node in ["1", "2"] {
+            mark(&mut seen, node, "now", true);
+        }
+        let former = etcd_mut(&mut seen, "3");
+        (former.cluster_id, former.linearizable) = (8, false);
+        let steps = steps(&wanted, &seen);
+        assert!(steps[0].starts_with("remove member"), "{steps:?}");
+        assert!(steps.contains(&"move the data directory of 3 aside".to_owned()));
+        assert!(steps.contains(&"add 3 as a learner".to_owned()));
+    }
+
+    #[test]
+    fn a_restore_is_refused_at_plan_if_etcdutl_lacks_its_flags() {
+        let is_refused = |patch, from: &str, trigger| {
+            let mut wanted = wanted(trigger);
+            wanted.version = Version::new(3, 5, patch);
+            from.clone_into(&mut wanted.restore.as_mut().expect("it").from);
+            let before = wanted.with(|next| next.restore = None);
+            let view = View {
+                before: Some(before.clone()),
+                ..View::of(wanted.succeeding(&before), observed(&before))
+            };
+            let mut problems = Desired::check(Stage::PlanChange, &view).0.into_iter();
+            problems.any(|problem| problem.is_error && problem.detail.contains("--bump-revision"))
+        };
+        assert!(is_refused(9, "./snapshot.db", Some("now")));
+        assert!(!is_refused(10, "./snapshot.db", Some("now")));
+        assert!(!is_refused(9, "member:1", Some("now")));
+        assert!(!is_refused(9, "./snapshot.db", None));
+    }
+
+    #[test]
+    fn a_backup_that_does_not_fit_is_refused() {
+        let backup = backup::Manifest {
+            format: 1,
+            written_by: String::new(),
+            cluster: "k8s".to_owned(),
+            cluster_id: String::new(),
+            client_name: "0123456789abcdef.k8s.client.etcd.internal".to_owned(),
+            member: "1".to_owned(),
+            taken_ms: 0,
+            etcd_version: "3.5.21".to_owned(),
+            revision_at_least: 1,
+            keys: None,
+            size: 1000,
+            sha256: String::new(),
+            snapshot_sha256: String::new(),
+            object_sha256: String::new(),
+            object_size: 1000,
+            sealed: backup::Sealed::Recipients(Vec::new()),
+            limits: [].into(),
+        };
+        let desired = desired(3);
+        assert_eq!(check_backup(&desired, &backup), None);
+        assert_eq!(
+            scope(&desired, &backup).as_deref(),
+            Some("0123456789abcdef")
+        );
+        let newer = backup::Manifest {
+            etcd_version: "3.6.16".to_owned(),
+            ..backup.clone()
+        };
+        assert!(
+            check_backup(&desired, &newer).is_some_and(|refusal| refusal.why.contains("3.6.16"))
+        );
+        let large = backup::Manifest {
+            size: 1 << 40,
+            ..backup
+        };
+        assert!(
+            check_backup(&desired, &large)
+                .is_some_and(|refusal| refusal.hint.contains("quota_backend_bytes"))
+        );
+    }
+
+    #[test]
+    fn a_new_restore_takes_the_place_of_one_that_cannot_be_finished() {
+        let mut seen = observed(&desired(3));
+        for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
+            mark(&mut seen, node, "now", is_done);
+        }
+        let later = wanted(Some("later"));
+        assert_eq!(backup_in_progress(&later, &seen), None);
+        assert!(steps(&later, &seen)[0].contains("give 1, 2, 3 the data"));
+        // It was done without 3, which comes back with the mark of the first: nothing is restored again, or blocked.
+        for node in ["1", "2"] {
+            mark(&mut seen, node, "later", true);
+        }
+        assert_eq!(
+            plan(&later.clone().succeeding(&later), &seen),
+            Plan::default()
+        );
+    }
+
+    #[test]
+    fn a_second_restore_never_lowers_the_revision() {
+        let (second, mut seen) = (wanted(Some("second")), observed(&desired(3)));
+        mark(&mut seen, "1", "first", true);
+        assert_eq!(
+            revision_bump(&second, &seen, None),
+            2 * BUMP,
+            "no member tells its revision"
+        );
+        etcd_mut(&mut seen, "2").revision = BUMP + 70;
+        assert_eq!(revision_bump(&second, &seen, None), 2 * BUMP + 70);
+        mark(&mut seen, "3", "second", false);
+        assert_eq!(
+            revision_bump(&second, &seen, None),
+            BUMP,
+            "all members get what the first one got"
+        );
+    }
+}

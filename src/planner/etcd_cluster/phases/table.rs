@@ -1,0 +1,90 @@
+//! The order of all operations on a cluster. The preview and the apply both walk these tables.
+
+use crate::etcd_cluster::phases::{
+    bootstrap, check_ports, detect_split_brain, disarm_alarm,
+    draft::{Phase, When},
+    join_members, move_data, prepare_hosts, prepare_upgrade, remove_members, repair_corruption,
+    restart_all, restore, rolling_restart, start_members, take_over,
+    transitions::{
+        migrate_certificates,
+        move_nodes::{self, Split},
+        reconfigure, roll_back, rotate_ca,
+        stage::{Rollback, Transition},
+    },
+    update_peer_urls, verify_hosts,
+};
+
+/// A change that moves several nodes to other machines is applied as one update for each node.
+pub(crate) const SPLIT: Split = move_nodes::SPLIT;
+
+/// An update follows the first transition that applies. Each walks [`PHASES`] once for every configuration on its way.
+#[rustfmt::skip]
+pub(crate) const TRANSITIONS: &[Transition] = &[
+    rotate_ca::TRANSITION,            // trust both CAs, reissue all certificates, trust only the new CA
+    migrate_certificates::TRANSITION, // after a takeover: present the CA's certificates, then accept only those
+    reconfigure::TRANSITION,          // one version hop after the other
+];
+
+/// The phases that bring a cluster to one configuration.
+///
+/// Each phase appends its steps to the plan, and sees the state that the steps before it lead to. The preview lists all
+/// steps. An apply runs only the first wave, observes the cluster, and walks the table again, so a phase runs only when
+/// the phases above it have nothing left to do. A gate can also keep the phases below it out of the plan.
+#[rustfmt::skip]
+pub(crate) const PHASES: &[Phase] = &[
+    // Until its members have converged, an adopted cluster gets nothing else.
+    Phase::Steps(When::Always,   take_over::maintain_adopted),
+    Phase::Gate(When::Always,    verify_hosts::check_machines),
+    Phase::Gate(When::Always,    take_over::plan),
+    Phase::Gate(When::Creation,  verify_hosts::require_all),
+
+    // Disaster recovery. A restore replaces the data of all sides, so a split brain does not block it.
+    Phase::Gate(When::Existing,  check_ports::plan),
+    Phase::Gate(When::Existing,  restore::in_place),
+    Phase::Gate(When::Existing,  detect_split_brain::plan),
+    Phase::Steps(When::Existing, repair_corruption::plan),
+
+    // Users, binaries, certificates and files. No client notices these steps.
+    Phase::Steps(When::Existing, prepare_hosts::skip_futile_repairs),
+    Phase::Steps(When::Always,   prepare_hosts::plan),
+
+    Phase::Gate(When::Creation,  bootstrap::require_ca),
+    Phase::Steps(When::Creation, restore::at_creation),
+    Phase::Steps(When::Creation, bootstrap::start),
+
+    // Only in a CA rotation, when the old certificates allow no quorum.
+    Phase::Gate(When::Existing,  restart_all::plan),
+
+    // Dead members count against the quorum, so they leave first. If they cannot, only `REPAIRS` follow.
+    Phase::Gate(When::Existing,  remove_members::dead),
+
+    // The means to roll back come before the first member runs another version.
+    Phase::Steps(When::Existing, prepare_upgrade::snapshot),
+    Phase::Steps(When::Existing, prepare_upgrade::storage_version),
+
+    // Steps that add fault tolerance come before those that spend it.
+    Phase::Steps(When::Always,   bootstrap::record),
+    Phase::Steps(When::Existing, update_peer_urls::plan),
+    Phase::Steps(When::Existing, start_members::plan),
+    Phase::Steps(When::Existing, rolling_restart::learners),
+    Phase::Steps(When::Existing, join_members::plan),
+    Phase::Steps(When::Existing, remove_members::live),
+
+    // One voter at a time, while the others are a quorum: unhealthy members first, the leader last.
+    Phase::Steps(When::Existing, rolling_restart::voters),
+    Phase::Steps(When::Existing, disarm_alarm::plan),
+    Phase::Steps(When::Existing, move_data::plan),
+
+    Phase::Steps(When::Always,   bootstrap::close_journal),
+];
+
+/// The phases that may pass a blocked removal, because they can restore the quorum that it needs.
+#[rustfmt::skip]
+pub(crate) const REPAIRS: &[Phase] = &[
+    Phase::Steps(When::Existing, start_members::plan),
+    Phase::Steps(When::Existing, join_members::remove_lost),
+    Phase::Steps(When::Existing, rolling_restart::unhealthy),
+];
+
+/// What is undone when a walk of the phases fails, in order. Everything else stays for the next apply to complete.
+pub(crate) const ROLLBACKS: &[Rollback] = &[roll_back::join, roll_back::version];

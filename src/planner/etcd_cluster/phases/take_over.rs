@@ -1,0 +1,139 @@
+//! Which member is taken over next.
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        findings::lacks_programs,
+        names,
+        phases::{
+            draft::{Ca, Draft, Flow},
+            move_leader::move_leader_first,
+        },
+        plan::Plan,
+        refusal::Refusal,
+        spec::trust::Trust,
+        state::{
+            cluster::ClusterState, origin::Origin, safety::may_disrupt,
+            unobserved::unobserved_hosts, voters::tolerance,
+        },
+        step::Step,
+        takeover,
+    },
+    facts::UnitFact,
+    name::NodeKey,
+};
+
+/// Refreshes copied certificates, and retires jobs of the previous tool.
+pub(crate) fn maintain_adopted(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    if plan.ca() == Ca::Available {
+        plan.extend(takeover::upkeep(state.desired, &state.observed));
+    }
+}
+
+/// What is left to do until all members are taken over.
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    let (desired, observed) = (state.desired, &*state.observed);
+    let is_started = state.is_bootstrapped();
+    let is_finished = is_started && state.nodes().all(|key| observed.origin(key).is_none());
+    if desired.trust != Trust::Kept || is_finished {
+        return Flow::Continue;
+    }
+    let only_adopts = !desired.converges() && observed.is_adopted();
+    if (only_adopts && is_started)
+        || plan.stop_if(unobserved_hosts(desired, observed)) == Flow::Stop
+    {
+        return Flow::Stop;
+    }
+    let Plan { steps, blocked } = prepare(state);
+    // All members are prepared before the first is stopped. A change must announce that too: a wave ends before it.
+    let is_found = state.nodes().all(|key| observed.manifest(key).is_some());
+    let is_prepared = steps.is_empty() || (is_started && is_found);
+    plan.extend(steps);
+    if plan.stop_if(blocked) == Flow::Continue && is_prepared {
+        if only_adopts {
+            plan.extend(state.nodes().cloned().map(|node| Step::Adopt { node }));
+        } else {
+            take(state, plan);
+        }
+    }
+    Flow::Stop
+}
+
+/// Steps that stop no member.
+fn prepare(state: &ClusterState<'_>) -> Plan {
+    let mut plan = Plan::default();
+    for key in state.nodes() {
+        let Some(host) = state.observed.host(key) else {
+            continue;
+        };
+        let node = || key.clone();
+        if state.observed.manifest(key).is_none() {
+            match Origin::find(state.desired, key, host) {
+                Ok(Origin { unit, .. }) => plan
+                    .steps
+                    .push(Step::KeepCertificates { node: node(), unit }),
+                Err(Refusal { why, .. }) => {
+                    plan.blocked.push(Blocker::CannotAdopt {
+                        node: Location::of(state.desired, key),
+                        why,
+                    });
+                }
+            }
+        }
+        if lacks_programs(state.desired, host) {
+            let version = state.desired.version.to_string();
+            plan.steps.push(Step::InstallPrograms {
+                node: node(),
+                version,
+            });
+        }
+    }
+    plan
+}
+
+/// Takes one member after the other, the leader last. Those that were taken over must be well before the next one.
+fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let unit = |key: &NodeKey| {
+        state
+            .observed
+            .host(key)?
+            .units
+            .get(&names::unit(&state.desired.name, key))
+    };
+    let (mut left, taken): (Vec<_>, Vec<_>) = state
+        .nodes()
+        .map(|key| (key, state.observed.origin(key)))
+        .partition(|(_, origin)| origin.is_some());
+    let sick = taken.iter().map(|(key, _)| *key);
+    let sick: Vec<&NodeKey> = sick.filter(|key| !state.is_healthy(key)).collect();
+    let down = sick
+        .iter()
+        .filter(|key| !unit(key).is_some_and(UnitFact::is_up));
+    let down: Vec<NodeKey> = down.map(|key| (*key).clone()).collect();
+    if !down.is_empty() {
+        plan.push(Step::StartMembers { nodes: down });
+    }
+    if !sick.is_empty() {
+        let nodes = sick.into_iter().cloned().collect();
+        plan.push(Step::AwaitHealthy { nodes });
+    }
+    left.sort_by_key(|(key, _)| (state.observed.leads(key), state.is_healthy(key), *key));
+    for (key, origin) in left {
+        if let Err(reason) = may_disrupt(plan.state(), key) {
+            plan.block(Blocker::UnsafeTakeover {
+                node: Location::of(state.desired, key),
+                reason,
+            });
+            continue;
+        }
+        plan.extend(move_leader_first(state, key));
+        plan.push(Step::TakeOver {
+            node: key.clone(),
+            unit: origin.map(|origin| origin.unit).unwrap_or_default(),
+            tolerance: tolerance(state.desired),
+        });
+        plan.push(Step::AwaitHealthy {
+            nodes: vec![key.clone()],
+        });
+    }
+}

@@ -1,0 +1,417 @@
+//! The way from the version that members run to the one that is wanted.
+//!
+//! etcd goes one minor line at a time, and leaves each only from a patch that the next one accepts. So a change of the
+//! version is a row of changes, of which each brings all members to the next version before the next one begins.
+
+use std::collections::BTreeSet;
+
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        phases::transitions::stage::{Forecast, Halt, Progress, Stage, Target, Task},
+        refusal::Refusal,
+        state::{
+            safety::is_unavailable, unobserved::why_unobserved, versions::running,
+            voters::later_restart,
+        },
+    },
+    facts::EtcdFact,
+    observed::Observed,
+    version::{self, Line},
+};
+
+/// One stage for each version hop. A hop begins when the cluster has settled on the version before it.
+pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    let path = if progress.is_creation {
+        vec![desired.version.clone()]
+    } else {
+        version_path(desired, progress.seen).map_err(Halt::Refused)?
+    };
+    let converge = |version: &Version, awaits: Option<&Version>, hop_of: Option<&Desired>| {
+        Stage::Perform(Task::Converge(Box::new(Target {
+            desired: at_version(desired, version),
+            awaits: awaits.cloned(),
+            hop_of: hop_of.cloned(),
+            rollback: None,
+        })))
+    };
+    let previous = std::iter::once(None).chain(path.iter().map(Some));
+    let hops = path
+        .iter()
+        .zip(previous)
+        .map(|(version, previous)| converge(version, previous, Some(desired)));
+    let last = &desired.version;
+    let settle = changes_minor(desired, progress.seen).then(|| converge(last, Some(last), None));
+    Ok(hops.chain(settle).collect())
+}
+
+/// What is said of a version that comes after others on the way.
+pub(crate) fn announce_hop(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
+    let version = desired.version.to_string();
+    forecast.note(format!(
+        "go on to etcd {version} in the same way when all members run the one before"
+    ));
+    let keys = desired.nodes.keys();
+    forecast.announce(keys.map(|key| later_restart(desired, observed, key, Some(version.clone()))));
+}
+
+/// Whether a member works as the minor version `line`, such as `3.6`, and stores its data in that format.
+pub fn has_settled(etcd: &EtcdFact, line: &str) -> bool {
+    let is_of = |text: &str| text == line || text.starts_with(&format!("{line}."));
+    // A member of 3.5 does not report the format of its data.
+    is_of(&etcd.cluster_version)
+        && (etcd.version.starts_with("3.5.") || is_of(&etcd.storage_version))
+}
+
+/// The last minor version that reads the log of the first ones.
+const LOGS_ANEW: u64 = 6;
+
+/// Versions to bring all members to, one after the other; the last one is wanted.
+///
+/// # Errors
+/// There is no way to it, or not now.
+pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Version>, Refusal> {
+    let wanted = &desired.version;
+    // What adopted members run is up to the older tool.
+    let keys = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.origin(key).is_none());
+    let running: BTreeSet<Version> = keys
+        .filter_map(|key| running(desired, observed, key))
+        .collect();
+    let (Some(lowest), Some(highest)) = (running.first(), running.last()) else {
+        return Ok(vec![wanted.clone()]);
+    };
+    let path = if highest.minor > wanted.minor {
+        let mut path = down(highest, wanted);
+        // Members write older data only when all are there, and until then one that joins must run what the others run.
+        if !is_whole(desired, observed) && !has_format_of(desired, observed, &path[0]) {
+            path.insert(0, highest.clone());
+        }
+        path
+    } else {
+        let mut path = up(lowest, highest, wanted);
+        // Only a member that serves gives a snapshot, and there is no way back without one.
+        if path[0].minor > highest.minor
+            && is_unavailable(desired, observed)
+            && !desired.gets_backup()
+        {
+            path.insert(0, highest.clone());
+        }
+        path
+    };
+    if highest.minor != wanted.minor || lowest.minor != wanted.minor {
+        let mut keys = desired.nodes.keys();
+        if let Some(why) = keys.find_map(|key| why_unobserved(desired, observed, key)) {
+            return Err(Refusal {
+                why: format!(
+                    "{why}, and no member goes to another minor version before all are ready for it"
+                ),
+                hint: "bring that host back first.".to_owned(),
+            });
+        }
+    }
+    Ok(path)
+}
+
+fn is_whole(desired: &Desired, observed: &Observed) -> bool {
+    desired.nodes.keys().all(|key| observed.is_healthy(key))
+}
+
+/// Whether members write data that this version reads: one runs it or an older one, or all are on the way down to it. A
+/// refresh and the apply after it must see the same.
+fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool {
+    let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
+    let is_on_the_way = members.any(|etcd| {
+        let target = version::plain(&etcd.downgrade_target);
+        target.is_some_and(|target| target.minor <= next.minor)
+    });
+    // The unit of a node that has no data was never started.
+    let keys = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.has_data(desired, key));
+    let mut versions = keys.filter_map(|key| running(desired, observed, key));
+    is_on_the_way || versions.any(|version| version.minor <= next.minor)
+}
+
+/// Each minor line between, the last one first. A patch that may not run beside the next minor line is reached through the
+/// newest patch of its own line.
+fn down(highest: &Version, wanted: &Version) -> Vec<Version> {
+    let is_early = version::line(wanted).is_some_and(|line| wanted.patch < line.leaves);
+    let between = (wanted.minor + u64::from(!is_early)..highest.minor).rev();
+    let newest = |minor| version::line(&Version::new(3, minor, 0)).map(Line::newest_version);
+    between.filter_map(newest).chain([wanted.clone()]).collect()
+}
+
+fn up(lowest: &Version, highest: &Version, wanted: &Version) -> Vec<Version> {
+    let (mut path, mut at) = (Vec::new(), lowest.clone());
+    while at.minor < wanted.minor {
+        let Some(line) = version::line(&at) else {
+            break;
+        };
+        // On 3.6 all must also write their log anew before the first one goes on.
+        let writes = line.minor == LOGS_ANEW && highest.minor == LOGS_ANEW && path.is_empty();
+        if at.patch < line.leaves || writes {
+            // A newer provider may have brought them further than this one knows.
+            path.push(line.newest_version().max(at.clone()));
+        }
+        let next = Version::new(3, at.minor + 1, 0);
+        at = match version::line(&next) {
+            Some(line) if next.minor < wanted.minor => line.newest_version(),
+            _ => wanted.clone(),
+        };
+        path.push(at.clone());
+    }
+    if path.is_empty() {
+        path.push(wanted.clone());
+    }
+    path
+}
+
+/// The cluster on its way: the same with one of the versions between.
+///
+/// A member of 3.7 ends with a panic if it finds entries of the v2 API in its log, and 3.5 writes such at each start of a
+/// member (seen with 3.7.3). They go with the next snapshot of raft, which may be 10 000 writes away: before 3.7 each
+/// member of 3.6 takes one with every entry.
+pub(crate) fn at_version(desired: &Desired, version: &Version) -> Desired {
+    let mut between = desired.with(|next| {
+        next.version.clone_from(version);
+        next.change.final_version = Some(desired.version.clone());
+    });
+    if version.minor == LOGS_ANEW && desired.version.minor > LOGS_ANEW {
+        between.options.set("snapshot-count", "1");
+    }
+    between
+}
+
+/// Whether some member goes to another minor version: then the format of its data follows some seconds later.
+fn changes_minor(desired: &Desired, observed: &Observed) -> bool {
+    let mut versions = desired
+        .nodes
+        .keys()
+        .filter_map(|key| running(desired, observed, key));
+    versions.any(|version| version.minor != desired.version.minor)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::{
+        fixture::{
+            desired, etcd_mut, host, host_mut, key, lose, lose_data, observed, silence, stop,
+        },
+        phases::{plan::plan, transitions::roll_back::rollback_version},
+        state::versions::runs_another,
+        step::Step,
+    };
+
+    fn version(text: &str) -> Version {
+        Version::parse(text).expect("a version")
+    }
+
+    /// The way of three members that run these versions.
+    fn way(running: [&str; 3], wanted: &str) -> Result<Vec<String>, Refusal> {
+        let wanted = at_version(&desired(3), &version(wanted));
+        let mut seen = observed(&wanted);
+        for (node, running) in ["1", "2", "3"].into_iter().zip(running) {
+            running.clone_into(&mut etcd_mut(&mut seen, node).version);
+        }
+        let path = version_path(&wanted, &seen)?.into_iter();
+        Ok(path.map(|version| version.to_string()).collect())
+    }
+
+    #[test]
+    fn each_minor_line_is_left_from_a_patch_that_the_next_one_accepts() {
+        let of = |running, wanted| way([running; 3], wanted).expect("a way");
+        assert_eq!(of("3.5.35", "3.5.35"), ["3.5.35"]);
+        assert_eq!(of("3.5.21", "3.5.35"), ["3.5.35"]);
+        assert_eq!(of("3.5.35", "3.5.33"), ["3.5.33"]);
+        assert_eq!(of("3.5.33", "3.6.16"), ["3.6.16"]);
+        assert_eq!(of("3.5.21", "3.7.3"), ["3.5.35", "3.6.16", "3.7.3"]);
+        assert_eq!(of("3.6.5", "3.7.3"), ["3.6.16", "3.7.3"]);
+        assert_eq!(of("3.6.16", "3.7.3"), ["3.6.16", "3.7.3"]);
+        assert_eq!(of("3.6.99", "3.7.3"), ["3.6.99", "3.7.3"]);
+    }
+
+    #[test]
+    fn an_upgrade_that_was_cut_off_goes_on_from_the_oldest_member() {
+        let of = |running| way(running, "3.7.3").expect("a way");
+        assert_eq!(
+            of(["3.5.35", "3.5.21", "3.5.35"]),
+            ["3.5.35", "3.6.16", "3.7.3"]
+        );
+        assert_eq!(of(["3.6.16", "3.5.35", "3.5.35"]), ["3.6.16", "3.7.3"]);
+        assert_eq!(of(["3.6.16", "3.7.3", "3.6.16"]), ["3.7.3"]);
+        // As long as one is left, the others may go back to it.
+        let back = way(["3.6.16", "3.5.35", "3.5.35"], "3.5.35");
+        assert_eq!(back, Ok(vec!["3.5.35".to_owned()]));
+    }
+
+    #[test]
+    fn the_way_down_goes_over_each_minor_line_too() {
+        let of = |running, wanted| way(running, wanted).expect("a way");
+        assert_eq!(of(["3.7.3"; 3], "3.6.14"), ["3.6.14"]);
+        assert_eq!(of(["3.7.3"; 3], "3.6.5"), ["3.6.16", "3.6.5"]);
+        assert_eq!(of(["3.6.16"; 3], "3.5.21"), ["3.5.35", "3.5.21"]);
+        assert_eq!(of(["3.6.16"; 3], "3.6.5"), ["3.6.5"]);
+        assert_eq!(of(["3.7.3"; 3], "3.5.35"), ["3.6.16", "3.5.35"]);
+        assert_eq!(
+            of(["3.6.16", "3.7.3", "3.7.3"], "3.5.35"),
+            ["3.6.16", "3.5.35"]
+        );
+    }
+
+    #[test]
+    fn a_member_that_is_missing_comes_back_before_the_way_down() {
+        let wanted = at_version(&desired(3), &version("3.6.16"));
+        let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
+        silence(&mut seen, "3");
+        let both = vec![version("3.7.3"), version("3.6.16")];
+        assert_eq!(version_path(&wanted, &seen), Ok(both));
+    }
+
+    #[test]
+    fn data_gets_its_older_format_before_the_first_member_goes_down() {
+        let wanted = at_version(&desired(3), &version("3.6.16"));
+        let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
+        let tell = |seen: &mut Observed, cluster: &str, target: &str| {
+            for node in ["1", "2", "3"] {
+                let etcd = etcd_mut(seen, node);
+                cluster.clone_into(&mut etcd.cluster_version);
+                cluster.clone_into(&mut etcd.storage_version);
+                target.clone_into(&mut etcd.downgrade_target);
+            }
+        };
+        let said = |wanted: &Desired, seen: &Observed| {
+            let steps = plan(wanted, seen).steps;
+            let loud = steps
+                .iter()
+                .find(|step| matches!(step, Step::ChangeFormat { .. }));
+            loud.map(ToString::to_string)
+        };
+        tell(&mut seen, "3.7.0", "");
+        let older = "let all members write data that etcd 3.6 reads";
+        assert_eq!(said(&wanted, &seen).as_deref(), Some(older));
+        tell(&mut seen, "3.6.0", "3.6.0");
+        assert_eq!(said(&wanted, &seen), None);
+        // The configuration names the newer version again in the middle.
+        let again = "let all members write the data of etcd 3.7 again";
+        let former = at_version(&desired(3), &version("3.7.3"));
+        assert_eq!(said(&former, &seen).as_deref(), Some(again));
+    }
+
+    #[test]
+    fn a_first_member_that_does_not_come_up_goes_back() {
+        let wanted = at_version(&desired(3), &version("3.6.16"));
+        let mut seen = observed(&at_version(&desired(3), &version("3.5.35")));
+        assert_eq!(rollback_version(&wanted, &seen), None);
+        let first = host(&wanted, &key("1"));
+        *host_mut(&mut seen, "1") = first;
+        silence(&mut seen, "1");
+        assert_eq!(rollback_version(&wanted, &seen), Some(version("3.5.35")));
+        // When a second one runs it already, the first is not what is wrong.
+        etcd_mut(&mut seen, "2").version = "3.6.16".to_owned();
+        assert_eq!(rollback_version(&wanted, &seen), None);
+    }
+
+    #[test]
+    fn members_write_their_log_anew_before_they_run_3_7() {
+        let count = |wanted: &str, between: &str| {
+            let wanted = at_version(&desired(3), &version(wanted));
+            at_version(&wanted, &version(between))
+                .options
+                .number("snapshot-count")
+        };
+        assert_eq!(count("3.7.3", "3.6.16"), 1);
+        for (wanted, between) in [
+            ("3.7.3", "3.7.3"),
+            ("3.7.3", "3.5.35"),
+            ("3.6.16", "3.6.16"),
+        ] {
+            assert_eq!(
+                count(wanted, between),
+                10_000,
+                "{between} on the way to {wanted}"
+            );
+        }
+    }
+
+    #[test]
+    fn no_minor_line_is_left_while_a_host_is_away() {
+        let wanted = at_version(&desired(3), &version("3.6.16"));
+        let mut seen = observed(&desired(3));
+        assert!(version_path(&wanted, &seen).is_ok());
+        lose(&mut seen, "2");
+        let away = version_path(&wanted, &seen).expect_err("it may run anything");
+        assert!(
+            away.why.starts_with("2 (10.0.1.12) is unreachable"),
+            "{away:?}"
+        );
+        assert!(version_path(&desired(3), &seen).is_ok(), "the same line");
+    }
+
+    #[test]
+    fn members_are_restarted_one_at_a_time_after_a_snapshot() {
+        let former = at_version(&desired(3), &version("3.5.33"));
+        let wanted = at_version(&desired(3), &version("3.5.35"));
+        let steps = |seen: &Observed| {
+            let steps = plan(&wanted, seen).steps;
+            steps.iter().map(ToString::to_string).collect::<Vec<_>>()
+        };
+        let mut seen = observed(&former);
+        let all = steps(&seen);
+        let (installs, rest) = all.split_at(3);
+        assert_eq!(installs[0], "install etcd 3.5.35 on 1");
+        assert_eq!(
+            rest[0],
+            "take a snapshot of the data before etcd 3.5.35, and keep it on 1"
+        );
+        let restart = "restart 2 as etcd 3.5.35; 0 further failures tolerated meanwhile";
+        let written = rest
+            .iter()
+            .position(|step| step == "write configuration and units on 2");
+        assert_eq!(
+            rest.iter().position(|step| step == restart),
+            written.map(|at| at + 1)
+        );
+        assert!(
+            rest.last()
+                .is_some_and(|last| last == "wait until 1 is healthy"),
+            "{rest:?}"
+        );
+        // A member that does not answer counts by what its unit starts.
+        silence(&mut seen, "3");
+        assert!(runs_another(&wanted, &seen, &key("3")));
+        // Nothing is left to do when all run it.
+        assert_eq!(steps(&observed(&wanted)), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_cluster_that_is_down_starts_as_it_was_for_its_snapshot() {
+        let mut seen = observed(&at_version(&desired(1), &version("3.5.33")));
+        stop(&mut seen, "1");
+        let way = |wanted| version_path(&at_version(&desired(1), &version(wanted)), &seen);
+        assert_eq!(
+            way("3.6.16"),
+            Ok(["3.5.33", "3.6.16"].map(version).to_vec())
+        );
+        // Another patch reads the same data, and may be what lets it start.
+        assert_eq!(way("3.5.35"), Ok(vec![version("3.5.35")]));
+    }
+
+    #[test]
+    fn a_unit_without_data_says_nothing_of_the_format() {
+        let wanted = at_version(&desired(3), &version("3.6.16"));
+        let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
+        *host_mut(&mut seen, "3") = host(&wanted, &key("3"));
+        lose_data(&wanted, &mut seen, "3");
+        assert_eq!(
+            version_path(&wanted, &seen),
+            Ok(["3.7.3", "3.6.16"].map(version).to_vec())
+        );
+    }
+}

@@ -1,0 +1,105 @@
+//! From the certificates of an older tool to those of the cluster's CA, while the members serve.
+
+use formats::role::Role;
+
+use crate::{
+    etcd_cluster::{
+        blocker::Blocker,
+        change::Desired,
+        names,
+        phases::{
+            draft::Ca,
+            transitions::{
+                change_version,
+                stage::{Forecast, Halt, Progress, Stage, Task, Transition},
+            },
+        },
+        spec::trust::{self, Trust},
+        state::voters::later_restart,
+    },
+    item::Item,
+    name::NodeKey,
+    observed::Observed,
+    on_hosts::View,
+};
+
+pub(crate) const TRANSITION: Transition = Transition {
+    applies: |desired| desired.change.was_kept,
+    preview,
+    stages,
+};
+
+#[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
+fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    let mut stages = Vec::new();
+    for next in stages_to_issuer(desired, progress.seen) {
+        if next.trust == desired.trust {
+            stages.push(Stage::decide(require_new_certificates, desired));
+        }
+        stages.push(Stage::decide(change_version::stages, &next));
+    }
+    let obsolete = desired
+        .nodes
+        .keys()
+        .map(|key| (key.clone(), kept_before(desired, key)));
+    stages.push(Stage::Perform(Task::CleanUp(obsolete.collect())));
+    Ok(stages)
+}
+
+/// The last stage rejects the former certificates, so no member may still present them.
+fn require_new_certificates(
+    progress: &Progress<'_>,
+    desired: &Desired,
+) -> Result<Vec<Stage>, Halt> {
+    if stages_to_issuer(desired, progress.seen).len() > 1 {
+        return Err(Halt::Blocked(Box::new(Blocker::CertificatesNotMigrated)));
+    }
+    Ok(Vec::new())
+}
+
+fn preview(view: &View<Desired>, forecast: &mut Forecast) {
+    announce(&view.wanted, &view.seen.without_leader(), forecast);
+}
+
+pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
+    let issuer = &desired.issuer.name;
+    for stage in stages_to_issuer(desired, observed) {
+        if stage.trust == Trust::Both {
+            forecast.note(format!("let all members show certificates of {issuer}"));
+            forecast.phases(&stage, observed, Ca::Available);
+        } else {
+            forecast.note(format!(
+                "let all members accept certificates of {issuer} alone"
+            ));
+            let keys = desired.nodes.keys();
+            forecast.announce(keys.map(|key| later_restart(desired, observed, key, None)));
+        }
+    }
+}
+
+/// The cluster at each stage of that way: first all members show the certificates of their CA, and accept both. Then they
+/// accept these alone.
+pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<Desired> {
+    let wanted = desired.with(|next| next.change.was_kept = false);
+    let both = wanted.with(|next| next.trust = Trust::Both);
+    let shows_own = |key: &NodeKey| {
+        let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
+        let text = observed.configuration(&desired.name, key);
+        text.is_some_and(|text| text.contains(&stem))
+    };
+    if desired.nodes.keys().all(shows_own) {
+        vec![wanted]
+    } else {
+        vec![both, wanted]
+    }
+}
+
+/// What the host of a node does not need any more at the end.
+fn kept_before(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    let pairs = [Role::Peer, Role::Server].into_iter().flat_map(|role| {
+        let stem = trust::stem(&desired.name, key, role);
+        [format!("{stem}.crt"), format!("{stem}.key")]
+    });
+    let paths = pairs.chain([trust::roots_path(&desired.name)]);
+    paths.map(Item::Absent).collect()
+}

@@ -1,0 +1,110 @@
+//! Several nodes that move to other machines, one after the other.
+//!
+//! Each move is an update of its own, because it locks other hosts and its result is stored before the next one begins.
+
+use crate::{
+    etcd_cluster::change::{Desired, nodes::moved},
+    name::NodeKey,
+    observed::Observed,
+    on_hosts::{OnHosts as _, View},
+};
+
+/// A way to divide a change into several updates.
+pub(crate) struct Split {
+    /// The configurations that are applied before the desired one, from the previous configuration, the desired one,
+    /// the current observation and that of the refresh.
+    pub(crate) intermediate: fn(&Desired, &Desired, &Observed, &Observed) -> Vec<Desired>,
+    /// What each update is previewed by.
+    pub(crate) views: fn(&View<Desired>) -> Vec<View<Desired>>,
+}
+
+pub(crate) const SPLIT: Split = Split {
+    intermediate,
+    views,
+};
+
+/// The nodes that move, in order, and how many of them an interrupted apply has moved already.
+fn order(
+    before: &Desired,
+    wanted: &Desired,
+    seen: &Observed,
+    known: &Observed,
+) -> (Vec<NodeKey>, usize) {
+    let has_arrived = |key: &NodeKey| {
+        let owner = seen.host(key).and_then(|host| host.owner.as_ref());
+        owner.is_some_and(|owner| owner.id == before.id)
+    };
+    let mut keys = before.moves(wanted);
+    // Then dead ones: no member can be added beside them.
+    keys.sort_by_key(|key| (!has_arrived(key), known.is_healthy(key)));
+    let arrived = keys.iter().filter(|key| has_arrived(key)).count();
+    (keys, arrived)
+}
+
+fn intermediate(
+    before: &Desired,
+    wanted: &Desired,
+    seen: &Observed,
+    known: &Observed,
+) -> Vec<Desired> {
+    let (keys, arrived) = order(before, wanted, seen, known);
+    (arrived.max(1)..keys.len())
+        .map(|count| moved(before, wanted, &keys[..count]))
+        .collect()
+}
+
+/// Each move as if it was the only one.
+fn views(view: &View<Desired>) -> Vec<View<Desired>> {
+    let Some(before) = view
+        .before
+        .as_ref()
+        .filter(|before| before.moves(&view.wanted).len() > 1)
+    else {
+        return vec![view.clone()];
+    };
+    let (keys, arrived) = order(before, &view.wanted, &view.seen, &view.known);
+    let (arrived, rest) = keys.split_at(arrived);
+    let fact = |key: &NodeKey| Some((key.clone(), view.seen.hosts.get(key)?.clone()));
+    let of_move = |next: &[NodeKey]| {
+        let keys = [arrived, next].concat();
+        let mut seen = view.known.clone();
+        seen.hosts.extend(keys.iter().filter_map(fact));
+        View {
+            wanted: moved(before, &view.wanted, &keys).succeeding(before),
+            seen,
+            ..view.clone()
+        }
+    };
+    // Unfinished moves are completed first.
+    let first = (!arrived.is_empty()).then_some(&[][..]);
+    first
+        .into_iter()
+        .chain(rest.chunks(1))
+        .map(of_move)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{desired, key, observed, silence};
+
+    #[test]
+    fn of_several_moves_that_of_a_dead_member_comes_first() {
+        let before = desired(3);
+        let wanted = before.with(|next| {
+            for (node, other) in next
+                .nodes
+                .values_mut()
+                .zip(desired(9).spec.nodes.into_values().skip(6))
+            {
+                *node = other;
+            }
+        });
+        let (mut known, seen) = (observed(&before), Observed::default());
+        silence(&mut known, "3");
+        let updates = intermediate(&before, &wanted, &seen, &known);
+        let moved: Vec<Vec<NodeKey>> = updates.iter().map(|update| before.moves(update)).collect();
+        assert_eq!(moved, [vec![key("3")], vec![key("1"), key("3")]]);
+    }
+}

@@ -1,0 +1,121 @@
+//! Any other change, and a creation: the phases run once for each etcd version on the way.
+
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        change::{Desired, nodes::joining},
+        phases::{
+            draft::Ca,
+            remove_members::{growth, with_former_health},
+            transitions::{
+                change_version::{self, announce_hop, at_version, version_path},
+                renew_certificates::{PROOF, renewing},
+                rotate_ca::clean_up,
+                stage::{Forecast, Halt, Progress, Stage, Task, Transition},
+            },
+        },
+        refusal::Refusal,
+    },
+    facts::{Fact, HostFacts},
+    observed::Observed,
+    on_hosts::{OnHosts as _, View},
+};
+
+pub(crate) const TRANSITION: Transition = Transition {
+    applies: |_| true,
+    preview,
+    stages,
+};
+
+#[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
+fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    let desired = &with_former_health(renewing(desired, progress.seen), &progress.view.known);
+    let mut stages = vec![Stage::decide(change_version::stages, desired)];
+    if !desired.change.replaced.is_empty() {
+        stages.push(Stage::Perform(Task::VerifyCertificates(Box::new(
+            desired.clone(),
+        ))));
+    }
+    if desired.change.has_new_roots {
+        stages.push(Stage::decide(update_links, desired));
+    }
+    Ok(stages)
+}
+
+/// Links follow the new roots when the state does: not while a host is unreachable.
+fn update_links(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    if desired
+        .nodes
+        .keys()
+        .any(|key| progress.seen.host(key).is_none())
+    {
+        return Ok(Vec::new());
+    }
+    clean_up(progress, desired)
+}
+
+fn preview(view: &View<Desired>, forecast: &mut Forecast) {
+    let Preview { wanted, seen, path } = &match Preview::of(view) {
+        Ok(preview) => preview,
+        Err(Refusal { why, hint }) => {
+            let detail = format!("{why}. Nothing is changed before that.\nHint: {hint}");
+            let summary = format!("etcd {} cannot be reached now", view.wanted.version);
+            forecast
+                .outlook
+                .refusal
+                .get_or_insert(("version", summary, detail));
+            return;
+        }
+    };
+    let before = view.before.as_ref();
+    if let Some(growth) = before.and_then(|before| growth(before, wanted, seen)) {
+        forecast.note(growth);
+    }
+    let blockers = forecast.phases(&at_version(wanted, &path[0]), seen, Ca::Available);
+    forecast.report(&blockers);
+    for version in &path[1..] {
+        announce_hop(&at_version(wanted, version), seen, forecast);
+    }
+    if !wanted.change.replaced.is_empty() {
+        forecast.note(PROOF.to_owned());
+    }
+    if let Some(before) = before {
+        forecast
+            .outlook
+            .blocked
+            .extend(before.not_applied(&view.wanted, &view.seen));
+    }
+}
+
+/// The inputs from which a change is announced.
+#[derive(Clone)]
+pub(crate) struct Preview {
+    /// The desired cluster, with its former members and the certificates to replace.
+    pub(crate) wanted: Desired,
+    /// The observation, without what changes by itself.
+    pub(crate) seen: Observed,
+    /// The etcd versions that the change passes through; never empty.
+    pub(crate) path: Vec<Version>,
+}
+
+impl Preview {
+    /// # Errors
+    /// The desired version cannot be reached now.
+    pub(crate) fn of(view: &View<Desired>) -> Result<Self, Refusal> {
+        let wanted = with_former_health(renewing(&view.wanted, &view.seen), &view.known);
+        let path = version_path(&wanted, &view.seen)?;
+        // The leader changes by itself: a plan must not.
+        let mut seen = view.seen.without_leader();
+        if let Some(before) = &view.before {
+            // A host that is created in the same apply has nothing yet.
+            for key in joining(before, &view.wanted).nodes.keys() {
+                if !view.joining.contains(key) {
+                    seen.hosts
+                        .insert(key.clone(), Fact::Known(HostFacts::default()));
+                }
+            }
+        }
+        Ok(Self { wanted, seen, path })
+    }
+}

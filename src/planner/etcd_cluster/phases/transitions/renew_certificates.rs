@@ -1,0 +1,95 @@
+//! Certificates that are issued anew because the user wants it.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    address::host_port, etcd_cluster::change::Desired, facts::Fact, name::NodeKey,
+    observed::Observed,
+};
+
+/// What an apply proves at its end.
+pub(crate) const PROOF: &str = "see that every member shows its new certificates";
+
+/// The cluster without the certificates that it has now, if this change is to replace them.
+pub(crate) fn renewing(desired: &Desired, observed: &Observed) -> Desired {
+    let hosts = observed.hosts.values().filter_map(Fact::known);
+    let certificates = hosts.flat_map(|host| host.certificates.values());
+    let fingerprints = certificates
+        .filter(|fact| desired.change.is_renewed && !fact.fingerprint.is_empty())
+        .map(|fact| fact.fingerprint.clone());
+    desired.with(|next| next.change.replaced = fingerprints.collect())
+}
+
+/// Ports at which the member of a node shows a certificate.
+pub fn tls_ports(desired: &Desired, key: &NodeKey) -> [String; 2] {
+    let address = desired.nodes[key].address.to_string();
+    [desired.client_port, desired.peer_port].map(|port| host_port(&address, port))
+}
+
+/// The first port at which the member of a node presents a replaced certificate, or none of those in its files. `shown`
+/// has the fingerprints by port.
+pub fn stale_port(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    shown: &BTreeMap<String, String>,
+) -> Option<String> {
+    let is_current = |fingerprint: &String| {
+        let mut files = observed
+            .host(key)
+            .into_iter()
+            .flat_map(|host| host.certificates.values());
+        !desired.change.replaced.contains(fingerprint)
+            && files.any(|file| file.fingerprint == *fingerprint)
+    };
+    tls_ports(desired, key)
+        .into_iter()
+        .find(|port| !shown.get(port).is_some_and(is_current))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::{
+            fixture::{desired, host_mut, observed, planned},
+            preflight::View,
+        },
+        on_hosts::OnHosts as _,
+    };
+
+    #[test]
+    fn another_trigger_replaces_every_certificate_once_and_restarts_nobody() {
+        let before = desired(1);
+        let mut wanted = before.clone();
+        wanted.renew_trigger = Some("a key was seen".to_owned());
+        let wanted = wanted.succeeding(&before);
+        let mut seen = observed(&before);
+        let leaves = |seen: &mut Observed, end: &str| {
+            let certificates = host_mut(seen, "1").certificates.values_mut();
+            for fact in certificates.filter(|fact| !fact.common_name.is_empty()) {
+                fact.fingerprint = format!("{}{end}", fact.common_name);
+            }
+        };
+        leaves(&mut seen, "");
+        let view = View {
+            before: Some(before),
+            ..View::of(wanted.clone(), seen.clone())
+        };
+        assert_eq!(
+            Desired::outlook(&view).steps,
+            [
+                "issue the peer certificate of 1",
+                "issue the server certificate of 1",
+                "issue the client certificate of 1",
+                PROOF
+            ]
+        );
+        let renewed = renewing(&wanted, &seen);
+        leaves(&mut seen, " anew");
+        assert_eq!(planned(&renewed, &seen), "");
+        // What the state has was done.
+        let same = wanted.clone().succeeding(&wanted);
+        assert_eq!(renewing(&same, &seen).change.replaced.len(), 0);
+    }
+}

@@ -1,0 +1,151 @@
+//! What is undone after a failed apply.
+
+use std::collections::BTreeSet;
+
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        lint::check_safety,
+        phases::{
+            join_members::remove_learner,
+            transitions::{
+                change_version::at_version,
+                stage::{Decision, Failure, Halt, Progress, Stage, Target, Task},
+            },
+        },
+        plan::Plan,
+        refusal::Refusal,
+        state::{
+            cluster::ClusterState,
+            versions::{running, runs_another},
+            voters::tolerance,
+        },
+        step::Step,
+    },
+    name::NodeKey,
+    observed::Observed,
+};
+
+/// Removes the learner of a new node, after a step failed or the time ran out.
+pub(crate) fn join(progress: &Progress<'_>, target: &Target, failure: Failure) -> Vec<Stage> {
+    if failure == Failure::Other || progress.view.joining.is_empty() {
+        return Vec::new();
+    }
+    observe_then(remove_new_learner, &target.desired, &target.desired)
+}
+
+/// Returns the first member that did not start with another version to the one that all others still run.
+pub(crate) fn version(_: &Progress<'_>, target: &Target, failure: Failure) -> Vec<Stage> {
+    match &target.hop_of {
+        Some(desired) if failure == Failure::Step => {
+            // The decision needs the failed hop and the configuration that it was a hop of.
+            let mut hop = desired.clone();
+            hop.change.final_version = Some(desired.version.clone());
+            hop.version = target.desired.version.clone();
+            observe_then(restore_version, &target.desired, &hop)
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The last observation is from before the step that failed.
+fn observe_then(decision: Decision, observed_as: &Desired, desired: &Desired) -> Vec<Stage> {
+    vec![
+        Stage::Perform(Task::Observe(Box::new(observed_as.clone()))),
+        Stage::decide(decision, desired),
+    ]
+}
+
+fn remove_new_learner(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    let steps =
+        roll_back_join(desired, progress.seen, &progress.view.joining).map_err(Halt::Refused)?;
+    Ok(vec![Stage::Perform(Task::Run(
+        Box::new(desired.clone()),
+        steps,
+    ))])
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
+fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>, Halt> {
+    let Some(former) = rollback_version(hop, progress.seen) else {
+        return Ok(Vec::new());
+    };
+    // Options that came with the version go with it.
+    let before = progress
+        .view
+        .before
+        .as_ref()
+        .filter(|before| before.version == former && before.nodes == hop.nodes);
+    let configured = hop.with(|next| {
+        next.version = next
+            .change
+            .final_version
+            .take()
+            .unwrap_or_else(|| former.clone());
+    });
+    let desired = at_version(before.unwrap_or(&configured), &former);
+    // Consent to the upgrade of a member covers its rollback.
+    let failed = desired
+        .nodes
+        .keys()
+        .filter(|key| !progress.seen.is_healthy(key));
+    let restarts = failed.flat_map(|key| {
+        [Some(former.to_string()), None].map(|version| Step::RestartMember {
+            node: key.clone(),
+            tolerance: tolerance(&desired),
+            user: None,
+            version,
+        })
+    });
+    let rollback = Some(restarts.filter_map(|step| step.grant()).collect());
+    Ok(vec![Stage::Perform(Task::Converge(Box::new(Target {
+        desired,
+        awaits: None,
+        hop_of: None,
+        rollback,
+    })))])
+}
+
+/// The version to put a member back to that did not come up with another one, while all others still run the former.
+pub(crate) fn rollback_version(desired: &Desired, observed: &Observed) -> Option<Version> {
+    let keys = desired.nodes.keys();
+    let (healthy, sick): (Vec<&NodeKey>, Vec<&NodeKey>) =
+        keys.partition(|key| observed.is_healthy(key));
+    let [sick] = sick.as_slice() else { return None };
+    let others: BTreeSet<Version> = healthy
+        .iter()
+        .filter_map(|key| running(desired, observed, key))
+        .collect();
+    let former = others.first()?.clone();
+    let is_canary = others.len() == 1 && former != desired.version;
+    (is_canary && !runs_another(desired, observed, sick)).then_some(former)
+}
+
+/// The steps that roll back the join of one of the `joining` nodes after a failed change; empty if none is a learner.
+///
+/// # Errors
+/// The linter rejects one of the steps, given the member list that the steps before it leave.
+pub(crate) fn roll_back_join(
+    desired: &Desired,
+    observed: &Observed,
+    joining: &BTreeSet<NodeKey>,
+) -> Result<Vec<Step>, Refusal> {
+    let mut keys = joining.iter();
+    let state = ClusterState::new(desired, observed);
+    let steps = keys.find_map(|key| remove_learner(&state, key));
+    let steps: Vec<Step> = steps.into_iter().flatten().collect();
+    let mut observed = observed.clone();
+    for step in &steps {
+        let wave = Plan {
+            steps: vec![step.clone()],
+            blocked: Vec::new(),
+        };
+        check_safety(desired, &observed, &wave)?;
+        if let Step::RemoveMember { member_id, .. } = step {
+            observed = observed.without_members(|id| id == *member_id);
+        }
+    }
+    Ok(steps)
+}

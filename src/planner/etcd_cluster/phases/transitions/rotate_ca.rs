@@ -1,0 +1,344 @@
+//! From one CA to another while the members serve.
+//!
+//! A member reads the roots that it trusts when it starts, and its certificates at each handshake. So all members first
+//! trust both CAs, then get certificates from the new one, and then trust that alone. Nothing is asked of the former CA:
+//! it may be lost.
+//!
+//! With `trusted_roots` the user takes the first and the last stage by applies of their own, and clients follow in between.
+
+use std::collections::BTreeSet;
+
+use formats::{quorum::Quorum, role::Role};
+
+use crate::{
+    etcd_cluster::{
+        blocker::Blocker,
+        change::{
+            Desired,
+            ca_rotation::{BOTH, Overlap, QuorumExceptions},
+        },
+        names,
+        phases::{
+            draft::Ca,
+            transitions::{
+                change_version,
+                stage::{Forecast, Halt, Progress, Stage, Task, Transition},
+            },
+        },
+        refusal::Refusal,
+        render::install::prepared,
+        state::{
+            membership::{Standing, standing},
+            safety::is_unavailable,
+            voters::later_restart,
+        },
+    },
+    facts::{Fact, HostFacts},
+    item::Item,
+    name::NodeKey,
+    observed::Observed,
+    on_hosts::View,
+    roots,
+};
+
+pub(crate) const TRANSITION: Transition = Transition {
+    applies: |desired| desired.change.former_issuer.is_some(),
+    preview,
+    stages,
+};
+
+#[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
+fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    let first = configurations(desired, progress.seen).swap_remove(0);
+    let mut stages = Vec::new();
+    if let Some(overlap) = &first.change.overlap {
+        // A client that trusts both CAs can query every member, and the remaining stages depend on the answers.
+        stages.extend([
+            Stage::Perform(Task::InstallRoots(Box::new(overlap.clone()))),
+            Stage::Perform(Task::Observe(Box::new(first.clone()))),
+            Stage::decide(refuse_cutting_off, &first),
+        ]);
+    }
+    stages.extend([
+        Stage::decide(rotate, desired),
+        Stage::decide(clean_up, desired),
+    ]);
+    Ok(stages)
+}
+
+fn refuse_cutting_off(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    check_unreachable_members(desired, progress.seen)
+        .map_or_else(|| Ok(Vec::new()), |refusal| Err(Halt::Refused(refusal)))
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
+fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    let mut stages = Vec::new();
+    for (index, next) in configurations(desired, progress.seen)
+        .into_iter()
+        .enumerate()
+    {
+        if let Some(overlap) = next.change.overlap.as_ref().filter(|_| index > 0) {
+            stages.push(Stage::decide(require_both_roots, desired));
+            // A host may be back since the stage before.
+            stages.push(Stage::Perform(Task::InstallRoots(Box::new(
+                overlap.clone(),
+            ))));
+        }
+        stages.push(Stage::decide(change_version::stages, &next));
+        if next.issuer == desired.issuer {
+            // Before any member stops trusting the former CA.
+            stages.push(Stage::Perform(Task::VerifyCertificates(Box::new(next))));
+        }
+    }
+    Ok(stages)
+}
+
+/// No member gets a certificate from the next CA while another one would reject it.
+fn require_both_roots(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    if configurations(desired, progress.seen)[0].is_leaving_its_ca() {
+        return Err(Halt::Blocked(Box::new(Blocker::BothRootsNotTrusted)));
+    }
+    Ok(Vec::new())
+}
+
+/// Points the links to the roots that members trust now, and removes the files of a former CA.
+#[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
+pub(crate) fn clean_up(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
+    let items = |key: &NodeKey| {
+        // Links do not need the text of the root.
+        let mut items = prepared(desired, key, "");
+        items.retain(|item| matches!(item, Item::Link { .. }));
+        items.extend(left_behind(desired));
+        (key.clone(), items)
+    };
+    let answering = desired
+        .nodes
+        .keys()
+        .filter(|key| progress.seen.host(key).is_some());
+    Ok(vec![Stage::Perform(Task::CleanUp(
+        answering.map(items).collect(),
+    ))])
+}
+
+fn preview(view: &View<Desired>, forecast: &mut Forecast) {
+    announce(&view.wanted, &view.seen.without_leader(), forecast);
+}
+
+pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
+    let next = &desired.issuer.name;
+    let unreachable: Vec<&NodeKey> = unreachable_nodes(desired, observed).collect();
+    for key in &unreachable {
+        let called = desired.called(key);
+        forecast.note(format!("go on without {called}, which does not answer: it gets certificates from {next} when it is back"));
+    }
+    for stage in &configurations(desired, observed) {
+        match &stage.change.overlap {
+            Some(overlap) if stage.is_leaving_its_ca() => {
+                let former = &overlap.former.name;
+                forecast.note(format!("let all members trust {next} beside {former}"));
+                let blockers = forecast.phases(stage, observed, Ca::Unavailable);
+                forecast.report(&blockers);
+            }
+            Some(_) => forecast.note(format!(
+                "issue all certificates anew from {next}, without a restart"
+            )),
+            None if stage.trusted_roots.is_set() => {
+                forecast.note(format!(
+                    "issue all certificates anew from {next}, which the members trust already"
+                ));
+                let blockers = forecast.phases(stage, observed, Ca::Available);
+                forecast.report(&blockers);
+            }
+            None => {
+                let exceptions = stage.change.exceptions.as_ref();
+                let is_together = exceptions.is_some_and(|exceptions| exceptions.is_together);
+                if is_together {
+                    forecast.phases(stage, observed, Ca::Available);
+                }
+                // A refresh asks members in the name of the former CA. Those that have left it may serve all the same.
+                if !is_together || trusts_only_next(desired, observed) {
+                    forecast.note(format!("let all members trust {next} alone"));
+                    let others = stage.nodes.keys().filter(|key| !unreachable.contains(key));
+                    forecast.announce(others.map(|key| later_restart(stage, observed, key, None)));
+                }
+            }
+        }
+    }
+}
+
+/// The cluster at each stage of its way to the wanted CA, by what its members were told to trust. The last one is wanted.
+///
+/// Unreachable or refused members are left out: each gets what it lacks from a later plan, when it answers.
+pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desired> {
+    let wanted = desired.with(|next| next.change.former_issuer = None);
+    let Some(overlap) = overlap(desired).filter(|_| !desired.trusted_roots.is_set()) else {
+        return vec![wanted];
+    };
+    let silent: BTreeSet<NodeKey> = unreachable_nodes(desired, observed).cloned().collect();
+    let is_together = needs_full_restart(desired, observed);
+    let wanted = wanted.with(|next| {
+        next.change.exceptions = Some(QuorumExceptions {
+            without: silent.clone(),
+            is_together,
+        });
+    });
+    if is_together || trusts_only_next(desired, observed) {
+        return vec![wanted];
+    }
+    let issued = wanted.with(|next| next.change.overlap = Some(overlap.clone()));
+    let expired = desired.nodes.keys().filter(|key| {
+        let host = observed.host(key);
+        host.is_some_and(|host| has_expired(desired, key, host))
+    });
+    let without: BTreeSet<NodeKey> = silent.into_iter().chain(expired.cloned()).collect();
+    let trusts_both = |key: &NodeKey| trusted(desired, observed, key).contains(&overlap.path());
+    let mut others = desired.nodes.keys().filter(|key| !without.contains(*key));
+    if without.len() < desired.nodes.len() && others.all(trusts_both) {
+        return vec![issued, wanted];
+    }
+    let prepared = issued.with(|next| {
+        next.issuer = overlap.former;
+        next.change.exceptions = Some(QuorumExceptions {
+            without,
+            is_together: false,
+        });
+    });
+    vec![prepared, issued, wanted]
+}
+
+/// Both CAs, if the wanted one is another than before.
+fn overlap(desired: &Desired) -> Option<Overlap> {
+    Some(Overlap {
+        former: desired.change.former_issuer.clone()?,
+        next: desired.issuer.clone(),
+    })
+}
+
+/// Nodes whose hosts do not answer.
+fn unreachable_nodes<'a>(
+    desired: &'a Desired,
+    observed: &Observed,
+) -> impl Iterator<Item = &'a NodeKey> {
+    let is_silent = |key: &&NodeKey| matches!(observed.hosts.get(*key), Some(Fact::Unknown(_)));
+    desired.nodes.keys().filter(is_silent)
+}
+
+/// The text of the configuration of a member, which names the file with the roots that it trusts.
+pub(crate) fn trusted<'a>(desired: &Desired, observed: &'a Observed, key: &NodeKey) -> &'a str {
+    let text = observed.configuration(&desired.name, key);
+    text.unwrap_or_default()
+}
+
+/// Whether some member was told to trust the wanted CA alone.
+fn trusts_only_next(desired: &Desired, observed: &Observed) -> bool {
+    let next = desired.issuer.root_path();
+    let mut keys = desired.nodes.keys();
+    keys.any(|key| trusted(desired, observed, key).contains(&next))
+}
+
+/// Whether others refuse a member because its certificates have ended.
+fn has_expired(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
+    [Role::Peer, Role::Server].into_iter().any(|role| {
+        let stem = names::certificate_stem(&desired.name, key, role.as_str());
+        let certificate = host.certificates.get(&format!("{stem}.crt"));
+        certificate.is_some_and(|fact| fact.not_after_ms != 0 && fact.ends_ms() <= host.now_ms)
+    })
+}
+
+/// Whether no quorum can come about with the certificates that members have and the CAs that they trust.
+fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
+    let next = desired.issuer.root_path();
+    let (mut of_former, mut of_next, mut seen) = (0, 0, 0);
+    for key in desired.nodes.keys() {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        seen += 1;
+        let text = trusted(desired, observed, key);
+        if has_expired(desired, key, host) {
+            continue;
+        }
+        if text.contains(BOTH) && !text.contains(roots::FILE_END) {
+            of_former += 1;
+            of_next += 1;
+        } else if !text.contains(&next) {
+            of_former += usize::from(!is_from_next(desired, key, host));
+        } else if !owes_restart(observed, key) {
+            of_next += 1;
+        }
+    }
+    let needed = Quorum::of(desired.nodes.len()).size();
+    seen > 0 && is_unavailable(desired, observed) && of_former.max(of_next) < needed
+}
+
+/// Whether a member still runs with what its files said before.
+pub(crate) fn owes_restart(observed: &Observed, key: &NodeKey) -> bool {
+    let manifest = observed.manifest(key);
+    manifest.is_some_and(|manifest| manifest.started_with.is_empty())
+}
+
+/// Whether a member has a certificate from the next CA.
+fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
+    let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
+    let certificate = host.certificates.get(&format!("{stem}.crt"));
+    let chain_error = certificate.map_or("", |fact| &fact.chain_error);
+    // Its chain was compared with the root that was asked for: at plan with that of the former CA.
+    match host.certificates.get(&desired.issuer.root_path()) {
+        Some(root) => root.present && chain_error.is_empty(),
+        None => !chain_error.is_empty(),
+    }
+}
+
+/// Why the others cannot go on without a host that does not answer: its member serves all the same, and the others would
+/// refuse it.
+fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<Refusal> {
+    let hosts = observed.hosts.values().filter_map(Fact::known);
+    let heard: BTreeSet<u64> = hosts.flat_map(|host| host.heard.iter().copied()).collect();
+    let mut silent = unreachable_nodes(desired, observed);
+    let key = silent.find(|key| match standing(desired, observed, key) {
+        Standing::Voter(member) | Standing::Learner(member) => heard.contains(&member.id),
+        Standing::Absent | Standing::Unknown => false,
+    })?;
+    Some(Refusal {
+        why: format!(
+            "the member on {} serves, but its host does not answer here: the others would cut it off",
+            desired.called(key)
+        ),
+        hint: "let this machine reach that host again, or take the node out of nodes by an apply of its own.".to_owned(),
+    })
+}
+
+/// Whether a cluster, as the register of a CA has it, needs that CA no more: every member has all its certificates from
+/// another one. A change of the issuer that was cut off and taken back leaves such an entry.
+pub fn has_left(registered: &Desired, observed: &Observed) -> bool {
+    let (name, issuer) = (&registered.name, &registered.issuer);
+    registered.nodes.keys().all(|key| {
+        let Some((host, manifest)) = observed.host(key).zip(observed.manifest(key)) else {
+            return false;
+        };
+        let is_from_another = |role: &Role| {
+            let stem = names::certificate_stem(name, key, role.as_str());
+            let certificate = host.certificates.get(&format!("{stem}.crt"));
+            certificate.is_some_and(|fact| !fact.chain_error.is_empty())
+        };
+        manifest.id == registered.id
+            && manifest.issuer != issuer.name.as_str()
+            && Role::ALL.iter().all(is_from_another)
+    })
+}
+
+/// What hosts do not need any more when the way is done.
+fn left_behind(desired: &Desired) -> Vec<Item> {
+    let Some(overlap) = overlap(desired) else {
+        // Former `trusted_roots` stay: backups and clients name that file until they are applied too.
+        return Vec::new();
+    };
+    let former = &overlap.former;
+    let paths = [overlap.path(), former.root_path(), former.file_path()];
+    paths.into_iter().map(Item::Absent).collect()
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests;

@@ -1,0 +1,360 @@
+use expect_test::expect;
+
+use super::*;
+use crate::{
+    etcd_cluster::{
+        fixture::{desired, edit, forecast, host_mut, id, key, lines, lose, observed, silence},
+        lint::lint,
+        phases::plan::{plan, plan_without_ca},
+        preflight::ca_rotation::{check_roots, is_ahead, warn},
+        step::Step,
+    },
+    name::Name,
+    problem::Problems,
+};
+
+/// Three members of the CA `main` that are to go to `next`.
+fn moving() -> Desired {
+    moving_with(3)
+}
+
+fn moving_with(members: usize) -> Desired {
+    let mut wanted = desired(members);
+    wanted.change.former_issuer = Some(wanted.issuer.clone());
+    wanted.issuer.name = Name::parse("next").expect("a name");
+    wanted.issuer.fingerprint = Some("f00d".to_owned());
+    wanted
+}
+
+#[test]
+fn members_trust_both_before_the_first_certificate_changes() {
+    let wanted = moving();
+    let seen = observed(&desired(3));
+    expect![[r#"
+        let all members trust next beside main
+        restart 2, 3, 1 one at a time, the leader last
+        write configuration and units on 2
+        restart 2; 0 further failures tolerated meanwhile
+        wait until 2 is healthy
+        write configuration and units on 3
+        restart 3; 0 further failures tolerated meanwhile
+        wait until 3 is healthy
+        write configuration and units on 1
+        move leadership from 1 to 2
+        restart 1; 0 further failures tolerated meanwhile
+        wait until 1 is healthy
+        issue all certificates anew from next, without a restart
+        let all members trust next alone
+        restart 1; 0 further failures tolerated meanwhile
+        restart 2; 0 further failures tolerated meanwhile
+        restart 3; 0 further failures tolerated meanwhile"#]]
+    .assert_eq(&announced(&wanted, &seen));
+    let roots = "/etc/etcd/ssl/main-next-roots.crt";
+    let [prepared, issued, last] = &configurations(&wanted, &seen)[..] else {
+        panic!("three stages");
+    };
+    assert_eq!(prepared.trusted_path(), roots);
+    assert!(prepared.is_leaving_its_ca() && !issued.is_leaving_its_ca());
+    assert_eq!(issued.trusted_path(), roots);
+    assert_eq!(issued.issuer, wanted.issuer);
+    assert_eq!(last.trusted_path(), "/etc/etcd/ssl/next-root_ca.crt");
+}
+
+#[test]
+fn a_way_that_was_cut_off_goes_on_where_it_was() {
+    let wanted = moving();
+    let mut seen = observed(&desired(3));
+    let mut trust = |node: &str, from: &str, to: &str| {
+        let file = format!("/etc/etcd/etcd-k8s-{node}-conf.yaml");
+        let path = |name: &str| format!("/etc/etcd/ssl/{name}");
+        edit(&mut seen, node, &file, &path(from), &path(to));
+        configurations(&wanted, &seen).len()
+    };
+    let (main, both, next) = (
+        "main-root_ca.crt",
+        "main-next-roots.crt",
+        "next-root_ca.crt",
+    );
+    assert_eq!(trust("1", main, both), 3);
+    assert_eq!(trust("2", main, both), 3);
+    assert_eq!(trust("3", main, both), 2, "all trust both");
+    assert_eq!(trust("1", both, next), 1, "all have new certificates");
+}
+
+/// What a plan says, and a line for each thing that waits.
+fn announced(wanted: &Desired, seen: &Observed) -> String {
+    let outlook = forecast(announce, wanted, seen);
+    let blocked = outlook.blocked.into_iter();
+    let blocked = blocked.map(|reason| format!("blocked: {reason}"));
+    outlook
+        .steps
+        .into_iter()
+        .chain(blocked)
+        .collect::<Vec<_>>()
+        .join("\n")
+}
+
+/// What a plan warns of, in a word.
+fn warned(wanted: &Desired, seen: &Observed) -> Vec<String> {
+    let mut problems = Problems::default();
+    warn(wanted, seen, &mut problems);
+    problems
+        .0
+        .into_iter()
+        .map(|problem| problem.summary)
+        .collect()
+}
+
+/// All certificates of a member have ended, and it refuses all.
+fn expire(seen: &mut Observed, node: &str) {
+    let host = host_mut(seen, node);
+    for fact in host
+        .certificates
+        .values_mut()
+        .filter(|fact| fact.not_after_ms != 0)
+    {
+        fact.not_after_ms = host.now_ms - 1;
+    }
+    silence(seen, node);
+}
+
+#[test]
+fn the_others_go_without_a_host_that_is_lost() {
+    let (wanted, mut seen) = (moving(), observed(&desired(3)));
+    lose(&mut seen, "3");
+    expect![[r#"
+        go on without 3 (10.0.1.13), which does not answer: it gets certificates from next when it is back
+        let all members trust next beside main
+        restart 2, 1 one at a time, the leader last
+        write configuration and units on 2
+        restart 2; the cluster stops meanwhile
+        wait until 2 is healthy
+        write configuration and units on 1
+        move leadership from 1 to 2
+        restart 1; the cluster stops meanwhile
+        wait until 1 is healthy
+        issue all certificates anew from next, without a restart
+        let all members trust next alone
+        restart 1; the cluster stops meanwhile
+        restart 2; the cluster stops meanwhile"#]]
+    .assert_eq(&announced(&wanted, &seen));
+    assert_eq!(
+        warned(&wanted, &seen),
+        ["Cluster k8s stops for seconds at each restart"]
+    );
+    let stages = configurations(&wanted, &seen);
+    let plan = plan_without_ca(&stages[0], &seen);
+    assert_eq!(
+        lint(&stages[0], &seen, &plan),
+        [],
+        "it is safe as announced"
+    );
+    // Of five members the others are a quorum all the time.
+    let (wanted, mut seen) = (moving_with(5), observed(&desired(5)));
+    lose(&mut seen, "3");
+    assert_eq!(warned(&wanted, &seen), [""; 0]);
+    assert_eq!(forecast(announce, &wanted, &seen).blocked, [""; 0]);
+}
+
+#[test]
+fn two_members_go_although_nobody_is_served_while_one_restarts() {
+    let (wanted, seen) = (moving_with(2), observed(&desired(2)));
+    expect![[r#"
+        let all members trust next beside main
+        restart 2, 1 one at a time, the leader last
+        write configuration and units on 2
+        restart 2; the cluster stops meanwhile
+        wait until 2 is healthy
+        write configuration and units on 1
+        move leadership from 1 to 2
+        restart 1; the cluster stops meanwhile
+        wait until 1 is healthy
+        issue all certificates anew from next, without a restart
+        let all members trust next alone
+        restart 1; the cluster stops meanwhile
+        restart 2; the cluster stops meanwhile"#]]
+    .assert_eq(&announced(&wanted, &seen));
+    assert_eq!(warned(&wanted, &seen).len(), 1);
+    // One restarts only when the other one serves.
+    let mut seen = seen;
+    silence(&mut seen, "2");
+    let stage = &configurations(&wanted, &seen)[0];
+    let plan = plan_without_ca(stage, &seen);
+    assert_eq!(lint(stage, &seen, &plan), []);
+    assert_eq!(plan.steps[0].node(), Some(&key("2")), "{plan:?}");
+}
+
+#[test]
+fn members_whose_certificates_have_ended_restart_together() {
+    let (wanted, mut seen) = (moving(), observed(&desired(3)));
+    for node in ["1", "2"] {
+        expire(&mut seen, node);
+    }
+    lose(&mut seen, "3");
+    expect![[r#"
+        go on without 3 (10.0.1.13), which does not answer: it gets certificates from next when it is back
+        prepare the host of 1
+        issue the peer certificate of 1
+        issue the server certificate of 1
+        issue the client certificate of 1
+        write configuration and units on 1
+        prepare the host of 2
+        issue the peer certificate of 2
+        issue the server certificate of 2
+        issue the client certificate of 2
+        write configuration and units on 2
+        restart all members together with new certificates: no quorum lets each other in with the former ones
+        wait until 1, 2 are healthy"#]]
+    .assert_eq(&announced(&wanted, &seen));
+    let [stage] = &configurations(&wanted, &seen)[..] else {
+        panic!("there is nothing to keep up");
+    };
+    expect![[r#"
+        prepare the host of 1
+        issue the peer certificate of 1
+        issue the server certificate of 1
+        issue the client certificate of 1
+        write configuration and units on 1
+        prepare the host of 2
+        issue the peer certificate of 2
+        issue the server certificate of 2
+        issue the client certificate of 2
+        write configuration and units on 2
+        restart all members together with new certificates: no quorum lets each other in with the former ones
+        wait until 1, 2 are healthy
+    "#]]
+    .assert_eq(&lines(stage, &seen, &plan(stage, &seen)));
+    // It was cut off when the first one had its new certificates.
+    let host = host_mut(&mut seen, "1");
+    for fact in host
+        .certificates
+        .values_mut()
+        .filter(|fact| fact.not_after_ms != 0)
+    {
+        fact.not_after_ms = host.now_ms + 1;
+        "not signed by main".clone_into(&mut fact.chain_error);
+    }
+    assert_eq!(configurations(&wanted, &seen).len(), 1);
+    // Where one member alone has expired, the others keep serving.
+    let mut seen = observed(&desired(3));
+    expire(&mut seen, "1");
+    assert_eq!(configurations(&wanted, &seen).len(), 3);
+    let plan = plan_without_ca(&configurations(&wanted, &seen)[0], &seen);
+    let restarts = plan
+        .steps
+        .iter()
+        .filter(|step| matches!(step, Step::RestartMember { .. }));
+    assert_eq!(restarts.count(), 2, "{plan:?}");
+}
+
+#[test]
+fn a_member_that_serves_is_not_left_behind() {
+    let (wanted, mut seen) = (moving(), observed(&desired(3)));
+    lose(&mut seen, "3");
+    assert_eq!(check_unreachable_members(&wanted, &seen), None);
+    host_mut(&mut seen, "1").heard.insert(id(&key("3")));
+    let refusal = check_unreachable_members(&wanted, &seen).expect("the others hear it");
+    assert!(
+        refusal
+            .why
+            .starts_with("the member on 3 (10.0.1.13) serves"),
+        "{refusal:?}"
+    );
+}
+
+#[test]
+fn who_comes_back_with_the_former_ca_is_mended_and_turns_nobody_back() {
+    let mut wanted = moving();
+    wanted.change.former_issuer = None;
+    let mut seen = observed(&wanted);
+    let (next, main) = ("next-root_ca.crt", "main-root_ca.crt");
+    edit(&mut seen, "3", "/etc/etcd/etcd-k8s-3-conf.yaml", next, main);
+    let recorded = |seen: &mut Observed, node: &str| {
+        let path = format!("/etc/etcd/etcd-k8s-{node}-conf.yaml");
+        let file = host_mut(seen, node).files.get_mut(&path).expect("a file");
+        file.recorded_sha256.clone_from(&file.sha256);
+    };
+    recorded(&mut seen, "3");
+    assert!(!is_ahead(&wanted, &seen));
+    edit(&mut seen, "2", "/etc/etcd/etcd-k8s-2-conf.yaml", next, main);
+    recorded(&mut seen, "2");
+    assert!(is_ahead(&wanted, &seen), "most trust the other one");
+}
+
+#[test]
+fn a_lost_ca_is_asked_for_nothing() {
+    let mut wanted = moving();
+    let mut seen = observed(&desired(3));
+    // Its certificates have to be issued anew, and it signs none.
+    wanted.certificate_lifetime_s = 3600;
+    let stage = &configurations(&wanted, &seen)[0];
+    for fact in seen.hosts.values_mut() {
+        if let Fact::Known(host) = fact {
+            host.ca_error = "connection refused".to_owned();
+        }
+    }
+    let steps = plan_without_ca(stage, &seen).steps;
+    assert!(!steps.is_empty());
+    let asks = |step: &&Step| matches!(step, Step::IssueCertificate { .. });
+    assert_eq!(steps.iter().find(asks), None);
+}
+
+#[test]
+fn members_that_run_with_both_roots_go_without_a_restart() {
+    let (mut before, mut wanted) = (desired(3), moving());
+    before
+        .trusted_roots
+        .0
+        .insert("f00d".to_owned(), "root".to_owned());
+    wanted.trusted_roots = before.trusted_roots.clone();
+    let is_refused = |seen: &Observed| {
+        let mut problems = Problems::default();
+        check_roots(&wanted, seen, &mut problems);
+        problems.has_errors()
+    };
+    assert!(is_refused(&observed(&desired(3))), "they trust one root");
+    let seen = observed(&before);
+    assert!(!is_refused(&seen));
+    let steps = announced(&wanted, &seen);
+    assert!(
+        steps.contains("anew from next") && !steps.contains("restart"),
+        "{steps}"
+    );
+
+    let mut problems = Problems::default();
+    before.trusted_roots.check(&before.issuer, &mut problems);
+    assert!(problems.has_errors(), "the root of main is not among them");
+}
+
+#[test]
+fn trusted_roots_do_not_block_the_way_out_of_a_lost_ca() {
+    let (mut before, mut wanted) = (desired(3), moving());
+    before
+        .trusted_roots
+        .0
+        .insert("beef".to_owned(), "root".to_owned());
+    wanted.change.has_new_roots = true;
+    let (mut seen, mut problems) = (observed(&before), Problems::default());
+    lose(&mut seen, "3");
+    check_roots(&wanted, &seen, &mut problems);
+    assert_eq!(problems.0, []);
+    assert_eq!(
+        configurations(&wanted, &seen)[0].checking_path(),
+        "/etc/etcd/ssl/main-next-roots.crt"
+    );
+}
+
+#[test]
+fn a_ca_is_free_only_when_no_member_has_a_certificate_from_it() {
+    let (registered, mut seen) = (moving(), observed(&desired(3)));
+    for node in ["1", "2", "3"] {
+        assert!(!has_left(&registered, &seen));
+        for fact in host_mut(&mut seen, node).certificates.values_mut() {
+            "not signed by next".clone_into(&mut fact.chain_error);
+        }
+    }
+    assert!(has_left(&registered, &seen));
+    assert!(!has_left(&desired(3), &seen), "it is still their issuer");
+    lose(&mut seen, "3");
+    assert!(!has_left(&registered, &seen));
+}

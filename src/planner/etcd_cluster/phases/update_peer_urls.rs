@@ -1,0 +1,51 @@
+//! Updates peer URLs in the member list.
+
+use crate::{
+    etcd_cluster::{
+        blocker::{Blocker, Location},
+        findings::Remedy,
+        phases::draft::Draft,
+        state::{cluster::ClusterState, peer_urls::update, permission::denied},
+        step::Step,
+    },
+    name::NodeKey,
+};
+
+/// A member that also needs a restart is updated right before it, by `rolling_restart`.
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let findings = plan.findings();
+    for key in findings
+        .nodes_with(Remedy::Update)
+        .filter(|key| !findings.needs_restart(key))
+    {
+        match peer_url_update(state, key) {
+            Ok(step) => plan.extend(step),
+            Err(blocker) => plan.block(blocker),
+        }
+    }
+}
+
+/// What enters a member in the list where it is from now on, if that has it elsewhere, or why it may not.
+pub(crate) fn peer_url_update(
+    state: &ClusterState<'_>,
+    key: &NodeKey,
+) -> Result<Option<Step>, Blocker> {
+    let (desired, observed) = (state.desired, &*state.observed);
+    let blocker = |why| Blocker::CannotUpdatePeerUrl {
+        node: Location::of(desired, key),
+        why,
+    };
+    let url = desired.peer_url(&desired.nodes[key]);
+    let moves = desired
+        .change
+        .former_places
+        .get(key)
+        .is_some_and(|was| was.peer_url != url);
+    if moves && state.is_healthy(key) && observed.members().is_none() {
+        return Err(blocker("no member returned the member list".to_owned()));
+    }
+    match (update(desired, observed, key), denied(desired, observed)) {
+        (Some(_), Some([why, way])) => Err(blocker(format!("{why}; {way}"))),
+        (step, _) => Ok(step),
+    }
+}

@@ -1,0 +1,22 @@
+//! Stops a plan on hosts that are not the right ones, or were not observed.
+
+use crate::{
+    etcd_cluster::{
+        phases::draft::{Draft, Flow},
+        state::{cluster::ClusterState, machines::wrong_machine, unobserved::unobserved_hosts},
+    },
+    observed::Observed,
+};
+
+pub(crate) fn check_machines(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    plan.stop_if(wrong_machine(
+        state.desired,
+        &state.observed,
+        &Observed::default(),
+    ))
+}
+
+/// A new cluster waits for all its hosts. An existing one leaves those alone that were not observed.
+pub(crate) fn require_all(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
+    plan.stop_if(unobserved_hosts(state.desired, &state.observed))
+}

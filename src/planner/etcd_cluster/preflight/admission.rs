@@ -1,0 +1,348 @@
+//! May this cluster be made on these hosts? Asked at plan and again before the first step.
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use crate::{
+    admission::check_host,
+    etcd_cluster::{
+        change::{Desired, nodes::staying},
+        names,
+        preflight::{loopback, remains::is_remains, user::check_user},
+        spec::trust::Trust,
+        state::{
+            machines::{clone, is_clone},
+            port_conflict, reachability, resolution,
+            root_certificate::check_root,
+        },
+    },
+    facts::{Fact, FileFact, FileKind, HostFacts},
+    name::NodeKey,
+    node::Node,
+    observed::Observed,
+    problem::Problems,
+    space,
+};
+
+/// Collects what stands against making the cluster; hosts that were not seen are warnings.
+///
+/// `id` is the uid that the creation has, if it was begun before: what is its own does not stand in
+/// its way.
+pub(crate) fn admit(
+    desired: &Desired,
+    observed: &Observed,
+    id: Option<&str>,
+    problems: &mut Problems,
+) {
+    let mut machines: BTreeMap<&str, &NodeKey> = BTreeMap::new();
+    for (key, node) in &desired.nodes {
+        let place = ["nodes", key.as_str(), "host"];
+        let host = match observed.hosts.get(key) {
+            Some(Fact::Known(host)) => host,
+            Some(Fact::Unknown(why)) => {
+                problems.warning(
+                    &place,
+                    format!("Host {} cannot be checked now", node.host),
+                    format!("{why}. If it is made in the same apply, that is expected."),
+                );
+                continue;
+            }
+            None => continue,
+        };
+        if !host.machine_id.is_empty()
+            && let Some(other) = machines.insert(&host.machine_id, key)
+        {
+            if observed.host(other).is_some_and(|one| is_clone(one, host)) {
+                clone(desired, observed, (other, key), problems);
+            } else {
+                problems.error(
+                    &place,
+                    "Two nodes on one machine",
+                    format!(
+                        "Nodes \"{other}\" and \"{key}\" reach the same machine (machine id {}).",
+                        host.machine_id
+                    ),
+                );
+            }
+        }
+        check_host(&node.host, host, &place, problems);
+        space::check(
+            &node.host,
+            host,
+            &[space::PROGRAMS, space::DATA],
+            &place,
+            problems,
+        );
+        check_address(node, host, key, problems);
+        // A member that is taken over listens there, and its files may have the names of ours.
+        if desired.trust != Trust::Kept {
+            check_ports(desired, key, node, host, problems);
+            check_foreign(desired, key, node, host, problems);
+            port_conflict::refuse_enabled(desired, observed, key, None, problems);
+        }
+        check_root(desired, key, node, host, problems);
+    }
+    loopback::warn(desired, observed, problems);
+    reachability::warn(desired, observed, problems);
+    resolution::warn(desired, observed, problems);
+    check_user(desired, observed, problems);
+    check_exists(desired, observed, id, problems);
+}
+
+/// The same for members that stay on their machines and get other ports or addresses there.
+pub(crate) fn admit_elsewhere(
+    before: &Desired,
+    desired: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
+    for (key, was, now) in staying(before, desired) {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        if was.address != now.address {
+            check_address(now, host, key, problems);
+        }
+        if before.ports() != desired.ports() {
+            check_ports(desired, key, now, host, problems);
+        }
+    }
+}
+
+/// An entry in the register of a CA.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Registered {
+    /// Uid of the cluster that has the name.
+    pub id: String,
+    /// Host of the CA that says so.
+    pub host: String,
+    /// Node keys of that cluster when it last got a certificate.
+    pub nodes: Vec<String>,
+}
+
+/// Refuses a name that another cluster has at the same CA, before anything is laid down: the CA would
+/// refuse it at the first certificate. One that is on these hosts is told by [`admit`].
+pub(crate) fn check_name(
+    desired: &Desired,
+    observed: &Observed,
+    id: Option<&str>,
+    registered: &Registered,
+    problems: &mut Problems,
+) {
+    // A restore alone may be a drill beside a cluster that lives: the user says that all of it is lost.
+    let gone = desired
+        .restore
+        .as_ref()
+        .map_or(&[][..], |restore| &restore.gone);
+    if !gone.is_empty() && registered.nodes.iter().all(|node| gone.contains(node)) {
+        return;
+    }
+    let hosts = observed.hosts.values().filter_map(Fact::known);
+    let mut owners = hosts.filter_map(|host| host.owner.as_ref());
+    if id == Some(registered.id.as_str()) || owners.any(|owner| owner.id == registered.id) {
+        return;
+    }
+    problems.error(
+        &["name"],
+        format!(
+            "The CA {} serves another cluster named {}",
+            desired.issuer.name, desired.name
+        ),
+        format!(
+            "A CA tells clusters apart by their names, and so does etcd its users. Choose another name or \
+             another CA. If that cluster is gone for good, take {} out of {}/consumers.json on {}; or \
+             restore a backup of it, with gone_nodes = {:?}. Nothing was changed.",
+            desired.name, desired.issuer.directory, registered.host, registered.nodes
+        ),
+    );
+}
+
+fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Problems) {
+    let own = |address: &String| {
+        address
+            .parse::<IpAddr>()
+            .is_ok_and(|own| own == node.address)
+    };
+    if !host.addresses.is_empty() && !host.addresses.iter().any(own) {
+        problems.error(
+            &["nodes", key.as_str(), "address"],
+            format!("Host {} has no address {}", node.host, node.address),
+            format!(
+                "etcd could not listen there. The host has {}. Set address = \"…\" in node \
+                 \"{key}\"; advertise sets the address that other hosts connect to.",
+                host.addresses.join(", ")
+            ),
+        );
+    }
+}
+
+/// Ports of others. One that has our own name is no matter of ports: it is this cluster, or one that is
+/// told as such.
+fn check_ports(
+    desired: &Desired,
+    key: &NodeKey,
+    node: &Node,
+    host: &HostFacts,
+    problems: &mut Problems,
+) {
+    let owner = names::owner(&desired.name);
+    let unit = names::unit(&desired.name, key);
+    for (attribute, port) in [
+        ("client_port", Some(desired.client_port)),
+        ("peer_port", Some(desired.peer_port)),
+        ("metrics_port", desired.metrics_port),
+    ] {
+        let Some((port, fact)) = port.and_then(|port| Some((port, host.ports.get(&port)?))) else {
+            continue;
+        };
+        if !fact.claimed_by.is_empty() && fact.claimed_by != owner {
+            problems.error(
+                &[attribute],
+                format!(
+                    "Port {port} on {} belongs to {}",
+                    node.host, fact.claimed_by
+                ),
+                format!(
+                    "Give this cluster another {attribute}.{} Nothing was changed.",
+                    way_out(&fact.claimed_by, &node.host)
+                ),
+            );
+        } else if fact.listening && fact.claimed_by != owner && fact.unit != unit {
+            let who = if fact.process.is_empty() {
+                "Another process"
+            } else {
+                &fact.process
+            };
+            problems.error(
+                &[attribute],
+                format!("Port {port} on {} is taken", node.host),
+                format!(
+                    "{who} listens there{}. Give this cluster another {attribute}, or stop it. \
+                     Nothing was changed.",
+                    if fact.unit.is_empty() {
+                        String::new()
+                    } else {
+                        format!(" (unit {})", fact.unit)
+                    }
+                ),
+            );
+        }
+    }
+}
+
+/// How to be rid of an owner that is in no state, such as what a creation left that was given up.
+fn way_out(owner: &str, host: &str) -> String {
+    let Some((kind, name)) = owner.split_once('/') else {
+        return String::new();
+    };
+    format!(
+        " If {owner} is in no state and you no longer need it, take it over with `tofu import \
+         {kind}.ADDRESS {name}@{host}` and destroy it."
+    )
+}
+
+/// A cluster of this name on its hosts that is not the one that is being made.
+fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, problems: &mut Problems) {
+    let hosts = |only: &dyn Fn(&NodeKey) -> bool| -> Vec<&str> {
+        let named = desired.nodes.iter().filter(|(key, _)| only(key));
+        named.map(|(_, node)| node.host.as_str()).collect()
+    };
+    let owner = |key: &NodeKey| observed.host(key).and_then(|host| host.owner.as_ref());
+    for key in desired.nodes.keys() {
+        if let Some(owner) = owner(key).filter(|_| is_remains(desired, observed, key)) {
+            let host = &desired.nodes[key].host;
+            problems.error(
+                &["nodes", key.as_str(), "host"],
+                format!("Remains of a deleted cluster {} are on {host}", desired.name),
+                format!(
+                    "Most hosts of that cluster know nothing of it any more, as after a deletion that did not \
+                     reach this one. Nothing was changed.\nHint: Take it off {host}, and apply. Its data is \
+                     kept aside there.\n  {}",
+                    names::leave_command(&names::owner(&desired.name), &owner.id)
+                ),
+            );
+        }
+    }
+    let exists = hosts(&|key| {
+        let is_another = owner(key).is_some_and(|owner| Some(owner.id.as_str()) != id);
+        is_another && !is_remains(desired, observed, key)
+    });
+    if exists.is_empty() {
+        return;
+    }
+    problems.error(
+        &["name"],
+        format!(
+            "Cluster {} exists already on {}",
+            desired.name,
+            exists.join(", ")
+        ),
+        format!(
+            "It was made by this provider and is not in this state. Take it over with `tofu import \
+             ADDRESS {}@{}`, or choose another name. Nothing was changed.\nA replacement with \
+             create_before_destroy ends here too: leave that out, and run `tofu state rm ADDRESS` before \
+             the import.",
+            desired.name,
+            hosts(&|_| true).join(",")
+        ),
+    );
+}
+
+fn check_foreign(
+    desired: &Desired,
+    key: &NodeKey,
+    node: &Node,
+    host: &HostFacts,
+    problems: &mut Problems,
+) {
+    if host.owner.is_some() {
+        return;
+    }
+    for (path, _) in names::DIRECTORIES {
+        if host
+            .files
+            .get(path)
+            .is_some_and(|file| file.kind != FileKind::Directory)
+        {
+            problems.error(
+                &["nodes", key.as_str(), "host"],
+                format!("{path} on {} is no directory", node.host),
+                "What is below it would lie where a link can lead elsewhere tomorrow. Mount the disk \
+                 there, or bind-mount its directory (an entry in /etc/fstab with `bind`). Nothing was \
+                 changed.",
+            );
+        }
+    }
+    // An empty directory may be a disk that was mounted for this cluster.
+    let holds_something = |file: &FileFact| file.kind != FileKind::Directory || file.populated;
+
+    let configuration = names::configuration(&desired.name, key);
+    for path in desired
+        .paths(key)
+        .directories()
+        .into_iter()
+        .chain([configuration])
+    {
+        let found = host.files.get(&path);
+        if found.is_some_and(|file| file.owner.is_empty() && holds_something(file)) {
+            problems.error(
+                &["name"],
+                format!("{path} on {} is not ours", node.host),
+                if host.units.contains_key(&names::unit(&desired.name, key)) {
+                    format!(
+                        "A member of this name is set up there, and no ledger knows it. If this provider \
+                         made it, put /var/lib/etcd-node/ledger.json on {} back from a backup and import \
+                         it; else choose another name. Nothing was changed.",
+                        node.host
+                    )
+                } else {
+                    "Another tool made it. Set take_over = true to take its cluster over; else choose another name, \
+                     or move it away if it is a left-over. Nothing was changed."
+                        .to_owned()
+                },
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,102 @@
+//! Checks before a CA rotation.
+
+use formats::{member::parse, quorum::Quorum};
+
+use crate::{
+    etcd_cluster::{
+        change::{Desired, ca_rotation::BOTH},
+        names,
+        phases::transitions::rotate_ca::{configurations, owes_restart, trusted},
+        spec::trust::Trust,
+        state::voters::tolerance,
+    },
+    name::NodeKey,
+    observed::Observed,
+    problem::Problems,
+};
+
+/// Whether a change to another CA was cut off, and its end was not reached: some member trusts that one alone. If most
+/// trust the configured one, it was the other way round: the host of that member was away when the others went.
+pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
+    let path = |key: &NodeKey| {
+        let file = names::configuration(&desired.name, key);
+        let file = observed.host(key)?.files.get(&file)?;
+        let options = parse(file.content.as_deref().filter(|_| !file.is_edited())?);
+        let path = options.get("peer-transport-security.trusted-ca-file")?;
+        Some(path.trim_matches('"').to_owned())
+    };
+    let paths: Vec<String> = desired.nodes.keys().filter_map(path).collect();
+    let is_own = |path: &&String| **path == desired.issuer.root_path();
+    let own = paths.iter().filter(is_own).count();
+    let is_other = |path: &String| !is_own(&path) && !path.ends_with(BOTH);
+    desired.change.former_issuer.is_none()
+        && own < Quorum::of(desired.nodes.len()).size()
+        && paths.iter().any(is_other)
+}
+
+/// Refuses certificates from the next CA while a member may not have read `trusted_roots`.
+pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let path = desired.trusted_roots.path(&desired.name);
+    if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {
+        problems.error(
+            &["trusted_roots"],
+            "The members have the certificates of another tool",
+            "Take take_over out and apply; set trusted_roots after that. Nothing was changed.",
+        );
+    }
+    let Some(former) = &desired.change.former_issuer else {
+        return;
+    };
+    let is_behind = |key| {
+        path.as_ref().is_some_and(|path| {
+            !trusted(desired, observed, key).contains(path) || owes_restart(observed, key)
+        })
+    };
+    let mut seen = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.host(key).is_some());
+    // Without trusted_roots the way of one apply is taken, which needs nothing of a lost CA.
+    if path.is_some() && (desired.change.has_new_roots || seen.any(is_behind)) {
+        problems.error(
+            &["trusted_roots"],
+            "trusted_roots and the CA cannot change in one apply",
+            format!(
+                "Not all members of {} run with these trusted_roots yet. Apply with {} as the issuer first, and change the \
+                 issuer after that. If that CA is lost, leave trusted_roots out. Nothing was changed.",
+                desired.name, former.name
+            ),
+        );
+    }
+}
+
+/// Warns where no quorum is left while a member restarts.
+pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let stages = configurations(desired, observed);
+    let (first, members) = (&stages[0], desired.nodes.len());
+    let exceptions = first.change.exceptions.as_ref();
+    let Some(exceptions) = exceptions.filter(|exceptions| !exceptions.is_together) else {
+        return;
+    };
+    if members == 1 || tolerance(first).is_some() {
+        return;
+    }
+    let way = if exceptions.without.is_empty() {
+        "give the cluster a third member"
+    } else {
+        "bring the others back, or give their nodes other hosts,"
+    };
+    let former = desired.change.former_issuer.as_ref();
+    let former = former.map_or("the former CA", |former| former.name.as_str());
+    problems.warning(
+        &["issuer"],
+        format!("Cluster {} stops for seconds at each restart", desired.name),
+        format!(
+            "{} of {members} members can serve, and a quorum is {}. Each restarts up to twice, one at a time, and no write that \
+             was confirmed is lost.\nHint: If {former} still signs, {way} before this change: then clients are served all \
+             the time.",
+            members - exceptions.without.len(),
+            Quorum::of(members).size()
+        ),
+    );
+}

@@ -1,0 +1,86 @@
+//! Checks of `data_dir` and `wal_dir`.
+
+use crate::{
+    etcd_cluster::{change::Desired, phases::move_data::FEWEST},
+    facts::FileKind,
+    observed::Observed,
+    problem::Problems,
+    space,
+};
+
+/// Refuses a change of directories that cannot be made, or not together with another change.
+pub(crate) fn refuse(
+    before: &Desired,
+    wanted: &Desired,
+    is_rerouted: bool,
+    problems: &mut Problems,
+) {
+    if before.disks == wanted.disks {
+        return;
+    }
+    if wanted.nodes.len() < FEWEST {
+        let attribute = if before.disks.data == wanted.disks.data {
+            "wal_dir"
+        } else {
+            "data_dir"
+        };
+        problems.error(
+            &[attribute],
+            format!("Moving data takes {FEWEST} members"),
+            "Each member gets its data from the others. Add nodes first, or restore a snapshot into a new cluster that has \
+             these directories. Nothing was changed.",
+        );
+    }
+    let others = [
+        ("version", before.version != wanted.version),
+        ("nodes", is_rerouted || before.nodes != wanted.nodes),
+        ("issuer", before.issuer.name != wanted.issuer.name),
+        ("take_over", before.trust != wanted.trust),
+        ("restore", wanted.has_new_restore()),
+    ];
+    problems.refuse_together(
+        "data_dir or wal_dir",
+        "Apply one, then the other. Nothing was changed.",
+        others,
+    );
+}
+
+/// Refuses directories that a member is to get, if they are too small or another user could replace what lies in them.
+pub(crate) fn admit(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    for (key, node) in &desired.nodes {
+        let Some(host) = observed.host(key) else {
+            continue;
+        };
+        let is_new =
+            (host.owner.is_none() || observed.origin(key).is_some()) && !desired.disks.is_default();
+        if !is_new && !observed.is_on_other_disks(desired, key) {
+            continue;
+        }
+        let database = observed
+            .member(key)
+            .map_or(0, |etcd| etcd.database_size_bytes);
+        for ((attribute, path), bytes) in desired.disks.by_attribute().zip([database, 0]) {
+            let needs = [(path, space::DATA.1.saturating_add(bytes))];
+            space::check(&node.host, host, &needs, &[attribute], problems);
+        }
+        for (attribute, path) in desired.disks.ancestors() {
+            let Some(found) = host.files.get(path) else {
+                continue;
+            };
+            if found.kind != FileKind::Directory
+                || found.user != "root"
+                || found.mode & 0o023 != 0o001
+            {
+                problems.error(
+                    &[attribute],
+                    format!("{path} on {} cannot hold the data of a member", node.host),
+                    format!(
+                        "It must be a directory, not a link, that only root can write and every user can pass: otherwise \
+                         another user could exchange the data. Nothing was changed.\nHint: Choose another one, or run `chown \
+                         root {path} && chmod 755 {path}` there."
+                    ),
+                );
+            }
+        }
+    }
+}

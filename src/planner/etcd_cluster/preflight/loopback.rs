@@ -1,0 +1,68 @@
+//! Hosts that take their own advertised name for themselves: Debian's installer maps the name of a host to
+//! 127.0.1.1, where no member listens.
+
+use crate::{address, etcd_cluster::change::Desired, observed::Observed, problem::Problems};
+
+/// Warns where clients on a member's host cannot reach it under the name that is published.
+pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    for (key, node) in &desired.nodes {
+        let name = &node.advertise;
+        let mapped = observed
+            .host(key)
+            .and_then(|host| host.loopback_names.get(&name.to_ascii_lowercase()));
+        let Some(mapped) = mapped.filter(|to| **to != address::loopback(node.address).to_string())
+        else {
+            continue;
+        };
+        problems.warning(
+            &["nodes", key.as_str(), "advertise"],
+            format!("{name} is {mapped} on {} itself", node.host),
+            format!(
+                "Its /etc/hosts says so, and the member does not listen there: clients on this host are refused \
+                 at {}.\nHint: In /etc/hosts on {}, give {name} the address {}.",
+                desired.client_url(node),
+                node.host,
+                node.address
+            ),
+        );
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+    use crate::etcd_cluster::{
+        fixture::{bare, config, host_mut, key, observed, read, warned},
+        preflight::admission::admit,
+    };
+
+    #[test]
+    fn a_name_that_a_host_keeps_to_itself_is_told_before_and_after_the_creation() {
+        let mut config = config(1);
+        let node = config.nodes.get_mut("1").expect("a node");
+        node.advertise = Some("DB1.example".to_owned());
+        let desired = read(&config);
+        let mut seen = observed(&desired);
+        let map = |seen: &mut Observed, to: &str| {
+            let names = [("db1.example".to_owned(), to.to_owned())];
+            host_mut(seen, "1").loopback_names = names.into();
+        };
+        map(&mut seen, "127.0.1.1");
+        expect![[r#"
+            DB1.example is 127.0.1.1 on 10.0.1.11 itself
+            Its /etc/hosts says so, and the member does not listen there: clients on this host are refused at https://DB1.example:2379.
+            Hint: In /etc/hosts on 10.0.1.11, give DB1.example the address 10.0.1.11."#]].assert_eq(&warned(&desired, &seen));
+        let mut before = observed(&desired);
+        *host_mut(&mut before, "1") = bare(&desired, &key("1"));
+        map(&mut before, "127.0.1.1");
+        let mut problems = Problems::default();
+        admit(&desired, &before, None, &mut problems);
+        assert_eq!(problems.0.len(), 1, "{problems:?}");
+        // There it listens.
+        map(&mut seen, "127.0.0.1");
+        assert_eq!(warned(&desired, &seen), "");
+    }
+}

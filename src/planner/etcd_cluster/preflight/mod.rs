@@ -1,0 +1,399 @@
+//! All checks of a cluster, each with the moments at which it runs.
+
+pub(crate) mod admission;
+pub(crate) mod backup;
+pub(crate) mod ca_rotation;
+pub(crate) mod combinations;
+pub(crate) mod data_directories;
+pub(crate) mod leftovers;
+pub(crate) mod loopback;
+pub(crate) mod lost_ledger;
+pub(crate) mod membership;
+pub(crate) mod readdress;
+pub(crate) mod remains;
+pub(crate) mod steps;
+pub(crate) mod unapplied;
+pub(crate) mod unfinished_create;
+pub(crate) mod unsupported;
+pub(crate) mod user;
+pub(crate) mod warnings;
+
+use crate::{
+    check::{self, CREATIONS, Check, Stage, row},
+    creation,
+    etcd_cluster::{
+        change::{
+            Desired,
+            nodes::{forces_new_cluster, joining},
+        },
+        names,
+        preflight::{
+            admission::{admit, admit_elsewhere, check_name},
+            backup::{check_backup, too_old},
+            ca_rotation::{check_roots, is_ahead, warn},
+            combinations::refuse,
+            leftovers::check_leftovers,
+            lost_ledger::{clearing, forgotten, orphaned},
+            unapplied::check_seen,
+            unfinished_create::check_unfinished_create,
+            unsupported::{check_settings, check_token_files},
+            user::check_user,
+        },
+        refusal::Refusal,
+        state::{machines::check_machines, quota::check_quota, root_certificate::reissued},
+        takeover,
+    },
+    facts::{Fact, HostFacts},
+    name::NodeKey,
+    observed::Observed,
+    on_hosts,
+    problem::Problems,
+};
+
+/// All that is known when something is decided about a cluster.
+pub type View = on_hosts::View<Desired>;
+
+/// What was seen, with newer answers to a question.
+fn with(view: &View, answers: &Observed) -> Observed {
+    let mut seen = view.seen.clone();
+    seen.hosts.extend(answers.hosts.clone());
+    seen
+}
+
+/// What stands against a cluster at this moment, and what a person should know of it.
+pub(crate) fn check(stage: Stage, view: &View) -> Problems {
+    check::run(CHECKS, stage, view)
+}
+
+const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
+const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
+
+const CHECKS: &[Check<View>] = &[
+    // The apply of a plan that was refused for these never comes.
+    row(PLANS, |view, problems| {
+        check_settings(view.before.as_ref(), &view.wanted, problems);
+    }),
+    row(PLANS, |view, problems| {
+        check_token_files(&view.wanted, &view.answers.access, problems);
+    }),
+    row(&[Stage::PlanChange], |view, problems| {
+        if let Some(before) = &view.before {
+            refuse(before, &view.wanted, problems);
+            // Adopted members get their directories when they converge.
+            if before
+                .nodes
+                .keys()
+                .any(|key| view.seen.origin(key).is_none())
+            {
+                data_directories::refuse(before, &view.wanted, view.is_rerouted, problems);
+            }
+        }
+    }),
+    row(
+        &[Stage::PlanCreation, Stage::Creation, Stage::PlanChange],
+        |view, problems| {
+            let backup = view
+                .answers
+                .backup
+                .as_ref()
+                .and_then(|(_, manifest)| manifest.as_ref());
+            let had = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
+            if let Some(had) = had.filter(|had| **had > view.wanted.quota_bytes()) {
+                let detail = format!("Set quota_backend_bytes = {had} to keep it.");
+                problems.warning(
+                    &["quota_backend_bytes"],
+                    "The cluster of the backup had a larger quota",
+                    detail,
+                );
+            }
+            let refusal = too_old(&view.wanted).or_else(|| check_backup(&view.wanted, backup?));
+            if let Some(refusal) = refusal {
+                let Refusal { why, hint } = refusal;
+                problems.error(
+                    &["restore", "from"],
+                    "The backup cannot be restored",
+                    format!("{why}. Nothing was changed.\nHint: {hint}"),
+                );
+            }
+        },
+    ),
+    // Not at plan: the same apply may make the new machine. A last survivor has no working node to lose.
+    row(&[Stage::Change], |view, problems| {
+        let before = view.before.as_ref();
+        if before.is_some_and(|before| !forces_new_cluster(before, &view.wanted)) {
+            on_hosts::refuse_unseen_successors(view, problems);
+        }
+    }),
+    // As for a new cluster, on the hosts that it did not have.
+    row(CHANGES, |view, problems| {
+        let Some(before) = &view.before else { return };
+        let mut joining = joining(before, &view.wanted);
+        joining.nodes.retain(|key, _| {
+            let host = view.seen.host(key).filter(|_| view.joining.contains(key));
+            host.is_some_and(|host| host.owner.is_none())
+        });
+        if !joining.nodes.is_empty() {
+            admit(&joining, &view.seen, Some(&view.wanted.id), problems);
+        }
+    }),
+    row(CHANGES, |view, problems| {
+        if let Some(before) = &view.before {
+            let seen = with(view, &view.answers.places);
+            admit_elsewhere(before, &view.wanted, &seen, problems);
+        }
+    }),
+    row(&[Stage::PlanChange], |view, problems| {
+        readdress::warn(&view.wanted, &view.answers.places, problems);
+    }),
+    row(&[Stage::Change], |view, problems| {
+        readdress::refuse(&view.wanted, &view.seen, problems);
+    }),
+    // Creations: once more after the lock was taken, because another run may have made it meanwhile.
+    row(CREATIONS, |view, problems| {
+        if view.replaced.is_none() {
+            check_unfinished_create(&view.wanted, &view.seen, view.own_id(), problems);
+        }
+    }),
+    row(CREATIONS, |view, problems| {
+        admit(&view.wanted, &view.seen, view.own_id(), problems);
+    }),
+    row(CREATIONS, |view, problems| {
+        takeover::check(&view.wanted, &view.seen, problems);
+    }),
+    row(CHANGES, |view, problems| {
+        if let Some(before) = &view.before {
+            takeover::check_change(before, &view.wanted, &view.seen, problems);
+        }
+    }),
+    row(CREATIONS, |view, problems| {
+        if let Some(registered) = &view.answers.registered {
+            check_name(
+                &view.wanted,
+                &view.seen,
+                view.own_id(),
+                registered,
+                problems,
+            );
+        }
+    }),
+    row(CREATIONS, on_hosts::warn_resumed),
+    row(CREATIONS, |view, problems| {
+        let left = leftovers::leftovers(&view.wanted, &view.seen);
+        check_leftovers(&view.wanted, &left, &view.answers.left, problems);
+    }),
+    // Before everything else that is said of what is on hosts.
+    row(&[Stage::Read, Stage::Removal], |view, problems| {
+        for key in forgotten(&view.wanted, &view.seen) {
+            without_ledger(&view.wanted, key, problems);
+        }
+    }),
+    row(&[Stage::Read], |view, problems| {
+        for key in orphaned(&view.wanted, &view.seen) {
+            if !view.seen.is_gone() {
+                with_data(&view.wanted, key, problems);
+            }
+        }
+    }),
+    row(&[Stage::Read, Stage::Change], |view, problems| {
+        another(&view.wanted, &view.seen, problems);
+    }),
+    // A plan looks behind those hosts alone that are reached otherwise; the refresh has seen the others.
+    row(&[Stage::PlanChange], |view, problems| {
+        if view.is_rerouted {
+            check_machines(&view.wanted, &view.seen, &view.known, problems);
+        }
+    }),
+    row(&[Stage::Change], |view, problems| {
+        check_machines(&view.wanted, &view.seen, &view.known, problems);
+    }),
+    // No error at plan, because a destroy plans first.
+    row(&[Stage::Change], |view, problems| {
+        let before = view.before.as_ref();
+        if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.wanted)) {
+            problems.error(&["issuer"], summary, detail);
+        }
+    }),
+    row(&[Stage::PlanChange], |view, problems| {
+        if view.wanted.change.former_issuer.is_some() {
+            warn(&view.wanted, &view.seen, problems);
+        }
+    }),
+    row(&[Stage::Change], |view, problems| {
+        if is_ahead(&view.wanted, &view.seen) {
+            problems.error(
+                &["issuer"],
+                "The cluster is on its way to another CA",
+                "Some members already trust only the new CA, and would reject certificates from this one. Name the new CA as the \
+                 issuer again, and apply; then change back. Nothing was changed.",
+            );
+        }
+    }),
+    row(
+        &[
+            Stage::PlanCreation,
+            Stage::Creation,
+            Stage::PlanChange,
+            Stage::Change,
+        ],
+        |view, problems| {
+            data_directories::admit(&view.wanted, &with(view, &view.answers.disks), problems);
+        },
+    ),
+    row(
+        &[Stage::PlanCreation, Stage::PlanChange, Stage::Change],
+        |view, problems| {
+            check_roots(&view.wanted, &view.seen, problems);
+        },
+    ),
+    // The database may have grown since the plan.
+    row(CHANGES, |view, problems| {
+        if let Some(before) = &view.before {
+            check_quota(
+                before,
+                &view.wanted,
+                &with(view, &view.answers.sizes),
+                problems,
+            );
+        }
+    }),
+    row(CHANGES, |view, problems| {
+        let before = view.before.as_ref();
+        if before.is_some_and(|before| before.user != view.wanted.user) {
+            check_user(&view.wanted, &with(view, &view.answers.access), problems);
+        }
+    }),
+    row(&[Stage::PlanChange], |view, problems| {
+        if !view.is_forgiving {
+            check_seen(&view.wanted, &view.seen, problems);
+        }
+    }),
+    row(&[Stage::PlanChange], steps::check),
+    row(&[Stage::Read], |view, problems| {
+        if !view.seen.is_gone() {
+            warnings::warnings(&view.wanted, &view.seen, problems);
+            takeover::warn(&view.wanted, &view.seen, problems);
+            takeover::report(&view.wanted, &view.seen, problems);
+        }
+    }),
+];
+
+fn without_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
+    let anew = format!(
+        " If there is none, and the other members are healthy, take this one off its host, by hand and as \
+         root, and apply: it joins anew.\n  {}",
+        clearing(desired, key)
+    );
+    let what = format!("Cluster {}", desired.name);
+    creation::forgotten(&what, &desired.nodes[key].host, &anew, problems);
+}
+
+/// A host that holds data of a member and nothing else of the cluster.
+fn with_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
+    let (host, data) = (&desired.nodes[key].host, desired.paths(key).data);
+    problems.error(
+        &[],
+        format!("Cluster {}: unmanaged data in {data} on {host}", desired.name),
+        format!(
+            "Nothing else of the cluster is on {host}, as after an installation that kept the data disk. \
+             Data is never taken over unseen. Nothing was changed.\nHint: If the other members are \
+             healthy, move it aside as root and apply; the member joins anew and gets its data from \
+             them:\n  mv {data} {data}.before"
+        ),
+    );
+}
+
+/// A host where another cluster has our name.
+fn another(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let owner = |(key, fact): (_, &Fact<HostFacts>)| Some((key, fact.known()?.owner.clone()?));
+    let owners = || observed.hosts.iter().filter_map(owner);
+    let Some((key, owner)) = owners().find(|(_, owner)| owner.id != desired.id) else {
+        return;
+    };
+    let host = &desired.nodes[key].host;
+    let hint = if owners().any(|(_, owner)| owner.id == desired.id) {
+        format!(
+            "The other hosts have the one in this state. If that on {host} is what is left of an earlier \
+             one, take it off there, and apply; the member then joins anew:\n  {}",
+            names::leave_command(&names::owner(&desired.name), &owner.id)
+        )
+    } else {
+        "Remove this resource from the state and import what is there.".to_owned()
+    };
+    problems.error(
+        &[],
+        format!("Another cluster {} is on {host}", desired.name),
+        format!(
+            "It was made under the id {}, the one in this state under {}. Nothing was changed.\nHint: {hint}",
+            owner.id, desired.id
+        ),
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{desired, host_mut, lose, observed};
+
+    fn told(stage: Stage, change: impl Fn(&mut View)) -> Vec<String> {
+        let wanted = desired(3);
+        let seen = observed(&wanted);
+        let mut view = View::of(wanted, seen);
+        change(&mut view);
+        let problems = check(stage, &view).0.into_iter();
+        problems.map(|problem| problem.summary).collect()
+    }
+
+    #[test]
+    fn a_cluster_that_is_well_passes_at_every_moment() {
+        for stage in [
+            Stage::PlanChange,
+            Stage::Change,
+            Stage::Read,
+            Stage::Removal,
+        ] {
+            assert_eq!(told(stage, |_| {}), Vec::<String>::new(), "{stage:?}");
+        }
+    }
+
+    #[test]
+    fn hosts_of_another_cluster_are_told_alone() {
+        let other = |view: &mut View| {
+            let host = host_mut(&mut view.seen, "2");
+            host.owner.as_mut().expect("an owner").id = "another".to_owned();
+            host.machine_id = "another".to_owned();
+        };
+        for stage in [Stage::Change, Stage::Read] {
+            assert_eq!(told(stage, other), ["Another cluster k8s is on 10.0.1.12"]);
+        }
+    }
+
+    #[test]
+    fn what_is_gone_everywhere_is_no_fault_of_a_host() {
+        let forget = |view: &mut View, node: &str| {
+            let host = host_mut(&mut view.seen, node);
+            host.owner = None;
+            let data = view
+                .wanted
+                .paths(&crate::etcd_cluster::fixture::key(node))
+                .data;
+            host.files.retain(|path, _| *path == data);
+            let data = host.files.get_mut(&data).expect("data");
+            (data.owner, data.populated) = (String::new(), true);
+        };
+        let one = told(Stage::Read, |view| forget(view, "1"));
+        assert!(one[0].contains("unmanaged data"), "{one:?}");
+        let all = |view: &mut View| ["1", "2", "3"].iter().for_each(|node| forget(view, node));
+        assert_eq!(told(Stage::Read, all), Vec::<String>::new());
+        let away = |view: &mut View| {
+            for node in ["1", "2", "3"] {
+                lose(&mut view.seen, node);
+            }
+        };
+        assert_eq!(told(Stage::PlanChange, away).len(), 1);
+        let forgiving = |view: &mut View| {
+            away(view);
+            view.is_forgiving = true;
+        };
+        assert_eq!(told(Stage::PlanChange, forgiving), Vec::<String>::new());
+    }
+}

@@ -1,0 +1,103 @@
+//! Members that get other ports, another address or another name on the machines that they are on.
+//!
+//! One at a time, in the order that etcd asks for: its certificates get the new names, the member list the new peer URL,
+//! and the restart puts it there. Until then it serves where it was, and is asked there.
+
+use crate::{
+    etcd_cluster::{
+        change::{
+            Desired,
+            nodes::{former_places, joining, staying},
+        },
+        state::{
+            reachability::{cut_off, firewall_hint},
+            resolution,
+        },
+    },
+    name::NodeKey,
+    observed::Observed,
+    on_hosts::OnHosts as _,
+    problem::Problems,
+};
+
+/// Refuses what cannot be done together with other ports, addresses or names, and says what clients must know.
+pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems) {
+    if former_places(before, wanted).is_empty() {
+        return;
+    }
+    let changes_members =
+        !before.leaving(wanted).is_empty() || !joining(before, wanted).nodes.is_empty();
+    let is_restored = before.restore_trigger() != wanted.restore_trigger();
+    let others = [
+        ("version", before.version != wanted.version),
+        ("nodes", changes_members),
+        ("restore", is_restored),
+    ];
+    let way = "Members are found where they were until each has changed. Apply the ports and addresses alone, and this after \
+               them. Nothing was changed.";
+    problems.refuse_together("ports or addresses", way, others);
+    for (key, _, now) in staying(before, wanted) {
+        let url = wanted.peer_url(now);
+        let mut others = before.nodes.iter().filter(|(other, _)| *other != key);
+        if let Some((other, _)) = others.find(|(_, other)| before.peer_url(other) == url) {
+            problems.error(
+                &["nodes", key.as_str()],
+                format!("{url} is the member of node \"{other}\""),
+                "No two members can be there, and they change one after the other. Give one of them another name first, and \
+                 apply. Nothing was changed.",
+            );
+        }
+    }
+    let urls = staying(before, wanted)
+        .map(|(_, was, now)| (before.client_url(was), wanted.client_url(now)));
+    let (is, should): (Vec<String>, Vec<String>) = urls.unzip();
+    if is != should {
+        let (is, should) = (is.join(","), should.join(","));
+        problems.warning(
+            &["client_port"],
+            format!("Clients of cluster {} need other endpoints", wanted.name),
+            format!(
+                "Each member leaves its former endpoint when it is restarted. Before the apply, give both to all clients that \
+                 are not in this configuration, such as API servers:\n  {is},{should}"
+            ),
+        );
+    }
+}
+
+/// Whether the others would reach members where they go, in words.
+fn unreached(desired: &Desired, observed: &Observed) -> Option<String> {
+    if desired.change.former_places.is_empty() {
+        return None;
+    }
+    if let Some(obstacle) = resolution::obstacle(desired, observed) {
+        return Some(format!("{obstacle}."));
+    }
+    let all: Vec<&NodeKey> = desired.nodes.keys().collect();
+    let sentences = cut_off(desired, observed, &all);
+    (!sentences.is_empty()).then(|| {
+        let way = firewall_hint(desired).replacen('o', "O", 1);
+        format!("{}.\nHint: {way}", sentences.join("; "))
+    })
+}
+
+/// Warns while the way may still be opened by the same apply.
+pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    if let Some(why) = unreached(desired, observed) {
+        problems.warning(&["peer_port"], "Members will not reach each other", why);
+    }
+}
+
+/// Refuses to restart the first member where the others do not reach it.
+pub(crate) fn refuse(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    if let Some(why) = unreached(desired, observed) {
+        problems.error(
+            &["peer_port"],
+            "Members would not reach each other",
+            format!("Nothing was changed: {why}"),
+        );
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests;

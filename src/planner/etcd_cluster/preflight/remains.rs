@@ -1,0 +1,26 @@
+//! What a deletion left on hosts that it did not reach.
+
+use formats::quorum::Quorum;
+
+use crate::{etcd_cluster::change::Desired, name::NodeKey, observed::Observed};
+
+/// Whether what the host of a node has under this name can never have a quorum again: it had one, and most
+/// hosts of its cluster were seen without it.
+pub(crate) fn is_remains(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    let manifest = observed.manifest(key);
+    let Some(manifest) = manifest.filter(|manifest| manifest.bootstrapped) else {
+        return false;
+    };
+    let is_without = |address: &String| {
+        let mut nodes = desired.nodes.iter();
+        let node = nodes.find(|(_, node)| node.address.to_string() == *address);
+        let host = node.and_then(|(key, _)| observed.host(key));
+        let is_other = |id: &String| *id != manifest.id;
+        host.is_some_and(|host| host.owner.as_ref().is_none_or(|owner| is_other(&owner.id)))
+    };
+    let nodes = &manifest.nodes;
+    let without = nodes
+        .iter()
+        .filter(|(_, _, address, _)| is_without(address));
+    nodes.len() - without.count() < Quorum::of(nodes.len()).size()
+}

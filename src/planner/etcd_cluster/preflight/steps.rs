@@ -1,0 +1,252 @@
+//! Checks of the steps that a change would take, so that the plan reports what the apply would run into.
+
+use formats::quorum::Quorum;
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        phases::{
+            plan::plan,
+            transitions::{change_version::at_version, reconfigure::Preview},
+        },
+        plan::Plan,
+        state::{
+            membership::{Standing, standing},
+            permission::{GRANT_CAVEAT, denied},
+            status::{status, why_not_healthy},
+            versions::running,
+            voters::{Voters, later_restart, tolerance},
+        },
+        step::{Removal, Step},
+    },
+    on_hosts::{OnHosts as _, View},
+    problem::Problems,
+    version,
+};
+
+/// Runs them all.
+pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
+    let (wanted, seen) = (&view.wanted, &view.seen);
+    if wanted.change.former_issuer.is_some() || wanted.change.was_kept {
+        // A CA rotation restarts every member, unless they trust the new CA already.
+        let keys = wanted.nodes.keys();
+        let restarts = keys.map(|key| later_restart(wanted, seen, key, None));
+        if !wanted.trusted_roots.is_set() {
+            warn_no_tolerance(view, &restarts.collect::<Vec<_>>(), problems);
+        }
+        return;
+    }
+    // The outlook reports a version that cannot be reached.
+    let Ok(preview) = Preview::of(view) else {
+        return;
+    };
+    let plan = preview.plan();
+    warn_no_tolerance(view, &plan.steps, problems);
+    warn_force_new_cluster(wanted, &plan, problems);
+    let mut refusals = Problems::default();
+    check_root_role(&preview, &plan, &mut refusals);
+    check_joins(&preview, &plan, &mut refusals);
+    // A destroy first plans an update to the unchanged configuration, and must remain possible.
+    let is_unchanged = view
+        .before
+        .as_ref()
+        .is_some_and(|before| !before.is_other(wanted));
+    for mut refusal in refusals.0 {
+        if is_unchanged && view.is_forgiving {
+            refusal.is_error = false;
+        } else if is_unchanged {
+            refusal.detail.push_str(
+                "\nTo destroy the cluster instead, set forget_unreachable = true, which turns this error into a warning.",
+            );
+        }
+        problems.0.push(refusal);
+    }
+}
+
+/// Warns of releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or learners (3.5.25 and 3.6.6) in
+/// the member list. It is no error, because a newer release may not be at hand during an outage.
+fn warn_force_new_cluster(wanted: &Desired, plan: &Plan, problems: &mut Problems) {
+    let runs = &wanted.version;
+    let is_affected = matches!((runs.minor, runs.patch), (5, ..25) | (6, ..6));
+    let forces = |step: &Step| matches!(step, Step::ForceNewCluster { .. });
+    if let Some(line) = version::line(runs)
+        && is_affected
+        && plan.steps.iter().any(forces)
+    {
+        problems.warning(
+            &["version"],
+            format!("Recovery from quorum loss can fail with etcd {runs}"),
+            format!(
+                "In this release, force-new-cluster can leave old members or learners in the member list, which prevents \
+                 quorum or keeps the other nodes from joining.\nHint: Set version = \"{}\" in the same apply.",
+                line.newest_version()
+            ),
+        );
+    }
+}
+
+/// Refuses a change that etcd's authentication would reject.
+fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
+    let Some([why, way]) = denied(&preview.wanted, &preview.seen) else {
+        return;
+    };
+    if let Some(action) = needs_root_role(preview, plan) {
+        problems.error(
+            &[],
+            format!(
+                "Cluster {}: this change needs the etcd role root",
+                preview.wanted.name
+            ),
+            format!(
+                "The apply cannot {action}: {why}. Nothing was changed.\nHint: As an etcd user with the role root, {way}. \
+                 {GRANT_CAVEAT}"
+            ),
+        );
+    }
+}
+
+/// The first action of a change that needs the role. The role cannot be granted without quorum, so a change that may
+/// restore quorum has none.
+fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
+    let Preview { wanted, seen, path } = preview;
+    if seen.members().is_none() {
+        // Some releases report even their health only to that role, and then every disruptive step is blocked.
+        let mut hosts = wanted
+            .nodes
+            .keys()
+            .filter_map(|key| seen.host(key)?.etcd.as_ref());
+        let is_hidden = hosts.any(|etcd| !etcd.reachable && !etcd.denied.is_empty());
+        let starts = |step: &Step| matches!(step, Step::StartMembers { .. });
+        let is_stuck = !plan.blocked.is_empty() && !plan.steps.iter().any(starts);
+        return (is_hidden && is_stuck).then(|| "check the health of the members".to_owned());
+    }
+    // The planner leaves out steps that are not permitted, so plan as if they were.
+    let mut permitted = preview.clone();
+    for etcd in permitted.seen.answers_mut() {
+        etcd.denied.clear();
+    }
+    let needs_role = |step: &Step| match step {
+        Step::PromoteLearner { node, .. } => {
+            !matches!(standing(wanted, seen, node), Standing::Voter(_))
+        }
+        Step::AddLearner { .. }
+        | Step::RemoveMember { .. }
+        | Step::RetireMember { .. }
+        | Step::UpdateMember { .. }
+        | Step::KeepSnapshot { .. }
+        | Step::ChangeFormat { .. }
+        | Step::Defragment { .. }
+        | Step::Disarm { .. }
+        | Step::DisarmCorrupt { .. } => true,
+        Step::PrepareHost { .. } | Step::InstallTmpfilesRule { .. } | Step::InstallPrograms { .. } | Step::IssueCertificate { .. }
+ | Step::WriteFiles { .. } | Step::EnableUnits { .. } | Step::RestoreMembers { .. } | Step::ForceNewCluster { .. } | Step::KeepCertificates { .. }
+ | Step::Adopt { .. } | Step::RetireJob { .. } | Step::TakeOver { .. } | Step::StartMembers { .. } | Step::AwaitHealthy { .. } | Step::FinishBootstrap { .. }
+ | Step::RestartMember { .. } | Step::RestartTogether { .. } | Step::StopMember { .. } | Step::SetDataAside { .. } | Step::ChangeDisks { .. } | Step::ClaimCreation { .. }
+ // Without the role the step is left out, and a leader that stops hands over by itself.
+ | Step::MoveLeader { .. } => false,
+    };
+    let step = permitted.plan().steps.into_iter().find(needs_role);
+    step.map(|step| step.to_string()).or_else(|| {
+        let next = path.get(1)?;
+        Some(format!("take a snapshot before etcd {next}"))
+    })
+}
+
+/// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in `etcdserver/server.go`).
+fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
+    let Preview { wanted, seen, .. } = preview;
+    if seen.members().is_none() {
+        return;
+    }
+    let healthy = wanted.nodes.keys().filter(|key| seen.is_healthy(key));
+    let newest = healthy.filter_map(|key| running(wanted, seen, key)).max();
+    let strict = newest.filter(needs_all_voters);
+    let mut voters = Voters::observed(wanted, seen);
+    // An apply removes all members that have lost their data before it adds one.
+    for step in &plan.steps {
+        if matches!(
+            step,
+            Step::RemoveMember {
+                why: Removal::Lost,
+                ..
+            }
+        ) {
+            voters.apply(step);
+        }
+    }
+    for step in &plan.steps {
+        let Step::AddLearner { node } = step else {
+            voters.apply(step);
+            continue;
+        };
+        let (healthy, total) = (voters.healthy(), voters.total());
+        let needed = if strict.is_some() || total == 1 {
+            total
+        } else {
+            Quorum::of(total + 1).size()
+        };
+        if healthy >= needed {
+            continue;
+        }
+        let rule = strict.map_or_else(
+            || format!("etcd adds a member only while {needed} are, which is a quorum of the larger cluster"),
+            |version| format!("etcd {version} adds a member only while all are"),
+        );
+        let reasons = voters
+            .unhealthy()
+            .map(|key| why_not_healthy(wanted, seen, key));
+        let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
+        return problems.error(
+            &["nodes", node.as_str()],
+            format!(
+                "Cluster {}: too many members are down to add {}",
+                wanted.name,
+                wanted.called(node)
+            ),
+            format!(
+                "{healthy} of {total} voting members are known to be healthy, and {}. Nothing was changed.\nHint: Bring \
+                 the unhealthy members back first. If a host is lost for good, remove its node or give it another host.",
+                facts.join("; ")
+            ),
+        );
+    }
+}
+
+/// Whether a release adds a member only while every voter is connected. 3.5.30 and 3.6.11 relaxed this to a quorum.
+fn needs_all_voters(version: &Version) -> bool {
+    matches!((version.minor, version.patch), (5, ..30) | (6, ..11))
+}
+
+/// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have some.
+fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], problems: &mut Problems) {
+    let (wanted, seen) = (&view.wanted, &view.seen);
+    let mut outages = steps.iter().filter_map(Step::outage);
+    let is_exposed = outages.any(|(node, left)| left == Some(0) && seen.is_healthy(node));
+    if is_exposed && tolerance(wanted) > Some(0) {
+        let current = view.before.as_ref().unwrap_or(wanted);
+        problems.warning(
+            &["nodes"],
+            format!(
+                "Cluster {} is degraded and tolerates no further failure during this change",
+                wanted.name
+            ),
+            format!(
+                "{}. The apply stops one healthy member at a time. If another member fails meanwhile, the cluster loses \
+                 quorum until one of them is back.\nHint: Repair or replace the unhealthy members first, unless this \
+                 change is urgent.",
+                status(current, &view.known)
+            ),
+        );
+    }
+}
+
+impl Preview {
+    /// The plan for the first version of the path.
+    fn plan(&self) -> Plan {
+        plan(&at_version(&self.wanted, &self.path[0]), &self.seen)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,251 @@
+use crate::{
+    check::Stage,
+    etcd_cluster::{
+        apply::run::Run,
+        change::Desired,
+        fixture::{
+            desired, etcd_mut, host_mut, key, lose, lose_data, observed, silence, stop,
+            without_quorum,
+        },
+        preflight::View,
+        spec::restore::Restore,
+        step::Step,
+    },
+    observed::Observed,
+    on_hosts::OnHosts as _,
+};
+
+/// A change of the configuration of a cluster, after `fault` has happened to it.
+fn view(before: &Desired, wanted: Desired, fault: impl Fn(&mut Observed)) -> View {
+    let mut seen = observed(before);
+    fault(&mut seen);
+    View {
+        before: Some(before.clone()),
+        known: seen.clone(),
+        ..View::of(wanted.succeeding(before), seen)
+    }
+}
+
+fn tuned(members: usize) -> Desired {
+    let mut wanted = desired(members);
+    wanted.options.set("snapshot-count", "20000");
+    wanted
+}
+
+/// The diagnostics of the plan, one line each.
+fn reported(view: &View) -> Vec<String> {
+    let problems = Desired::check(Stage::PlanChange, view).0.into_iter();
+    problems
+        .map(|problem| {
+            let kind = if problem.is_error { "error" } else { "warning" };
+            format!("{kind}: {}", problem.summary)
+        })
+        .collect()
+}
+
+fn announces(view: &View, sentence: &str) {
+    let steps = Desired::outlook(view).steps;
+    assert!(steps.iter().any(|step| step == sentence), "{steps:#?}");
+}
+
+#[test]
+fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
+    let degraded = view(&desired(5), tuned(5), |seen| lose(seen, "5"));
+    announces(
+        &degraded,
+        "restart 1; 0 further failures tolerated meanwhile",
+    );
+    assert_eq!(
+        reported(&degraded),
+        ["warning: Cluster k8s is degraded and tolerates no further failure during this change"]
+    );
+    let larger = view(&desired(7), tuned(7), |seen| lose(seen, "5"));
+    announces(&larger, "restart 1; 1 further failure tolerated meanwhile");
+    assert_eq!(reported(&larger), [""; 0]);
+}
+
+#[test]
+fn a_member_that_the_apply_starts_first_counts_as_healthy() {
+    let repaired = view(&desired(5), tuned(5), |seen| stop(seen, "5"));
+    announces(
+        &repaired,
+        "restart 1; 1 further failure tolerated meanwhile",
+    );
+    assert_eq!(reported(&repaired), [""; 0]);
+    assert_eq!(reported(&view(&desired(3), tuned(3), |_| {})), [""; 0]);
+}
+
+#[test]
+fn membership_changes_count_an_unreachable_member() {
+    announces(
+        &view(&desired(5), desired(4), |seen| lose(seen, "2")),
+        "remove 5 (10.0.1.15) from the cluster, which has 4 members then and tolerates no failure",
+    );
+    announces(
+        &view(&desired(5), desired(7), |seen| lose(seen, "2")),
+        "grow to 7 voters, one at a time; failures tolerated: 1 of 5, then 1 of 6, then 2 of 7",
+    );
+}
+
+#[test]
+fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
+    let next = |announced: usize, fault: &dyn Fn(&mut Observed)| {
+        // The files are written, so the restart of 2 is the next step.
+        let wanted = desired(5);
+        let mut seen = observed(&wanted);
+        let mut manifest = seen.manifest(&key("2")).expect("a manifest");
+        manifest.started_with.clear();
+        let owner = host_mut(&mut seen, "2").owner.as_mut().expect("an owner");
+        owner.manifest = manifest.to_json();
+        fault(&mut seen);
+        let restart = Step::RestartMember {
+            node: key("2"),
+            tolerance: Some(announced),
+            user: None,
+            version: None,
+        };
+        let run = Run {
+            machines: Observed::default(),
+            announced: Some(restart.grant().into_iter().collect()),
+        };
+        run.next(&wanted, &seen, false).expect("a plan")
+    };
+    let recovered = next(0, &|_| {});
+    assert_eq!(
+        recovered.steps[0].to_string(),
+        "restart 2; 1 further failure tolerated meanwhile"
+    );
+    let degraded = next(1, &|seen| lose(seen, "5"));
+    assert_eq!(degraded.steps, []);
+    assert!(
+        degraded.blocked[0]
+            .to_string()
+            .contains("now tolerates fewer failures"),
+        "{degraded:?}"
+    );
+}
+
+fn running(members: usize, version: &str) -> Desired {
+    desired(members).with(|next| next.version = version.parse().expect("a version"))
+}
+
+#[test]
+fn adding_a_member_fails_at_plan_while_too_many_are_down() {
+    let grow = |members: usize, version: &str, fault: &dyn Fn(&mut Observed)| {
+        let (before, wanted) = (running(members, version), running(members + 1, version));
+        reported(&view(&before, wanted, fault))
+    };
+    assert_eq!(
+        grow(3, "3.5.35", &|seen| lose(seen, "3")),
+        ["error: Cluster k8s: too many members are down to add 4 (10.0.1.14)"]
+    );
+    assert_eq!(grow(1, "3.5.35", &|_| {}), [""; 0]);
+    assert_eq!(grow(3, "3.5.35", &|seen| stop(seen, "3")), [""; 0]);
+    for (version, errors) in [("3.5.29", 1), ("3.5.30", 0), ("3.6.10", 1), ("3.6.11", 0)] {
+        let found = grow(5, version, &|seen| lose(seen, "3"));
+        assert_eq!(found.len(), errors, "{version}: {found:?}");
+    }
+}
+
+#[test]
+fn replacing_dead_members_passes_because_they_leave_first() {
+    let before = running(3, "3.5.21");
+    let mut wanted = running(4, "3.5.21");
+    wanted.nodes.remove(&key("3"));
+    let replaced = view(&before, wanted, |seen| lose(seen, "3"));
+    announces(&replaced, "add 4 as a learner");
+    assert_eq!(reported(&replaced), [""; 0]);
+    let five = running(5, "3.5.21");
+    let wiped = view(&five, five.clone(), |seen| {
+        lose_data(&five, seen, "4");
+        lose_data(&five, seen, "5");
+    });
+    announces(&wiped, "add 5 as a learner");
+    assert_eq!(reported(&wiped), [""; 0]);
+}
+
+const NEEDS_ROLE: &str = "Cluster k8s: this change needs the etcd role root";
+
+fn deny(seen: &mut Observed) {
+    etcd_mut(seen, "1").denied = "etcdserver: user name not found".to_owned();
+}
+
+#[test]
+fn a_missing_role_fails_only_plans_that_need_it() {
+    let before = running(3, "3.6.16");
+    let found = |wanted: Desired| reported(&view(&before, wanted, deny));
+    for wanted in [
+        running(4, "3.6.16"),
+        running(2, "3.6.16"),
+        running(3, "3.6.15"),
+        running(3, "3.7.3"),
+    ] {
+        assert_eq!(found(wanted), [format!("error: {NEEDS_ROLE}")]);
+    }
+    assert_eq!(found(before.clone()), [""; 0]);
+    assert_eq!(reported(&view(&desired(3), tuned(3), deny)), [""; 0]);
+}
+
+#[test]
+fn a_missing_role_prevents_neither_a_destroy_nor_the_return_of_quorum() {
+    let cluster = desired(3);
+    let mut wiped = view(&cluster, cluster.clone(), |seen| {
+        lose_data(&cluster, seen, "3");
+        deny(seen);
+    });
+    assert_eq!(reported(&wiped), [format!("error: {NEEDS_ROLE}")]);
+    wiped.is_forgiving = true;
+    assert_eq!(reported(&wiped), [format!("warning: {NEEDS_ROLE}")]);
+    let stopped = view(&cluster, cluster.clone(), |seen| {
+        lose_data(&cluster, seen, "3");
+        stop(seen, "2");
+        without_quorum(seen);
+        deny(seen);
+    });
+    assert_eq!(reported(&stopped), [""; 0]);
+}
+
+#[test]
+fn a_restart_fails_at_plan_where_health_is_reported_only_to_root() {
+    let hide = |seen: &mut Observed| {
+        silence(seen, "1");
+        deny(seen);
+    };
+    assert_eq!(
+        reported(&view(&desired(1), tuned(1), hide)),
+        [format!("error: {NEEDS_ROLE}")]
+    );
+    assert_eq!(reported(&view(&desired(1), desired(1), hide)), [""; 0]);
+}
+
+#[test]
+fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves() {
+    let recover = |version: &str| {
+        let restore = Restore {
+            from: "member:1".to_owned(),
+            trigger: Some("now".to_owned()),
+            gone: vec!["2".to_owned(), "3".to_owned()],
+            ..Restore::default()
+        };
+        let wanted = running(3, version).with(|next| next.restore = Some(restore));
+        view(&running(3, "3.5.21"), wanted, |seen| {
+            without_quorum(seen);
+            lose(seen, "2");
+            lose(seen, "3");
+        })
+    };
+    assert_eq!(
+        reported(&recover("3.5.21")),
+        ["warning: Recovery from quorum loss can fail with etcd 3.5.21"]
+    );
+    let upgraded = recover("3.5.35");
+    assert_eq!(reported(&upgraded), [""; 0]);
+    let steps = Desired::outlook(&upgraded).steps;
+    assert_eq!(steps[0], "install etcd 3.5.35 on 1");
+    assert!(
+        steps
+            .last()
+            .is_some_and(|step| step.starts_with("let 1 go on alone")),
+        "{steps:?}"
+    );
+}

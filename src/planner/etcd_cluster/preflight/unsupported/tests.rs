@@ -1,0 +1,190 @@
+use super::*;
+use crate::{
+    etcd_cluster::{
+        fixture::{config, desired, host_mut, lose, observed, read},
+        spec::config::Config,
+    },
+    problem::Problem,
+};
+
+fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
+    let extra = extra
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+    read(&Config {
+        version: Some(version.to_owned()),
+        extra_options: extra.collect(),
+        ..config(3)
+    })
+}
+
+fn said(problem: &Problem) -> String {
+    let kind = if problem.is_error { "error" } else { "warning" };
+    format!("{kind} {}: {}", problem.place.join("."), problem.summary)
+}
+
+/// What is said of a new cluster. Where it stands already, the same is a warning, and nothing new.
+fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
+    let wanted = with(version, extra);
+    let mut new = Problems::default();
+    check_settings(None, &wanted, &mut new);
+    assert!(new.0.iter().all(|problem| problem.is_error), "{new:?}");
+    let mut changed = Problems::default();
+    check_settings(Some(&desired(3)), &wanted, &mut changed);
+    assert_eq!(new.0, changed.0);
+    let mut standing = Problems::default();
+    check_settings(Some(&wanted), &wanted, &mut standing);
+    assert_eq!(standing.0.len(), new.0.len());
+    assert!(!standing.has_errors(), "{standing:?}");
+    new.0.iter().map(said).collect()
+}
+
+#[test]
+fn refuses_versions_that_let_clients_of_other_clusters_in() {
+    for version in ["3.5.0", "3.5.13", "3.5.14"] {
+        let wrong = format!("error version: etcd {version} lets clients of other clusters in");
+        assert_eq!(check(version, &[]), [wrong]);
+    }
+    for version in ["3.5.15", "3.5.35", "3.6.0", "3.7.3"] {
+        assert_eq!(check(version, &[]), [""; 0]);
+    }
+}
+
+#[test]
+fn refuses_options_with_which_a_cluster_is_of_no_use() {
+    const RANGE: &str = "Value out of range";
+    const SUITES: &str = "Members cannot start with these cipher suites";
+    const TOKEN: &str = "Members cannot start with this auth-token";
+    for (name, value, wrong) in [
+        ("max-request-bytes", "0", RANGE),
+        ("max-request-bytes", "9223372036854775807", RANGE),
+        ("max-txn-ops", "0", RANGE),
+        ("max-concurrent-streams", "1", RANGE),
+        ("max-concurrent-streams", "4294967296", RANGE),
+        ("max-learners", "0", RANGE),
+        ("bcrypt-cost", "31", RANGE),
+        ("compact-hash-check-time", "0s", RANGE),
+        ("distributed-tracing-sampling-rate", "1000001", RANGE),
+        (
+            "enable-grpc-gateway",
+            "true",
+            "The gRPC gateway is not supported",
+        ),
+        (
+            "cipher-suites",
+            "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+            SUITES,
+        ),
+        ("cipher-suites", "TLS_AES_128_GCM_SHA256", SUITES),
+        ("auth-token", "jwt,sign-method=RS256", TOKEN),
+        ("auth-token", "jwt,sign-method=HS256,pub-key=/a", TOKEN),
+        (
+            "auth-token",
+            "jwt,sign-method=ES256,priv-key=/a,ttl=1",
+            TOKEN,
+        ),
+        (
+            "LeaseCheckpointPersist",
+            "true",
+            "Members cannot start with this feature gate",
+        ),
+    ] {
+        let wrong = format!("error extra_options.{name}: {wrong}");
+        assert_eq!(check("3.6.16", &[(name, value)]), [wrong], "{name} {value}");
+    }
+    for (name, value) in [
+        ("max-request-bytes", "10485760"),
+        ("max-concurrent-streams", "100"),
+        ("enable-grpc-gateway", "false"),
+        (
+            "cipher-suites",
+            "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+        ),
+        ("auth-token", "simple"),
+        ("auth-token", "jwt,sign-method=ES256,pub-key=/a,ttl=10m"),
+        (
+            "feature-gates",
+            "LeaseCheckpoint=true,LeaseCheckpointPersist=true",
+        ),
+    ] {
+        assert_eq!(check("3.6.16", &[(name, value)]), [""; 0], "{name} {value}");
+    }
+}
+
+#[test]
+fn refuses_suites_for_rsa_alone_where_tls_1_3_is_ruled_out() {
+    let rsa = ("cipher-suites", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256");
+    assert_eq!(check("3.5.35", &[rsa]), [""; 0]);
+    assert_eq!(
+        check("3.5.35", &[rsa, ("tls-max-version", "TLS1.2")]),
+        ["error extra_options.cipher-suites: Clients cannot connect with these cipher suites"]
+    );
+}
+
+#[test]
+fn refuses_cbc_as_the_only_suite_for_the_keys_of_members() {
+    let suites = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA";
+    let options = [("cipher-suites", suites), ("tls-max-version", "TLS1.2")];
+    assert_eq!(check("3.5.35", &options).len(), 1);
+}
+
+#[test]
+fn refuses_a_token_whose_keys_etcd_cannot_read() {
+    let token = ("auth-token", "jwt,sign-method=RS256,priv-key=/etc/jwt.pem");
+    let wanted = with("3.5.35", &[token]);
+    let mut seen = observed(&wanted);
+    for (node, user, mode) in [("1", "etcd", 0o400), ("2", "root", 0o640)] {
+        let file = FileFact {
+            user: user.to_owned(),
+            group: "root".to_owned(),
+            mode,
+            ..FileFact::default()
+        };
+        let files = &mut host_mut(&mut seen, node).files;
+        files.insert("/etc/jwt.pem".to_owned(), file);
+    }
+    let check = |seen: &Observed| {
+        let mut problems = Problems::default();
+        check_token_files(&wanted, seen, &mut problems);
+        problems.0.iter().map(said).collect::<Vec<_>>()
+    };
+    assert_eq!(
+        check(&seen),
+        [
+            "error extra_options.auth-token: etcd cannot read /etc/jwt.pem on 2 (10.0.1.12), 3 (10.0.1.13)"
+        ]
+    );
+    lose(&mut seen, "2");
+    lose(&mut seen, "3");
+    assert_eq!(check(&seen), [""; 0]);
+}
+
+#[test]
+fn take_over_stays_until_members_can_read_allowed_hostname() {
+    let is_refused = |version: &str| {
+        let wanted = with(version, &[]);
+        let before = wanted.with(|next| next.trust = Trust::Kept);
+        let mut unchanged = Problems::default();
+        check_settings(Some(&before), &before, &mut unchanged);
+        assert!(!unchanged.has_errors(), "{unchanged:?}");
+        let mut problems = Problems::default();
+        check_settings(Some(&before), &wanted, &mut problems);
+        problems.has_errors()
+    };
+    assert_eq!(
+        ["3.5.13", "3.5.14", "3.5.15"].map(is_refused),
+        [true, true, false]
+    );
+}
+
+#[test]
+fn refuses_an_option_that_the_patch_release_ignores() {
+    let option = [("compaction-sleep-interval", "20ms")];
+    assert_eq!(
+        check("3.5.15", &option),
+        ["error extra_options.compaction-sleep-interval: Option requires a later etcd version"]
+    );
+    for version in ["3.5.16", "3.6.0"] {
+        assert_eq!(check(version, &option), [""; 0]);
+    }
+}

@@ -1,0 +1,46 @@
+//! Checks of the system user that members run as.
+
+use crate::{
+    etcd_cluster::{change::Desired, names},
+    facts::Fact,
+    observed::Observed,
+    problem::Problems,
+    system_user,
+};
+
+/// Refuses a user that something else on a host runs as, as far as that can be told. `etcd` is the one that
+/// clusters of older builds share.
+pub(crate) fn check_user(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let user = &desired.user;
+    let own = names::owner(&desired.name);
+    for (key, node) in &desired.nodes {
+        let host = observed.hosts.get(key).and_then(Fact::known);
+        let Some(account) = host.and_then(|host| host.accounts.get(user)) else {
+            continue;
+        };
+        if account.uid == 0 {
+            problems.error(
+                &["user"],
+                format!("{user} is root on {}", node.host),
+                format!(
+                    "Its uid is 0. {} Nothing was changed.",
+                    system_user::OWNS_ALL
+                ),
+            );
+            return;
+        }
+        let other = account.owners.iter().find(|owner| **owner != own);
+        if let Some(other) = other.filter(|_| user != names::GROUP) {
+            problems.error(
+                &["user"],
+                format!("{other} on {} runs as {user}", node.host),
+                format!(
+                    "Each of the two could read the other's keys and data. Leave `user` out, or name a user \
+                     that nothing else has, such as {}. Nothing was changed.",
+                    names::user(&desired.name)
+                ),
+            );
+            return;
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The timer with which each host gives free space in its member's database back to the disk.
+
+use crate::{
+    etcd_cluster::{change::Desired, names},
+    name::{Name, NodeKey},
+    rendered::{RenderedFile, unit_path},
+    renewal::{TIMER_HELPER, sandbox},
+};
+
+/// Minutes between two members: the one before has come back by then, or the next one waits for another day.
+const APART: usize = 6;
+
+/// Its timer and service on each host.
+pub fn units(cluster: &Name) -> [String; 2] {
+    let stem = format!("defragment-etcd-{cluster}");
+    [format!("{stem}.timer"), format!("{stem}.service")]
+}
+
+/// Their files; none if it is off.
+pub(crate) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
+    let Some(hour) = desired.defragmentation_hour else {
+        return Vec::new();
+    };
+    let place = desired.nodes.keys().position(|other| other == key);
+    let minute = place.unwrap_or_default() * APART;
+    let [timer, service] = units(&desired.name);
+    let member = names::member(&desired.name, key);
+    let timer = RenderedFile::unit(
+        &timer,
+        format!(
+            "# Written by terraform-provider-etcd.\n\
+             [Unit]\n\
+             Description=Defragment {member} once a day\n\
+             \n\
+             [Timer]\n\
+             OnCalendar=*-*-* {hour:02}:{minute:02}:00 UTC\n\
+             AccuracySec=1s\n\
+             \n\
+             [Install]\n\
+             WantedBy=timers.target\n"
+        ),
+    );
+    let service = RenderedFile::unit(
+        &service,
+        format!(
+            "# Written by terraform-provider-etcd.\n\
+             [Unit]\n\
+             Description=Defragment {member} if it is worth it and all members are healthy\n\
+             \n\
+             [Service]\n\
+             Type=oneshot\n\
+             ExecStart={TIMER_HELPER} defragment {}\n\
+             TimeoutStartSec=15min\n\
+             {}",
+            names::configuration(&desired.name, key),
+            sandbox("CAP_DAC_READ_SEARCH", "-/var/lib/etcd-node"),
+        ),
+    );
+    vec![timer, service]
+}
+
+/// Paths of the units that an earlier configuration may have left. The timer comes first: it is stopped with its file.
+pub(crate) fn unwanted(desired: &Desired) -> Vec<String> {
+    if desired.defragmentation_hour.is_some() {
+        return Vec::new();
+    }
+    let [timer, service] = units(&desired.name);
+    let link = format!("timers.target.wants/{timer}");
+    vec![unit_path(&timer), unit_path(&service), unit_path(&link)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{config, desired, key, problems, read};
+
+    #[test]
+    fn members_are_defragmented_at_different_minutes_and_only_if_wanted() {
+        assert_eq!(files(&desired(3), &key("1")), []);
+        let mut config = config(3);
+        config.defragmentation_hour = Some(3);
+        let desired = read(&config);
+        let calendar = |node: &str| {
+            let files = files(&desired, &key(node));
+            let mut lines = files[0].content.lines();
+            lines
+                .find_map(|line| line.strip_prefix("OnCalendar="))
+                .map(str::to_owned)
+        };
+        assert_eq!(calendar("1").as_deref(), Some("*-*-* 03:00:00 UTC"));
+        assert_eq!(calendar("3").as_deref(), Some("*-*-* 03:12:00 UTC"));
+        config.defragmentation_hour = Some(24);
+        assert_eq!(problems(&config)[0].summary, "Invalid hour");
+    }
+}

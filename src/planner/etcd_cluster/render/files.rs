@@ -1,0 +1,358 @@
+//! Files of a member: configuration for its exact minor version, unit, renewal timers.
+
+use std::{collections::BTreeMap, fmt::Write as _};
+
+use formats::role::Role;
+
+use crate::{
+    address,
+    etcd_cluster::{
+        change::Desired,
+        names,
+        render::{certificate::admitted, defragmentation},
+        spec::{
+            disks::Disks,
+            trust::{self, Trust},
+        },
+        state::membership::{Standing, is_of_node, standing},
+    },
+    name::NodeKey,
+    node::Node,
+    observed::Observed,
+    options::{found::GATEWAY, quote},
+    rendered::{RenderedFile, sha256},
+    renewal::Renewal,
+};
+
+/// Before or after the cluster's first quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InitialState {
+    /// The data directory is made by the start.
+    New,
+    /// The data directory must be there: an unmounted disk must never become an empty database.
+    Existing,
+}
+
+/// All files of a node, in the order in which they are written.
+pub fn files(
+    desired: &Desired,
+    key: &NodeKey,
+    node: &Node,
+    phase: InitialState,
+) -> Vec<RenderedFile> {
+    files_among(desired, &desired.initial_cluster(), key, node, phase)
+}
+
+/// The same where `initial` are the members that its cluster has.
+fn files_among(
+    desired: &Desired,
+    initial: &str,
+    key: &NodeKey,
+    node: &Node,
+    phase: InitialState,
+) -> Vec<RenderedFile> {
+    let mut files = vec![
+        RenderedFile {
+            path: names::configuration(&desired.name, key),
+            user: "root",
+            group: names::GROUP,
+            mode: 0o640,
+            content: configuration(desired, initial, key, node, phase),
+            shared: false,
+            follows: false,
+            unit: false,
+        },
+        RenderedFile::unit(&names::unit(&desired.name, key), unit(desired, key, phase)),
+    ];
+    for role in Role::ALL {
+        files.extend(renewal(desired, key, role));
+    }
+    files.extend(defragmentation::files(desired, key));
+    files
+}
+
+/// The files of a learner that joins: etcd starts without data only if `initial-cluster` names the very
+/// members of the list.
+pub fn files_to_join(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    node: &Node,
+) -> Vec<RenderedFile> {
+    let entries = desired.nodes.iter().filter_map(|(key, node)| {
+        let name = names::member(&desired.name, key);
+        // While members get other addresses one after the other, some are still where they were.
+        let urls = match standing(desired, observed, key) {
+            Standing::Absent => return None,
+            Standing::Unknown => vec![desired.peer_url(node)],
+            Standing::Learner(member) | Standing::Voter(member) => member.peer_urls.clone(),
+        };
+        let urls = urls.iter().map(|url| format!("{name}={url}"));
+        Some(urls.collect::<Vec<_>>().join(","))
+    });
+    // A former member may have the name of its successor, and etcd compares the URLs alone.
+    let listed = observed
+        .members()
+        .into_iter()
+        .flatten()
+        .filter(|member| !is_of_node(desired, member));
+    let former = listed.flat_map(|member| {
+        let urls = member.peer_urls.iter();
+        let urls = urls.filter(|url| {
+            desired
+                .change
+                .former
+                .iter()
+                .any(|former| former.peer_url == **url)
+        });
+        urls.map(|url| format!("former-{:x}={url}", member.id))
+    });
+    let initial = entries.chain(former).collect::<Vec<_>>().join(",");
+    files_among(desired, &initial, key, node, InitialState::Existing)
+}
+
+/// The configuration file.
+fn configuration(
+    desired: &Desired,
+    initial: &str,
+    key: &NodeKey,
+    node: &Node,
+    phase: InitialState,
+) -> String {
+    let mut text = String::from(
+        "# Written by terraform-provider-etcd. A change made here is drift: the next plan shows it.\n",
+    );
+    line(&mut text, "initial-cluster", &quote(initial));
+    line(&mut text, "initial-cluster-token", &quote(&desired.token()));
+    let state = if phase == InitialState::New {
+        "new"
+    } else {
+        "existing"
+    };
+    line(&mut text, "initial-cluster-state", state);
+    for (name, value) in top(desired, key, node) {
+        line(&mut text, &name, &value);
+    }
+    for (block, values) in tls(desired, key) {
+        let _ = writeln!(text, "{block}:");
+        for (name, value) in values {
+            let _ = writeln!(text, "  {name}: {value}");
+        }
+    }
+    text
+}
+
+/// Options that a member must be restarted for, by name; what the first start alone reads is left
+/// out, because etcd ignores it later.
+pub(crate) fn effective(desired: &Desired, key: &NodeKey, node: &Node) -> BTreeMap<String, String> {
+    let nested = tls(desired, key).into_iter().flat_map(|(block, values)| {
+        values
+            .into_iter()
+            .map(move |(name, value)| (format!("{block}.{name}"), value))
+    });
+    top(desired, key, node).into_iter().chain(nested).collect()
+}
+
+/// SHA-256 of the effective options. Directories do not count: no restart changes them.
+pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
+    let mut options = effective(desired, key, node);
+    options.remove("wal-dir");
+    if desired.adoption.keeps_gateway {
+        // The fingerprint that 0.2.1 recorded for the same configuration.
+        options.insert(GATEWAY.to_owned(), "false".to_owned());
+    }
+    options.insert(
+        "data-dir".to_owned(),
+        quote(&Disks::default().paths(&desired.name, key).data),
+    );
+    let mut text = String::new();
+    for (name, value) in options {
+        let _ = writeln!(text, "{name}={value}");
+    }
+    sha256(text.as_bytes())
+}
+
+fn line(text: &mut String, name: &str, value: &str) {
+    let _ = writeln!(text, "{name}: {value}");
+}
+
+fn top(desired: &Desired, key: &NodeKey, node: &Node) -> Vec<(String, String)> {
+    let loopback = address::loopback(node.address).to_string();
+    let own = node.address.to_string();
+    let client = format!(
+        "{},{}",
+        address::https(&own, desired.client_port),
+        address::https(&loopback, desired.client_port)
+    );
+    let mut options = vec![
+        ("name", names::member(&desired.name, key)),
+        ("data-dir", desired.paths(key).data),
+        ("listen-client-urls", client),
+        ("advertise-client-urls", desired.client_url(node)),
+        ("listen-peer-urls", address::https(&own, desired.peer_port)),
+        ("initial-advertise-peer-urls", desired.peer_url(node)),
+    ];
+    options.extend(
+        desired
+            .paths(key)
+            .separate_wal()
+            .map(|wal| ("wal-dir", wal)),
+    );
+    if let Some(port) = desired.metrics_port {
+        let urls = desired.metrics_address.urls(node, port);
+        options.push(("listen-metrics-urls", urls));
+    }
+    let options: Vec<(&'static str, String)> = options
+        .into_iter()
+        .map(|(name, text)| (name, quote(&text)))
+        .collect();
+    let gateway = desired
+        .adoption
+        .keeps_gateway
+        .then(|| (GATEWAY, "true".to_owned()));
+    let options: Vec<_> = options.into_iter().chain(gateway).collect();
+    desired.options.in_file(&desired.version, &options)
+}
+
+type Block = (&'static str, Vec<(&'static str, String)>);
+
+fn tls(desired: &Desired, key: &NodeKey) -> [Block; 2] {
+    let block = |role: Role, allowed: Role| {
+        let stem = match desired.trust {
+            Trust::Kept => trust::stem(&desired.name, key, role),
+            Trust::Issuer | Trust::Both => {
+                names::certificate_stem(&desired.name, key, role.as_str())
+            }
+        };
+        let mut options = vec![
+            ("cert-file", quote(&format!("{stem}.crt"))),
+            ("key-file", quote(&format!("{stem}.key"))),
+            ("client-cert-auth", "true".to_owned()),
+            ("trusted-ca-file", quote(&desired.trusted_path())),
+        ];
+        // Certificates of an older tool have no name of this cluster.
+        if desired.trust == Trust::Issuer {
+            let allowed = format!("[{}]", admitted(desired, allowed));
+            options.push(("allowed-hostname", allowed));
+        }
+        options
+    };
+    [
+        (
+            "client-transport-security",
+            block(Role::Server, Role::Client),
+        ),
+        ("peer-transport-security", block(Role::Peer, Role::Peer)),
+    ]
+}
+
+fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
+    let paths = desired.paths(key);
+    let mounts = if desired.disks.is_default() {
+        String::new()
+    } else {
+        format!("RequiresMountsFor={}\n", paths.directories().join(" "))
+    };
+    // A member that is to get the data of a backup must not start without, as when its host boots before the restore.
+    let phase = if desired.restore.is_some() {
+        InitialState::Existing
+    } else {
+        phase
+    };
+    let assertion = match phase {
+        InitialState::New => String::new(),
+        // Either is enough: the data, or the word of an apply that the member joins without any.
+        InitialState::Existing => format!(
+            "AssertPathExists=|{}\nAssertPathExists=|{}\n",
+            paths.wal(),
+            names::joining(&desired.name, key)
+        ),
+    };
+    // Assertions cannot say "both, or that word". With its log alone etcd would make an empty database beside it.
+    let needs_database = match (phase, paths.contents().get(1)) {
+        (InitialState::Existing, Some(database)) => format!(
+            "ExecStartPre=test -e {database} -o -e {}\n",
+            names::joining(&desired.name, key)
+        ),
+        _ => String::new(),
+    };
+    // After=nss-user-lookup: the user may be in a directory service. UnsetEnvironment: etcd sends what it
+    // says to other members through a proxy that its environment names, and that refuses or reads it.
+    // TimeoutStartSec: READY needs a quorum, and a restore may take long; the apply has a deadline of
+    // its own. TimeoutStopSec: leader transfer plus running requests. RestartSec is short because
+    // members that start side by side miss each other for a moment. RestrictSUIDSGID: the next user that is
+    // made may get the number of this one, and with it whatever its programs were allowed.
+    format!(
+        "# Written by terraform-provider-etcd.\n\
+         [Unit]\n\
+         Description=etcd member {member}\n\
+         Documentation=https://etcd.io/docs\n\
+         After=network-online.target time-sync.target nss-user-lookup.target\n\
+         Wants=network-online.target\n\
+         {mounts}{assertion}\
+         \n\
+         [Service]\n\
+         Type=notify\n\
+         User={user}\n\
+         Group={group}\n\
+         {needs_database}\
+         ExecStart=/opt/bin/etcd-{version} --config-file={configuration}\n\
+         UnsetEnvironment=HTTP_PROXY HTTPS_PROXY http_proxy https_proxy\n\
+         Restart=always\n\
+         RestartSec=2s\n\
+         TimeoutStartSec=infinity\n\
+         TimeoutStopSec=90s\n\
+         LimitNOFILE=65536\n\
+         Nice=-5\n\
+         IOSchedulingClass=best-effort\n\
+         IOSchedulingPriority=0\n\
+         OOMScoreAdjust=-900\n\
+         NoNewPrivileges=yes\n\
+         RestrictSUIDSGID=yes\n\
+         ProtectSystem=full\n\
+         ProtectHome=yes\n\
+         PrivateTmp=yes\n\
+         PrivateDevices=yes\n\
+         CapabilityBoundingSet=\n\
+         \n\
+         [Install]\n\
+         WantedBy=multi-user.target\n",
+        member = names::member(&desired.name, key),
+        user = desired.user,
+        group = names::GROUP,
+        version = desired.version,
+        configuration = names::configuration(&desired.name, key),
+    )
+}
+
+/// What renews the certificate for `role` of a node.
+fn renewal(desired: &Desired, key: &NodeKey, role: Role) -> [RenderedFile; 2] {
+    let stem = names::certificate_stem(&desired.name, key, role.as_str());
+    let renewal = Renewal {
+        what: format!("{role} certificate of etcd cluster {}", desired.name),
+        certificate: &format!("{stem}.crt"),
+        key: &format!("{stem}.key"),
+        issuer: &desired.issuer.file_path(),
+        lifetime_s: desired.certificate_lifetime_s,
+    };
+    renewal.files(&names::renewal(&desired.name, role.as_str()))
+}
+
+/// The lines of a unit that decide what it does; the rest is wording.
+pub(crate) fn essence(unit: &str) -> Vec<&str> {
+    [
+        "ExecStart=",
+        "AssertPathExists=",
+        "RequiresMountsFor=",
+        "User=",
+        "OnCalendar=",
+        // Renewals had no sandbox once.
+        "ProtectSystem=",
+    ]
+    .iter()
+    .filter_map(|start| unit.lines().find(|line| line.starts_with(start)))
+    .collect()
+}
+
+#[cfg(test)]
+mod tests;

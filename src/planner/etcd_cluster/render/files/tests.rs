@@ -1,0 +1,220 @@
+use std::fmt::Write as _;
+
+use expect_test::{ExpectFile, expect_file};
+use formats::member::parse;
+
+use super::*;
+use crate::{
+    etcd_cluster::{
+        fixture::{config, desired, key, observed, read, unlist},
+        spec::config::Config,
+    },
+    node::NodeConfig,
+};
+
+/// All files of node 1, as one text.
+fn check(config: &Config, phase: InitialState, golden: &ExpectFile) {
+    let desired = read(config);
+    let key = key("1");
+    let mut text = String::new();
+    for file in files(&desired, &key, &desired.nodes[&key], phase) {
+        let _ = writeln!(
+            text,
+            "=== {} {:04o} {}:{}\n{}",
+            file.path, file.mode, file.user, file.group, file.content
+        );
+    }
+    golden.assert_eq(&text);
+}
+
+fn version(version: &str) -> Config {
+    Config {
+        version: Some(version.to_owned()),
+        ..config(3)
+    }
+}
+
+#[test]
+fn renders_3_5() {
+    let golden = expect_file!["../golden/3.5.txt"];
+    check(&version("3.5.35"), InitialState::Existing, &golden);
+}
+
+#[test]
+fn renders_3_6() {
+    let golden = expect_file!["../golden/3.6.txt"];
+    check(&version("3.6.16"), InitialState::Existing, &golden);
+}
+
+#[test]
+fn renders_3_7() {
+    let golden = expect_file!["../golden/3.7.txt"];
+    check(&version("3.7.3"), InitialState::Existing, &golden);
+}
+
+#[test]
+fn renders_a_new_cluster() {
+    let golden = expect_file!["../golden/new.txt"];
+    check(&config(1), InitialState::New, &golden);
+}
+
+#[test]
+fn renders_ipv6_names_and_every_option() {
+    let node = |index: u8| NodeConfig {
+        host: format!("db{index}.example"),
+        address: Some(format!("FD00::{index}")),
+        advertise: (index == 1).then(|| "etcd1.example".to_owned()),
+        ..NodeConfig::default()
+    };
+    let extra = [
+        ("max-request-bytes", "3145728"),
+        ("enable-grpc-gateway", "true"),
+        ("corrupt-check-time", "4h"),
+        ("cors", "https://a.example:443,https://b.example:443"),
+    ];
+    let config = Config {
+        name: "team-a".to_owned(),
+        version: Some("3.5.35".to_owned()),
+        nodes: [("1", node(1)), ("2", node(2))]
+            .map(|(key, node)| (key.to_owned(), node))
+            .into(),
+        client_port: Some(12379),
+        peer_port: Some(12380),
+        metrics_port: Some(12381),
+        options: [
+            ("heartbeat_interval_ms", "100"),
+            ("election_timeout_ms", "1000"),
+            ("snapshot_count", "50000"),
+            ("auto_compaction_mode", "revision"),
+            ("auto_compaction_retention", "1000"),
+            ("quota_backend_bytes", "4294967296"),
+        ]
+        .map(|(name, value)| (name, value.to_owned()))
+        .into(),
+        extra_options: extra
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .into(),
+        ..Config::default()
+    };
+    let golden = expect_file!["../golden/ipv6.txt"];
+    check(&config, InitialState::Existing, &golden);
+}
+
+#[test]
+fn reads_its_own_configuration_back() {
+    let desired = desired(3);
+    let key = key("2");
+    let node = &desired.nodes[&key];
+    let mut read = parse(&configuration(
+        &desired,
+        &desired.initial_cluster(),
+        &key,
+        node,
+        InitialState::New,
+    ));
+    for name in [
+        "initial-cluster",
+        "initial-cluster-token",
+        "initial-cluster-state",
+    ] {
+        assert!(read.remove(name).is_some(), "{name}");
+    }
+    assert_eq!(read, effective(&desired, &key, node));
+}
+
+#[test]
+fn the_fingerprint_knows_options_and_no_first_start() {
+    let three = desired(3);
+    let key = key("1");
+    let of = |desired: &Desired| fingerprint(desired, &key, &desired.nodes[&key]);
+    let mut other = three.clone();
+    other.id = "fedcba9876543210".to_owned();
+    other.nodes.remove(&crate::etcd_cluster::fixture::key("3"));
+    assert_eq!(of(&three), of(&other));
+    other.options.set("snapshot-count", "10001");
+    assert_ne!(of(&three), of(&other));
+}
+
+#[test]
+fn who_joins_is_told_the_members_that_are_listed() {
+    let desired = desired(5);
+    let mut seen = observed(&desired);
+    unlist(&mut seen, "4");
+    let key = key("2");
+    let initial = |files: &[RenderedFile]| parse(&files[0].content)["initial-cluster"].clone();
+    let joins = files_to_join(&desired, &seen, &key, &desired.nodes[&key]);
+    assert!(!initial(&joins).contains("etcd-k8s-4="), "{joins:?}");
+    assert!(initial(&joins).contains("etcd-k8s-5="), "{joins:?}");
+    let all = files(&desired, &key, &desired.nodes[&key], InitialState::Existing);
+    assert_eq!(joins[1..], all[1..]);
+}
+
+#[test]
+fn units_are_valid_for_systemd_239() {
+    let desired = desired(3);
+    let key = key("1");
+    for phase in [InitialState::New, InitialState::Existing] {
+        for file in files(&desired, &key, &desired.nodes[&key], phase) {
+            for word in ["ExecCondition", "append:", "LoadCredential", "ProtectProc"] {
+                assert!(!file.content.contains(word), "{word} in {}", file.path);
+            }
+        }
+    }
+}
+
+/// A value of a timer, in seconds.
+fn seconds(timer: &str, name: &str, default: i64) -> i64 {
+    let line = timer.lines().find_map(|line| line.strip_prefix(name));
+    let Some(text) = line else { return default };
+    let number: String = text.chars().filter(char::is_ascii_digit).collect();
+    let number: i64 = number.parse().expect("a number");
+    if text.ends_with('s') {
+        number
+    } else {
+        60 * number
+    }
+}
+
+#[test]
+fn timers_renew_in_time_though_the_ca_is_away_for_a_quarter_of_an_hour() {
+    let mut desired = desired(1);
+    for hours in [1, 2, 5, 6, 24, 17_520] {
+        desired.certificate_lifetime_s = hours * 3600;
+        let [_, RenderedFile { content: timer, .. }] = renewal(&desired, &key("1"), Role::Peer);
+        // `*:0/15` looks every 15 minutes.
+        let every = seconds(&timer, "OnCalendar=*:0/", 0);
+        let late =
+            every + seconds(&timer, "RandomizedDelaySec=", 0) + seconds(&timer, "AccuracySec=", 60);
+        let life = i64::from(desired.certificate_lifetime_s);
+        assert!(late + 15 * 60 < life / 3, "{hours} h: {timer}");
+        // Judged late only after the timer had its turn (`findings::certificates`).
+        assert!(late < life / 10, "{hours} h: {timer}");
+    }
+}
+
+#[test]
+fn a_new_member_that_waits_for_a_backup_cannot_start_empty() {
+    let mut cluster = desired(3);
+    assert!(!unit(&cluster, &key("1"), InitialState::New).contains("AssertPathExists"));
+    cluster.restore = Some(crate::etcd_cluster::Restore::default());
+    assert!(unit(&cluster, &key("1"), InitialState::New).contains("AssertPathExists"));
+}
+
+#[test]
+fn a_host_finds_its_member_by_the_configuration_file() {
+    use formats::member::placed;
+
+    use crate::etcd_cluster::{Role, admitted, names};
+
+    let desired = desired(3);
+    let (key, node) = desired.nodes.iter().next().expect("a node");
+    let files = files(&desired, key, node, InitialState::Existing);
+    let found = placed(&files[0].content).expect("a member");
+    assert_eq!(found.endpoint, desired.local_endpoint(node));
+    assert_eq!(found.cluster, desired.name);
+    assert_eq!(found.ca_path, desired.trusted_path());
+    assert_eq!(found.server_name, admitted(&desired, Role::Server));
+    let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    assert_eq!(found.client_stem, stem);
+    assert_eq!(placed("name: default\n"), None);
+}

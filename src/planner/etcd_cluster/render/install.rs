@@ -1,0 +1,269 @@
+//! What the host of a member gets, and when.
+
+use formats::role::Role;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        names,
+        render::{
+            certificate::{CERTIFICATE_MODE, KEY_MODE},
+            defragmentation,
+            files::{InitialState, files, files_to_join},
+            running::as_it_runs,
+        },
+        spec::trust,
+        state::origin::Origin,
+    },
+    item::Item,
+    name::NodeKey,
+    observed::Observed,
+    rendered::RenderedFile,
+};
+
+/// What a member needs before it can have programs and certificates. `root` is the certificate of its CA.
+pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
+    // Names that people and older tools look for; with two CAs on a host the last one has them.
+    let link = |name: &str| Item::Link {
+        path: format!("{}/{name}", names::TLS),
+        target: desired.trusted_path(),
+        is_courtesy: true,
+    };
+    let mut items = vec![user(desired)];
+    items.extend(
+        names::DIRECTORIES.map(|(path, mode)| Item::SharedDirectory {
+            path: path.to_owned(),
+            mode,
+        }),
+    );
+    items.push(tmpfiles_rule(desired));
+    items.extend(data(desired, key));
+    items.extend(desired.issuer.items(root));
+    let roots = &desired.trusted_roots;
+    let bundle = roots.path(&desired.name).zip(roots.bundle());
+    items.extend(bundle.map(|(path, text)| Item::File(RenderedFile::public(path, text))));
+    items.extend([
+        link("root_ca.crt"),
+        link("peer-ca.crt"),
+        link("client-ca.crt"),
+        Item::TimerHelper,
+    ]);
+    items
+}
+
+/// Keeps systemd-tmpfiles from changing the directory that holds the members' data.
+///
+/// Flatcar ships `d /var/lib/etcd 0700 etcd etcd`, which is applied at every boot and locks out members that run as another
+/// user. Of several `d` lines for one path, only the one in the file whose name sorts first is applied (tmpfiles.d(5)). This
+/// one sets no mode or owner, so a directory that existed before the cluster keeps its own.
+pub fn tmpfiles_rule(desired: &Desired) -> Item {
+    let content = format!(
+        "# Written by terraform-provider-etcd. Overrides rules that would lock members out of their data at boot.\n\
+         d {} - - - -\n",
+        names::HOME
+    );
+    Item::File(RenderedFile::public(
+        names::tmpfiles_rule(&desired.name),
+        content,
+    ))
+}
+
+/// What a host needs before its member is taken over from another tool. Its data may lie where that of others will.
+pub fn before_takeover(desired: &Desired) -> Vec<Item> {
+    let directories = names::DIRECTORIES.into_iter();
+    let directories = directories.filter(|(path, _)| *path != names::HOME);
+    let directories = directories.map(|(path, mode)| Item::SharedDirectory {
+        path: path.to_owned(),
+        mode,
+    });
+    std::iter::once(user(desired)).chain(directories).collect()
+}
+
+/// The certificates and keys that such a member keeps: where each is, where its copy goes, and the mode of that.
+pub fn kept_copies(
+    desired: &Desired,
+    key: &NodeKey,
+    origin: &Origin,
+) -> Vec<(String, String, u32)> {
+    let kept = |role| trust::stem(&desired.name, key, role);
+    let mut pairs = vec![
+        (kept(Role::Peer), &origin.peer),
+        (kept(Role::Server), &origin.server),
+    ];
+    if origin.is_untouched {
+        // Backups use the client certificate of the node, and the member accepts none of the cluster's CA yet.
+        pairs.push((
+            names::certificate_stem(&desired.name, key, Role::Client.as_str()),
+            &origin.server,
+        ));
+    }
+    let copies = pairs.into_iter().flat_map(|(stem, pair)| {
+        [
+            (
+                pair.certificate.clone(),
+                format!("{stem}.crt"),
+                CERTIFICATE_MODE,
+            ),
+            (pair.key.clone(), format!("{stem}.key"), KEY_MODE),
+        ]
+    });
+    copies.collect()
+}
+
+/// Removes the copy that stood for the client certificate of an adopted member: the next one gets a key of its own.
+pub fn borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
+    let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
+    ["crt", "key"].map(|ending| Item::Absent(format!("{stem}.{ending}")))
+}
+
+/// Files, what makes units start at boot, and one reload for all of it.
+pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Item> {
+    let files = files(desired, key, &desired.nodes[key], phase).into_iter();
+    let wanted = units(desired, key)
+        .into_iter()
+        .map(|(unit, target)| Item::Link {
+            path: format!("/etc/systemd/system/{target}.wants/{unit}"),
+            target: format!("/etc/systemd/system/{unit}"),
+            is_courtesy: false,
+        });
+    let items = files.map(Item::File).chain(wanted);
+    let unwanted = defragmentation::unwanted(desired)
+        .into_iter()
+        .map(Item::Absent);
+    items.chain(unwanted).chain([Item::Reload]).collect()
+}
+
+/// Units of a node that start at boot, and for which target.
+pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
+    let timers = timers(desired).map(|timer| (timer, "timers.target"));
+    let timers = timers.into_iter().filter(|_| desired.has_timers);
+    let member = (names::unit(&desired.name, key), "multi-user.target");
+    let [timer, _] = defragmentation::units(&desired.name);
+    let wanted = desired
+        .defragmentation_hour
+        .map(|_| (timer, "timers.target"));
+    let units = std::iter::once(member).chain(timers);
+    units.chain(wanted).collect()
+}
+
+/// Timers that neither tick nor start at boot.
+pub fn idle_timers(desired: &Desired) -> Vec<String> {
+    let timers = timers(desired).into_iter();
+    timers.filter(|_| !desired.has_timers).collect()
+}
+
+fn timers(desired: &Desired) -> [String; 3] {
+    Role::ALL.map(|role| format!("{}.timer", names::renewal(&desired.name, role.as_str())))
+}
+
+/// What gives a member that is stopped to the user that it should have: data, keys and unit.
+pub fn handed_over(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    let owned = |path: String, mode: u32| Item::Owned {
+        path,
+        user: desired.user.clone(),
+        group: names::GROUP,
+        mode,
+    };
+    let pairs = Role::ALL.into_iter().flat_map(|role| {
+        let stem = names::certificate_stem(&desired.name, key, role.as_str());
+        [
+            owned(format!("{stem}.key"), KEY_MODE),
+            owned(format!("{stem}.crt"), CERTIFICATE_MODE),
+        ]
+    });
+    let items = data(desired, key).into_iter().chain(pairs);
+    items
+        .chain(written(desired, key, InitialState::Existing))
+        .collect()
+}
+
+/// The user that members run as.
+pub fn user(desired: &Desired) -> Item {
+    Item::User {
+        name: desired.user.clone(),
+        home: names::HOME,
+        group: names::GROUP,
+    }
+}
+
+/// The directories for the data of a member.
+pub fn data(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    let directory = |path| Item::Data {
+        path,
+        user: desired.user.clone(),
+        group: names::GROUP,
+    };
+    desired
+        .paths(key)
+        .directories()
+        .into_iter()
+        .map(directory)
+        .collect()
+}
+
+/// The directories that the data of a member is to move to, for the user that it has now.
+pub fn next_disks(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
+    if !observed.is_on_other_disks(desired, key) {
+        return Vec::new();
+    }
+    let user = as_it_runs(desired, observed, key).user.clone();
+    data(&desired.with(|next| next.user = user), key)
+}
+
+/// What a member needs to start: nothing but its files, unless it comes back to a cluster with an empty data directory.
+pub fn to_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
+    let node = &desired.nodes[key];
+    let url = desired.peer_url(node);
+    let mut members = observed.members().into_iter().flatten();
+    let joins = members.any(|member| member.is_learner && member.peer_urls.contains(&url));
+    if !(observed.bootstrapped() && joins) {
+        return Vec::new();
+    }
+    let files = files_to_join(desired, observed, key, node).into_iter();
+    let permission = RenderedFile::public(
+        names::joining(&desired.name, key),
+        "This member joins its cluster with an empty data directory.\n".to_owned(),
+    );
+    let configuration = files.filter(|file| !file.unit);
+    configuration.chain([permission]).map(Item::File).collect()
+}
+
+/// What must be gone before a learner may vote: a voter that could start without its data would do so after its disk went
+/// missing, and break the promise of what it has confirmed.
+pub fn to_vote(desired: &Desired, key: &NodeKey) -> Vec<Item> {
+    vec![Item::Absent(names::joining(&desired.name, key))]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{desired, key, observed, relist};
+
+    #[test]
+    fn only_a_learner_may_start_without_data() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        assert_eq!(to_start(&desired, &seen, &key("2")), []);
+        relist(&mut seen, |members| members[1].is_learner = true);
+        assert_eq!(to_start(&desired, &seen, &key("1")), []);
+        let items = to_start(&desired, &seen, &key("2"));
+        let paths: Vec<&str> = items
+            .iter()
+            .map(|item| match item {
+                Item::File(file) => &*file.path,
+                other => panic!("{other:?}"),
+            })
+            .collect();
+        assert_eq!(
+            paths,
+            [
+                "/etc/etcd/etcd-k8s-2-conf.yaml",
+                "/etc/etcd/etcd-k8s-2-joins"
+            ]
+        );
+        assert_eq!(
+            to_vote(&desired, &key("2")),
+            [Item::Absent("/etc/etcd/etcd-k8s-2-joins".to_owned())]
+        );
+    }
+}

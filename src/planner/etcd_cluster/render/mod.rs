@@ -1,0 +1,8 @@
+//! What hosts get: the configuration file, units, certificate requests and other items.
+
+pub(crate) mod certificate;
+pub(crate) mod defragmentation;
+pub(crate) mod files;
+pub(crate) mod install;
+pub(crate) mod restoration;
+pub(crate) mod running;

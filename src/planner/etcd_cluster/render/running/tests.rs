@@ -1,0 +1,178 @@
+use expect_test::expect;
+
+use super::*;
+use crate::{
+    etcd_cluster::{
+        findings::drift::drift,
+        fixture::{
+            config, data_mut, desired, file_mut, host, host_mut, key, observed, planned, stop,
+            unit_mut,
+        },
+        phases::plan::plan,
+        preflight::user::check_user,
+    },
+    facts::AccountFact,
+    problem::Problems,
+    system_user,
+};
+
+/// Three members as `etcd`, and the configuration that they run as a user of their own.
+fn moved() -> (Desired, Observed) {
+    let former = desired(3);
+    let wanted = former.with(|next| next.user = "etcd-k8s".to_owned());
+    (wanted, observed(&former))
+}
+
+#[test]
+fn members_move_to_another_user_one_at_a_time() {
+    let (wanted, mut seen) = moved();
+    expect![[r#"
+        restart 2 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 2 is healthy
+        restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 3 is healthy
+        move leadership from 1 to 2
+        restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 1 is healthy
+    "#]]
+    .assert_eq(&planned(&wanted, &seen));
+    // Others are moved only while all are well.
+    stop(&mut seen, "2");
+    expect![[r#"
+        prepare the host of 2
+        issue the peer certificate of 2
+        issue the server certificate of 2
+        issue the client certificate of 2
+        write configuration and units on 2
+        start 2
+        wait until 2 is healthy
+        restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 3 is healthy
+        move leadership from 1 to 3
+        restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 1 is healthy
+    "#]]
+    .assert_eq(&planned(&wanted, &seen));
+}
+
+#[test]
+fn what_is_mended_before_its_turn_leaves_a_member_its_data() {
+    let (wanted, mut seen) = moved();
+    data_mut(&mut seen, "2").mode = 0o755;
+    expect![[r#"
+        prepare the host of 2
+        restart 2 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 2 is healthy
+        restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 3 is healthy
+        move leadership from 1 to 2
+        restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 1 is healthy
+    "#]]
+    .assert_eq(&planned(&wanted, &seen));
+    let user = |node: &str| as_it_runs(&wanted, &seen, &key(node)).user.clone();
+    assert_eq!(
+        (user("1"), user("2")),
+        ("etcd".to_owned(), "etcd".to_owned())
+    );
+    // Whose data is another one's by now runs no more as it did.
+    data_mut(&mut seen, "1").user = "etcd-k8s".to_owned();
+    assert_eq!(as_it_runs(&wanted, &seen, &key("1")).user, "etcd-k8s");
+}
+
+#[test]
+fn a_move_that_was_cut_off_is_told_and_completed() {
+    let (wanted, mut seen) = moved();
+    *host_mut(&mut seen, "1") = host(&wanted, &key("1"));
+    // Stopped, and given only half of its things.
+    stop(&mut seen, "2");
+    data_mut(&mut seen, "2").user = "etcd-k8s".to_owned();
+    expect![[r#"
+        prepare the host of 2
+        issue the peer certificate of 2
+        issue the server certificate of 2
+        issue the client certificate of 2
+        write configuration and units on 2
+        start 2
+        wait until 2 is healthy
+        restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
+        wait until 3 is healthy
+    "#]]
+    .assert_eq(&planned(&wanted, &seen));
+    // The state has the former user until an apply succeeds.
+    let state = desired(3);
+    let said = drift(&state, &seen);
+    assert!(
+        said.contains(&"1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, wanted etcd".to_owned()),
+        "{said:?}"
+    );
+}
+
+#[test]
+fn a_unit_that_somebody_changed_moves_nobody() {
+    let state = desired(3);
+    let mut seen = observed(&state);
+    let path = "/etc/systemd/system/etcd-k8s-2.service";
+    let file = file_mut(&mut seen, "2", path);
+    file.content = file
+        .content
+        .take()
+        .map(|text| text.replace("User=etcd", "User=eve"));
+    file.sha256 = "other".to_owned();
+    let unit = unit_mut(&mut seen, "2");
+    "eve".clone_into(&mut unit.user);
+    "eve".clone_into(&mut unit.runs_as);
+    let steps = plan(&state, &seen).steps;
+    assert!(
+        !steps.iter().any(crate::etcd_cluster::Step::disrupts),
+        "{steps:?}"
+    );
+}
+
+#[test]
+fn a_user_of_somebody_else_is_refused() {
+    let wanted = |user: &str| {
+        let mut problems = Problems::default();
+        system_user::check(user, &mut problems);
+        let mut wanted = desired(3);
+        user.clone_into(&mut wanted.user);
+        let mut seen = observed(&wanted);
+        let account = |uid, owners: &[&str]| AccountFact {
+            uid,
+            owners: owners.iter().map(|owner| (*owner).to_owned()).collect(),
+        };
+        host_mut(&mut seen, "3").accounts = [
+            ("toor", account(0, &[])),
+            (
+                "etcd",
+                account(998, &["etcd_cluster/events", "etcd_cluster/k8s"]),
+            ),
+            ("etcd-events", account(997, &["etcd_cluster/events"])),
+            ("etcd-k8s", account(996, &["etcd_cluster/k8s"])),
+            ("ldap-user", account(5000, &[])),
+        ]
+        .map(|(name, account)| (name.to_owned(), account))
+        .into();
+        check_user(&wanted, &seen, &mut problems);
+        let said = problems.0.into_iter().map(|problem| problem.summary);
+        said.collect::<Vec<_>>().join("; ")
+    };
+    for good in ["etcd", "etcd-k8s", "ldap-user", "new", "_etcd"] {
+        assert_eq!(wanted(good), "", "{good}");
+    }
+    assert_eq!(wanted("root"), "Members do not run as root");
+    assert_eq!(wanted("toor"), "toor is root on 10.0.1.13");
+    assert_eq!(
+        wanted("etcd-events"),
+        "etcd_cluster/events on 10.0.1.13 runs as etcd-events"
+    );
+    for bad in ["", "a b", "-o", "Etcd", "a\nUser=root", &"a".repeat(33)] {
+        assert_eq!(wanted(bad), "Invalid user", "{bad}");
+    }
+}
+
+#[test]
+fn a_cluster_of_an_older_build_runs_as_etcd() {
+    assert_eq!(config(3).user, None);
+    assert_eq!(desired(3).spec.user, "etcd");
+}

@@ -1,0 +1,70 @@
+//! What the user asks of a cluster that another tool made.
+
+use crate::{name::NodeKey, problem::Problems};
+
+/// How far a cluster is taken from the older tool.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Adoption {
+    /// Members go to units of this provider now, with one restart each.
+    pub converges: bool,
+    /// Jobs of the older tool that are switched off, each with its node.
+    pub retired: Vec<(NodeKey, String)>,
+    /// Features that clients may lose when members converge, as the plan names them.
+    pub accepted_losses: Vec<String>,
+    /// Members keep etcd's default, an enabled gRPC gateway, because the configuration does not set the option.
+    ///
+    /// This alone never causes a restart: members that 0.2.1 converged run without the gateway until their configuration
+    /// file is written for another reason.
+    pub keeps_gateway: bool,
+}
+
+impl Adoption {
+    /// Reads `converge` and `retire`.
+    pub(crate) fn read(
+        converge: Option<&str>,
+        retire: &[String],
+        takes_over: bool,
+        problems: &mut Problems,
+    ) -> Self {
+        if let Some(other) = converge.filter(|word| *word != "now") {
+            let detail = format!("converge is {other:?}. Write \"now\", or leave it out.");
+            problems.error(&["converge"], "Invalid value", detail);
+        }
+        let mut retired = Vec::new();
+        for entry in retire {
+            let parts = entry.split_once(": ");
+            if let Some((Ok(key), job)) = parts.map(|(key, job)| (NodeKey::parse(key), job)) {
+                retired.push((key, job.to_owned()));
+            } else {
+                let detail = format!(
+                    "{entry:?} has no node key in front. Write it as the plan does: \"1: etcd-backup.timer\"."
+                );
+                problems.error(&["retire"], "Invalid job", detail);
+            }
+        }
+        for (attribute, is_set) in [
+            ("converge", converge.is_some()),
+            ("retire", !retire.is_empty()),
+        ] {
+            if is_set && !takes_over {
+                problems.warning(
+                    &[attribute],
+                    format!("{attribute} does nothing without take_over"),
+                    "Leave it out.",
+                );
+            }
+        }
+        Self {
+            converges: converge.is_some(),
+            retired,
+            ..Self::default()
+        }
+    }
+
+    /// Whether a job on the host of a node is to be switched off.
+    pub(crate) fn retires(&self, key: &NodeKey, job: &str) -> bool {
+        self.retired
+            .iter()
+            .any(|(node, name)| node == key && name == job)
+    }
+}

@@ -1,0 +1,375 @@
+//! The configuration as the user wrote it, and its validation.
+
+use std::collections::BTreeMap;
+
+use formats::{
+    quorum::Quorum,
+    role::{is_scope, may_have},
+};
+use semver::Version;
+
+use crate::{
+    archives::Archives,
+    etcd_cluster::{
+        names,
+        spec::{
+            Spec, adoption::Adoption, disks::Disks, metrics::MetricsAddress, restore::Restore,
+            trust::Trust,
+        },
+    },
+    issuer::Issuer,
+    name::Name,
+    node::{self, NodeConfig},
+    options::{Options, found::GATEWAY},
+    problem::Problems,
+    renewal,
+    roots::Roots,
+    system_user, version,
+};
+
+/// A cluster as the user wrote it. Types are checked; meaning is not.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Config {
+    /// Name of the cluster.
+    pub name: String,
+    /// Version; the default if there is none.
+    pub version: Option<String>,
+    /// The nodes by key.
+    pub nodes: BTreeMap<String, NodeConfig>,
+    /// Client port; 2379.
+    pub client_port: Option<i64>,
+    /// Peer port; 2380.
+    pub peer_port: Option<i64>,
+    /// Metrics port; none.
+    pub metrics_port: Option<i64>,
+    /// Where metrics are listened for; `loopback`.
+    pub metrics_address: Option<String>,
+    /// Hour of the day at which databases are defragmented; none.
+    pub defragmentation_hour: Option<i64>,
+    /// Directory below which members have their data; `/var/lib/etcd`.
+    pub data_dir: Option<String>,
+    /// The same for their write-ahead logs; none.
+    pub wal_dir: Option<String>,
+    /// Attributes that are options of etcd, as texts.
+    pub options: BTreeMap<&'static str, String>,
+    /// More options of etcd.
+    pub extra_options: BTreeMap<String, String>,
+    /// More names for all server certificates.
+    pub server_sans: Vec<String>,
+    /// Lifetime of leaves; `17520h`.
+    pub certificate_lifetime: Option<String>,
+    /// Whether timers renew certificates; they do.
+    pub renewal_timers: Option<bool>,
+    /// Another one has all certificates issued anew.
+    pub renew_trigger: Option<String>,
+    /// The roots that are trusted, where that is not the one of the issuer alone.
+    pub trusted_roots: Roots,
+    /// What the creation put into the names in certificates; none before it, or if an older build made it.
+    pub certificate_scope: Option<String>,
+    /// The system user of the members; none if an older build made the cluster.
+    pub user: Option<String>,
+    /// What is known of release archives.
+    pub archives: Archives,
+    /// The backup that its data comes from, if it does.
+    pub restore: Option<Restore>,
+    /// Its members are those of another tool, and keep their certificates.
+    pub takes_over: bool,
+    /// `now` moves them to units of this provider.
+    pub converge: Option<String>,
+    /// Jobs of that tool that are switched off.
+    pub retire: Vec<String>,
+    /// Features that clients may lose when members converge.
+    pub accept_losses: Vec<String>,
+}
+
+impl Spec {
+    /// Reads a configuration. Warnings and errors are collected in `problems`; with an error there is no
+    /// result.
+    pub(crate) fn read(config: &Config, issuer: Issuer, problems: &mut Problems) -> Option<Self> {
+        let name = Name::parse(&config.name)
+            .map_err(|error| {
+                problems.error(
+                    &["name"],
+                    "Invalid name",
+                    format!("{error}. The name is part of units, paths and certificates for life."),
+                );
+            })
+            .ok();
+        let version = read_version(config.version.as_deref(), problems);
+        if config.nodes.is_empty() {
+            problems.error(&["nodes"], "No nodes", "A cluster has at least one node.");
+        }
+        let nodes = node::resolve(&config.nodes, problems);
+        node::check_sans(&["server_sans"], &config.server_sans, problems);
+        if let Some(name) = &name {
+            check_roles(name, config, problems);
+        }
+        count(config.nodes.len(), problems);
+        let client_port = port("client_port", config.client_port, 2379, problems);
+        let peer_port = port("peer_port", config.peer_port, 2380, problems);
+        let metrics_port = config
+            .metrics_port
+            .and_then(|number| port("metrics_port", Some(number), 0, problems));
+        let metrics_address = MetricsAddress::read(
+            config.metrics_address.as_deref(),
+            config.metrics_port.is_some(),
+            problems,
+        );
+        different_ports(config, [client_port, peer_port, metrics_port], problems);
+        let options = version.as_ref().map(|version| {
+            Options::read(&config.options, &config.extra_options, version, problems)
+        });
+        let defragmentation_hour = read_hour(config.defragmentation_hour, problems);
+        let lifetime = renewal::read_lifetime(config.certificate_lifetime.as_deref(), problems);
+        let disks = read_disks(config, problems);
+        check_scope(config, problems);
+        let adoption = read_adoption(config, problems);
+        let user = config
+            .user
+            .clone()
+            .unwrap_or_else(|| names::GROUP.to_owned());
+        system_user::check(&user, problems);
+        config.trusted_roots.check(&issuer, problems);
+        if problems.has_errors() {
+            return None;
+        }
+        Some(Self {
+            name: name?,
+            id: String::new(),
+            version: version?,
+            nodes,
+            client_port: client_port?,
+            peer_port: peer_port?,
+            metrics_port,
+            metrics_address,
+            defragmentation_hour,
+            disks,
+            options: options?,
+            server_sans: config.server_sans.clone(),
+            certificate_lifetime_s: lifetime?,
+            has_timers: config.renewal_timers != Some(false),
+            renew_trigger: config.renew_trigger.clone(),
+            trusted_roots: config.trusted_roots.clone(),
+            certificate_scope: config.certificate_scope.clone(),
+            user,
+            archives: config.archives.clone(),
+            restore: config.restore.clone(),
+            issuer,
+            trust: if config.takes_over {
+                Trust::Kept
+            } else {
+                Trust::Issuer
+            },
+            adoption,
+            record: String::new(),
+        })
+    }
+}
+
+/// Names that would let this cluster into another one.
+fn check_roles(cluster: &Name, config: &Config, problems: &mut Problems) {
+    let of_nodes = config.nodes.iter().map(|(key, node)| {
+        let place = vec!["nodes", key, "server_sans"];
+        (place, &node.server_sans)
+    });
+    let all = std::iter::once((vec!["server_sans"], &config.server_sans)).chain(of_nodes);
+    for (place, sans) in all {
+        for san in sans.iter().filter(|san| !may_have(cluster.as_str(), san)) {
+            problems.error(
+                &place,
+                "Name of a role of another cluster",
+                format!(
+                    "\"{san}\" lets its owner into another cluster, or pass for a CA. Names below etcd.internal \
+                     are given by the CA: leave it out."
+                ),
+            );
+        }
+    }
+}
+
+fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> {
+    let Some(text) = text else {
+        return Some(version::default_version());
+    };
+    // One that is written otherwise, such as `v3.5.35`, would stand otherwise in the state.
+    let parsed = Version::parse(text).ok();
+    let Some(parsed) = parsed.filter(|parsed| version::plain(text).as_ref() == Some(parsed)) else {
+        let proposal = version::plain(text).unwrap_or_else(version::default_version);
+        problems.error(
+            &["version"],
+            "Invalid version",
+            format!("\"{text}\" is not a version of etcd. Write \"{proposal}\"."),
+        );
+        return None;
+    };
+    let Some(line) = version::line(&parsed) else {
+        problems.error(
+            &["version"],
+            "Unsupported version",
+            format!(
+                "etcd {parsed} has options that this provider does not know; it knows the lines {}.",
+                version::lines_in_words()
+            ),
+        );
+        return None;
+    };
+    if parsed.patch > line.newest {
+        problems.warning(
+            &["version"],
+            "Version is newer than this provider",
+            format!(
+                "The newest 3.{} known on {} is 3.{}.{}; {parsed} may not exist.",
+                line.minor,
+                version::TABLE_DATE,
+                line.minor,
+                line.newest
+            ),
+        );
+    }
+    if parsed.patch < line.floor {
+        problems.warning(
+            &["version"],
+            "Version has known security faults",
+            format!(
+                "etcd {parsed} is below 3.{}.{}: {}. The newest is 3.{}.{}.",
+                line.minor, line.floor, line.advisories, line.minor, line.newest
+            ),
+        );
+    }
+    Some(parsed)
+}
+
+fn count(nodes: usize, problems: &mut Problems) {
+    if nodes > 0 && nodes.is_multiple_of(2) {
+        problems.warning(
+            &["nodes"],
+            "Even number of members",
+            format!(
+                "{nodes} members tolerate {} failures, as {} would: the last one adds a machine \
+                 that can fail and no safety.",
+                Quorum::of(nodes).fault_tolerance(),
+                nodes - 1
+            ),
+        );
+    }
+    if nodes > 9 {
+        problems.error(
+            &["nodes"],
+            "Too many members",
+            format!(
+                "{nodes} members would wait for each other on every write. Nine are the limit."
+            ),
+        );
+    } else if nodes > 7 {
+        problems.warning(
+            &["nodes"],
+            "Many members",
+            "Every write waits for a majority; more than seven members mostly cost speed.",
+        );
+    }
+}
+
+fn port(
+    attribute: &str,
+    number: Option<i64>,
+    default: u16,
+    problems: &mut Problems,
+) -> Option<u16> {
+    let Some(number) = number else {
+        return Some(default);
+    };
+    let port = u16::try_from(number).ok().filter(|port| *port > 0);
+    if port.is_none() {
+        problems.error(
+            &[attribute],
+            "Invalid port",
+            format!("{number} is not a port (1 to 65535)."),
+        );
+    }
+    port
+}
+
+/// The ports as they are, defaults included, in the order client, peer, metrics. What is wrong is told at the last one
+/// that the user wrote.
+fn different_ports(config: &Config, ports: [Option<u16>; 3], problems: &mut Problems) {
+    let named = [
+        ("client_port", config.client_port),
+        ("peer_port", config.peer_port),
+        ("metrics_port", config.metrics_port),
+    ];
+    for (index, ((name, written), port)) in named.iter().zip(ports).enumerate() {
+        let mut earlier = named.iter().zip(ports).take(index);
+        let twin = earlier.find(|(_, other)| port.is_some() && *other == port);
+        if let (Some(((other, _), _)), Some(port)) = (twin, port) {
+            let place = if written.is_some() { name } else { other };
+            problems.error(
+                &[place],
+                "Ports must differ",
+                format!("{other} and {name} are both {port}."),
+            );
+        }
+    }
+}
+
+fn read_disks(config: &Config, problems: &mut Problems) -> Disks {
+    if config.takes_over && config.wal_dir.is_some() {
+        problems.error(
+            &["wal_dir"],
+            "wal_dir cannot be set together with take_over",
+            "A member that is taken over keeps its log in its data directory. Set wal_dir after take_over is gone.",
+        );
+    }
+    Disks::read(
+        config.data_dir.as_deref(),
+        config.wal_dir.as_deref(),
+        problems,
+    )
+}
+
+/// Reads the hour of the day.
+fn read_hour(hour: Option<i64>, problems: &mut Problems) -> Option<u8> {
+    let read = hour.and_then(|hour| u8::try_from(hour).ok().filter(|hour| *hour < 24));
+    if let Some(hour) = hour.filter(|_| read.is_none()) {
+        problems.error(
+            &["defragmentation_hour"],
+            "Invalid hour",
+            format!("{hour} is no hour of the day (0 to 23)."),
+        );
+    }
+    read
+}
+
+/// It comes back from hosts in an import, and stands in files there.
+fn check_scope(config: &Config, problems: &mut Problems) {
+    let scope = config.certificate_scope.as_deref();
+    if let Some(scope) = scope.filter(|scope| !is_scope(scope)) {
+        problems.error(
+            &["certificate_scope"],
+            "Invalid scope of certificates",
+            format!(
+                "{scope:?} is not 16 hexadecimal digits, as creations make them. Put the former value back, in the \
+                 state or in the ledger on the hosts."
+            ),
+        );
+    }
+}
+
+fn read_adoption(config: &Config, problems: &mut Problems) -> Adoption {
+    let sets_gateway = config
+        .extra_options
+        .keys()
+        .any(|name| name.ends_with(GATEWAY));
+    Adoption {
+        accepted_losses: config.accept_losses.clone(),
+        keeps_gateway: config.takes_over && !sets_gateway,
+        ..Adoption::read(
+            config.converge.as_deref(),
+            &config.retire,
+            config.takes_over,
+            problems,
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests;

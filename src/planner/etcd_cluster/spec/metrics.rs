@@ -1,0 +1,102 @@
+//! Where a member serves its metrics.
+
+use crate::{address, node::Node, problem::Problems};
+
+/// Addresses that the metrics port is listened on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum MetricsAddress {
+    /// The host's own programs alone.
+    #[default]
+    Loopback,
+    /// The node's address too.
+    Node,
+    /// Every address that the host has.
+    All,
+}
+
+impl MetricsAddress {
+    pub(crate) fn read(text: Option<&str>, has_port: bool, problems: &mut Problems) -> Self {
+        let Some(text) = text else {
+            return Self::default();
+        };
+        if !has_port {
+            problems.error(
+                &["metrics_address"],
+                "Metrics have no port",
+                "An address alone serves nothing. Set metrics_port too, such as 2381.",
+            );
+        }
+        match text {
+            "loopback" => Self::Loopback,
+            "node" => Self::Node,
+            "all" => Self::All,
+            _ => {
+                problems.error(
+                    &["metrics_address"],
+                    "Invalid address for metrics",
+                    format!(
+                        "\"{text}\" is none of \"loopback\", \"node\" (the address of each node) and \
+                         \"all\" (0.0.0.0 or ::)."
+                    ),
+                );
+                Self::default()
+            }
+        }
+    }
+
+    /// URLs with commas between them, as `listen-metrics-urls` has them.
+    pub(crate) fn urls(self, node: &Node, port: u16) -> String {
+        let loopback = address::loopback(node.address).to_string();
+        let addresses = match self {
+            Self::Loopback => vec![loopback],
+            Self::Node => vec![node.address.to_string(), loopback],
+            Self::All if node.address.is_ipv4() => vec!["0.0.0.0".to_owned()],
+            Self::All => vec!["::".to_owned()],
+        };
+        let urls = addresses
+            .iter()
+            .map(|address| format!("http://{}", address::host_port(address, port)));
+        urls.collect::<Vec<_>>().join(",")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::etcd_cluster::{
+        fixture::{config, key, problems, read},
+        render::files::effective,
+        spec::config::Config,
+    };
+
+    fn metrics(address: &str) -> Config {
+        Config {
+            metrics_port: Some(2381),
+            metrics_address: Some(address.to_owned()),
+            ..config(1)
+        }
+    }
+
+    #[test]
+    fn metrics_are_served_where_they_are_asked_for() {
+        for (address, urls) in [
+            ("loopback", "http://127.0.0.1:2381"),
+            ("node", "http://10.0.1.11:2381,http://127.0.0.1:2381"),
+            ("all", "http://0.0.0.0:2381"),
+        ] {
+            let desired = read(&metrics(address));
+            let options = effective(&desired, &key("1"), &desired.nodes[&key("1")]);
+            assert_eq!(options["listen-metrics-urls"], format!("\"{urls}\""));
+        }
+    }
+
+    #[test]
+    fn refuses_an_address_without_port_and_other_words() {
+        let said = |config: &Config| problems(config).remove(0).summary;
+        let alone = Config {
+            metrics_port: None,
+            ..metrics("node")
+        };
+        assert_eq!(said(&alone), "Metrics have no port");
+        assert_eq!(said(&metrics("0.0.0.0")), "Invalid address for metrics");
+    }
+}

@@ -1,0 +1,174 @@
+//! The state of a cluster, derived once for each observation.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+};
+
+use formats::quorum::Quorum;
+use semver::Version;
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        state::{
+            membership::{Standing, standing},
+            versions::running,
+            voters::Voters,
+        },
+        step::{Removal, Step},
+    },
+    facts::MemberFact,
+    name::NodeKey,
+    observed::Observed,
+};
+
+/// What is known of the member of one node.
+#[derive(Clone, Debug)]
+struct Member {
+    /// Its entry in the member list.
+    entry: Option<MemberFact>,
+    is_healthy: bool,
+    has_data: bool,
+    version: Option<Version>,
+}
+
+/// A cluster as it was observed, or as a sequence of steps is expected to leave it. Cheap to clone.
+#[derive(Clone, Debug)]
+pub(crate) struct ClusterState<'a> {
+    pub(crate) desired: &'a Desired,
+    /// The facts, for details of a host that only one phase needs.
+    pub(crate) observed: Rc<Observed>,
+    members: Rc<BTreeMap<&'a NodeKey, Member>>,
+    has_member_list: bool,
+    is_bootstrapped: bool,
+    quorum: Quorum,
+    voters: Voters,
+    /// Nodes whose members earlier steps of the plan wait for. Empty in an observed state.
+    recovering: BTreeSet<NodeKey>,
+}
+
+impl<'a> ClusterState<'a> {
+    pub(crate) fn new(desired: &'a Desired, observed: &Observed) -> Self {
+        let member = |key| Member {
+            entry: match standing(desired, observed, key) {
+                Standing::Voter(entry) | Standing::Learner(entry) => Some(entry.clone()),
+                Standing::Absent | Standing::Unknown => None,
+            },
+            is_healthy: observed.is_healthy(key),
+            has_data: observed.has_data(desired, key),
+            version: running(desired, observed, key),
+        };
+        let list = observed.members();
+        let voters = list.map(|list| list.iter().filter(|entry| !entry.is_learner).count());
+        Self {
+            desired,
+            observed: Rc::new(observed.clone()),
+            members: Rc::new(desired.nodes.keys().map(|key| (key, member(key))).collect()),
+            has_member_list: list.is_some(),
+            is_bootstrapped: observed.bootstrapped(),
+            quorum: Quorum::of(voters.unwrap_or(desired.nodes.len()).max(1)),
+            voters: Voters::observed(desired, observed),
+            recovering: BTreeSet::new(),
+        }
+    }
+
+    /// The state that is expected once `step` has succeeded.
+    ///
+    /// Only the preview depends on it. Every step that changes the state ends its wave, and an apply observes the
+    /// cluster again before the next one.
+    pub(crate) fn after(&self, step: &Step) -> Self {
+        let mut next = match step {
+            // A join adds no entry to the list, because the ID is not known yet. So the member that it replaces keeps its
+            // entry too, and the number of voters stays right.
+            Step::RetireMember { .. } if !self.recovering.is_empty() => self.clone(),
+            Step::RetireMember { member_id, .. }
+            | Step::RemoveMember {
+                member_id,
+                why: Removal::Corrupt,
+                ..
+            } => self.with_facts(&self.observed.without_members(|id| id == *member_id)),
+            Step::DisarmCorrupt { .. } => {
+                let mut observed = Observed::clone(&self.observed);
+                for etcd in observed.answers_mut() {
+                    etcd.alarms.retain(|(_, kind)| kind != "CORRUPT");
+                }
+                self.with_facts(&observed)
+            }
+            _ => self.clone(),
+        };
+        match step {
+            Step::AwaitHealthy { nodes } => next.recovering.extend(nodes.iter().cloned()),
+            Step::PromoteLearner { node, .. } => next.recovering.extend([node.clone()]),
+            _ => {}
+        }
+        next.voters.apply(step);
+        next
+    }
+
+    fn with_facts(&self, observed: &Observed) -> Self {
+        Self {
+            voters: self.voters.clone(),
+            recovering: self.recovering.clone(),
+            ..Self::new(self.desired, observed)
+        }
+    }
+
+    /// The keys of the configured nodes.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &'a NodeKey> + Clone + use<'a> {
+        self.desired.nodes.keys()
+    }
+
+    /// The role of a node in the member list.
+    pub(crate) fn standing(&self, key: &NodeKey) -> Standing<'_> {
+        match self
+            .members
+            .get(key)
+            .and_then(|member| member.entry.as_ref())
+        {
+            Some(entry) if entry.is_learner => Standing::Learner(entry),
+            Some(entry) => Standing::Voter(entry),
+            None if self.has_member_list => Standing::Absent,
+            None => Standing::Unknown,
+        }
+    }
+
+    /// Whether the member of a node was observed to vote and to see a quorum.
+    pub(crate) fn is_healthy(&self, key: &NodeKey) -> bool {
+        self.members
+            .get(key)
+            .is_some_and(|member| member.is_healthy)
+    }
+
+    /// Whether the host of a node was observed with the data of its member.
+    pub(crate) fn has_data(&self, key: &NodeKey) -> bool {
+        self.members.get(key).is_some_and(|member| member.has_data)
+    }
+
+    /// Whether the member of a node runs another etcd version than the desired one.
+    pub(crate) fn runs_other_version(&self, key: &NodeKey) -> bool {
+        let version = self
+            .members
+            .get(key)
+            .and_then(|member| member.version.as_ref());
+        version.is_some_and(|version| *version != self.desired.version)
+    }
+
+    /// Whether any host has recorded that the cluster reached its first quorum.
+    pub(crate) fn is_bootstrapped(&self) -> bool {
+        self.is_bootstrapped
+    }
+
+    /// The quorum of the voters in the member list, or of all nodes if no member returned the list.
+    pub(crate) fn quorum(&self) -> Quorum {
+        self.quorum
+    }
+
+    pub(crate) fn voters(&self) -> &Voters {
+        &self.voters
+    }
+
+    pub(crate) fn recovering(&self) -> &BTreeSet<NodeKey> {
+        &self.recovering
+    }
+}

@@ -1,0 +1,29 @@
+//! What the configuration file on a host says of its member.
+
+use crate::{etcd_cluster::change::Desired, facts::MemberFact, name::NodeKey, observed::Observed};
+
+/// Whether the member list has a node by a URL that it was to have by a change before this one: its own file says so.
+pub(crate) fn is_written(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    member: &MemberFact,
+) -> bool {
+    let url = written(desired, observed, key, "initial-advertise-peer-urls");
+    url.is_some_and(|url| member.peer_urls.iter().any(|listed| listed == url))
+}
+
+/// An option in the configuration file of a node, without its quotes.
+pub(crate) fn written<'a>(
+    desired: &Desired,
+    observed: &'a Observed,
+    key: &NodeKey,
+    option: &str,
+) -> Option<&'a str> {
+    let text = observed.configuration(&desired.name, key)?;
+    let mut values = text.lines().filter_map(|line| {
+        let (name, value) = line.split_once(": ")?;
+        (name == option).then_some(value)
+    });
+    Some(values.next()?.trim_matches('"'))
+}

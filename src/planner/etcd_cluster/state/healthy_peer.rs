@@ -1,0 +1,36 @@
+//! The member that is asked to change the member list.
+
+use crate::{
+    etcd_cluster::{change::Desired, refusal::Refusal},
+    name::NodeKey,
+    observed::Observed,
+};
+
+/// The node whose member is asked for a change of the member list that is about `key`: one that sees a quorum, and the
+/// leader if it can be. Others hand a promotion on to it, in vain if authentication is on (before 3.5.28 and 3.6.6).
+pub fn healthy_peer<'a>(
+    desired: &'a Desired,
+    observed: &Observed,
+    key: &NodeKey,
+) -> Result<&'a NodeKey, Refusal> {
+    let others = desired.nodes.keys();
+    let healthy = others.filter(|other| *other != key && observed.is_healthy(other));
+    let other = healthy.min_by_key(|other| !observed.leads(other));
+    other.ok_or_else(|| Refusal {
+        why: "no healthy member can be asked for a change of the member list".to_owned(),
+        hint: "bring a majority of the members back first.".to_owned(),
+    })
+}
+
+/// The same for a change that its own member can be asked for, if there is no other.
+pub fn healthy_peer_or_self<'a>(
+    desired: &'a Desired,
+    observed: &Observed,
+    key: &'a NodeKey,
+) -> Result<&'a NodeKey, Refusal> {
+    let other = healthy_peer(desired, observed, key);
+    other.or_else(|refusal| {
+        let is_healthy = observed.is_healthy(key);
+        is_healthy.then_some(key).ok_or(refusal)
+    })
+}

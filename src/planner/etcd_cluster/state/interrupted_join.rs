@@ -1,0 +1,79 @@
+//! Members that an apply has added and that no state has: the apply was cut off, and the user took their nodes back.
+//!
+//! Before a new node joins, the hosts of the others write its peer URL down. That tells its member from one that a person added.
+//! They do the same before a member gets another peer URL, which no state knows either.
+
+use crate::{
+    etcd_cluster::{
+        change::{Desired, former::Former},
+        state::{manifest::Manifest, membership::unknown_members},
+        step::Step,
+    },
+    facts::MemberFact,
+    name::NodeKey,
+    observed::Observed,
+};
+
+/// What the hosts of healthy members write down before this step, if it adds a node that `is_new` or enters another peer URL.
+pub fn notes_before<'a>(
+    step: &Step,
+    desired: &'a Desired,
+    observed: &Observed,
+    is_new: impl Fn(&NodeKey) -> bool,
+) -> Vec<(&'a NodeKey, Manifest)> {
+    let node = match step {
+        Step::AddLearner { node }
+            if is_new(node) || desired.change.former_places.contains_key(node) =>
+        {
+            node
+        }
+        Step::UpdateMember { node, .. } => node,
+        _ => return Vec::new(),
+    };
+    let listed = observed.members().unwrap_or_default();
+    let extended = |key| {
+        let mut manifest = observed.manifest(key)?;
+        let urls = if is_new(node) {
+            &mut manifest.added
+        } else {
+            &mut manifest.entered
+        };
+        urls.retain(|url, _| listed.iter().any(|member| member.peer_urls.contains(url)));
+        urls.insert(desired.peer_url(&desired.nodes[node]), node.clone());
+        Some((key, manifest))
+    };
+    let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
+    healthy.filter_map(extended).collect()
+}
+
+/// An entry of the member list as a former member, if an apply has added it.
+pub(crate) fn as_added(
+    desired: &Desired,
+    observed: &Observed,
+    member: &MemberFact,
+) -> Option<Former> {
+    let peer_url = member.peer_urls.first()?;
+    let mut manifests = observed
+        .hosts
+        .keys()
+        .filter_map(|key| observed.manifest(key));
+    let key = manifests.find_map(|mut manifest| manifest.added.remove(peer_url))?;
+    let (host, _) = peer_url.strip_prefix("https://")?.rsplit_once(':')?;
+    let mut hosts = observed.hosts.values().filter_map(|fact| fact.known());
+    Some(Former {
+        key,
+        host: host.to_owned(),
+        peer_url: peer_url.clone(),
+        client_url: format!("https://{host}:{}", desired.client_port),
+        is_live: hosts.any(|host| host.heard.contains(&member.id)),
+        is_unfinished: true,
+    })
+}
+
+/// All such members that `desired` does not know.
+pub fn added(desired: &Desired, observed: &Observed) -> Vec<Former> {
+    let unknown = unknown_members(desired, observed).into_iter();
+    unknown
+        .filter_map(|member| as_added(desired, observed, member))
+        .collect()
+}

@@ -1,0 +1,197 @@
+//! How nodes stand in the member list. Matched by id or exact peer URL, never by name.
+
+use crate::{
+    etcd_cluster::{
+        change::{Desired, former::Former},
+        state::configuration_file::is_written,
+    },
+    facts::MemberFact,
+    name::NodeKey,
+    observed::Observed,
+};
+
+/// How a node stands in the member list.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Standing<'a> {
+    /// No member that sees a quorum told its list.
+    Unknown,
+    /// It is not in the list.
+    Absent,
+    /// It is in the list and does not vote.
+    Learner(&'a MemberFact),
+    /// It votes.
+    Voter(&'a MemberFact),
+}
+
+pub(crate) fn standing<'a>(
+    desired: &Desired,
+    observed: &'a Observed,
+    key: &NodeKey,
+) -> Standing<'a> {
+    let Some(members) = observed.members() else {
+        return Standing::Unknown;
+    };
+    match members
+        .iter()
+        .find(|member| is_of(desired, observed, key, member))
+    {
+        None => Standing::Absent,
+        Some(member) if member.is_learner => Standing::Learner(member),
+        Some(member) => Standing::Voter(member),
+    }
+}
+
+/// Nodes that are known not to be in the member list.
+pub fn absent<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
+    let is_absent = |key: &&NodeKey| standing(desired, observed, key) == Standing::Absent;
+    desired.nodes.keys().filter(is_absent).collect()
+}
+
+/// Whether an entry is that of a node by its peer URL.
+pub(crate) fn is_of_node(desired: &Desired, member: &MemberFact) -> bool {
+    let mut keys = desired.nodes.keys();
+    keys.any(|key| is_named(desired, key, member))
+}
+
+/// Whether an entry has the peer URL that a node has, or had before this change.
+fn is_named(desired: &Desired, key: &NodeKey, member: &MemberFact) -> bool {
+    let Some(node) = desired.nodes.get(key) else {
+        return false;
+    };
+    let former = desired.change.former_places.get(key);
+    member.peer_urls.contains(&desired.peer_url(node))
+        || former.is_some_and(|former| member.peer_urls.contains(&former.peer_url))
+}
+
+fn is_former(desired: &Desired, member: &MemberFact) -> bool {
+    let mut former = desired.change.former.iter();
+    former.any(|former| member.peer_urls.contains(&former.peer_url))
+}
+
+/// Former members that are still in the member list, each with its entry.
+pub(crate) fn listed_former<'a>(
+    desired: &'a Desired,
+    observed: &'a Observed,
+) -> Vec<(&'a Former, &'a MemberFact)> {
+    let members = observed.members().unwrap_or_default();
+    let entry = |former: &'a Former| {
+        let is_it = |member: &&MemberFact| {
+            member.peer_urls.contains(&former.peer_url) && !is_of_node(desired, member)
+        };
+        Some((former, members.iter().find(is_it)?))
+    };
+    desired.change.former.iter().filter_map(entry).collect()
+}
+
+/// Members that belong to no node, current or former: a person added them, or changed the peer URL of one of ours.
+pub(crate) fn unknown_members<'a>(
+    desired: &Desired,
+    observed: &'a Observed,
+) -> Vec<&'a MemberFact> {
+    observed
+        .members()
+        .into_iter()
+        .flatten()
+        .filter(|member| {
+            let mut nodes = desired.nodes.keys();
+            !is_former(desired, member) && !nodes.any(|key| is_of(desired, observed, key, member))
+        })
+        .collect()
+}
+
+/// A stranger in words: `member 8e9e05c52164694d (https://10.0.1.10:2380)`.
+pub(crate) fn called(member: &MemberFact) -> String {
+    format!("member {:x} ({})", member.id, member.peer_urls.join(", "))
+}
+
+fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberFact) -> bool {
+    if is_named(desired, key, member) {
+        return true;
+    }
+    if is_of_node(desired, member) {
+        return false;
+    }
+    // An etcd on a host that is not the node's own is not its member.
+    let answers = observed
+        .member(key)
+        .is_some_and(|etcd| etcd.member_id == member.id);
+    // A note stays when its node has another member by now, or is about to get one on another host.
+    let mut listed = observed.members().into_iter().flatten();
+    let is_noted = !is_former(desired, member)
+        && !listed.any(|other| is_named(desired, key, other))
+        && member
+            .peer_urls
+            .iter()
+            .any(|url| observed.is_entered(key, url));
+    answers || is_noted || is_written(desired, observed, key, member)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::etcd_cluster::fixture::{
+        desired, etcd_mut, id, key, observed, relist, stands, stop, unlist, without_quorum,
+    };
+
+    #[test]
+    fn knows_voters_learners_and_who_is_in_no_list() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        assert_eq!(stands(&desired, &seen, "2"), "voter");
+        relist(&mut seen, |members| members[1].is_learner = true);
+        assert_eq!(stands(&desired, &seen, "2"), "learner");
+        stop(&mut seen, "2");
+        unlist(&mut seen, "2");
+        assert_eq!(stands(&desired, &seen, "2"), "absent");
+        without_quorum(&mut seen);
+        assert_eq!(stands(&desired, &seen, "2"), "unknown");
+    }
+
+    #[test]
+    fn a_member_under_another_url_is_known_by_its_id() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        relist(&mut seen, |members| {
+            members[0].peer_urls = vec!["https://10.9.9.9:2380".to_owned()];
+        });
+        assert_eq!(stands(&desired, &seen, "1"), "voter");
+        stop(&mut seen, "1");
+        assert_eq!(stands(&desired, &seen, "1"), "absent");
+        let unknown_members = unknown_members(&desired, &seen);
+        assert_eq!(unknown_members.len(), 1);
+        assert_eq!(unknown_members[0].id, id(&key("1")));
+    }
+
+    #[test]
+    fn who_answers_on_the_host_of_another_node_is_not_its_member() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        etcd_mut(&mut seen, "2").member_id = id(&key("3"));
+        let of = |node: &str| match standing(&desired, &seen, &key(node)) {
+            Standing::Voter(member) => member.id,
+            other => panic!("{node} is {other:?}"),
+        };
+        assert_eq!((of("2"), of("3")), (id(&key("2")), id(&key("3"))));
+    }
+
+    #[test]
+    fn a_url_matches_whole_and_a_name_never() {
+        let desired = desired(1);
+        let mut seen = observed(&desired);
+        relist(&mut seen, |members| {
+            members[0].peer_urls = vec!["https://10.0.1.11:23800".to_owned()];
+        });
+        etcd_mut(&mut seen, "1").member_id = 1;
+        assert_eq!(stands(&desired, &seen, "1"), "absent");
+    }
+
+    #[test]
+    fn an_empty_list_says_nothing() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        relist(&mut seen, Vec::clear);
+        assert_eq!(stands(&desired, &seen, "1"), "unknown");
+        etcd_mut(&mut seen, "3").members = observed(&desired).members().expect("a list").to_vec();
+        assert_eq!(stands(&desired, &seen, "1"), "voter");
+    }
+}

@@ -1,0 +1,147 @@
+//! What etcd's own authentication lets this provider do.
+//!
+//! Its user is the common name of the client certificate, without a password (`AuthInfoFromTLS`). To change
+//! members or to move the leader it needs the role `root` (`IsAdminPermitted`).
+
+use formats::role::{Role, common_name};
+
+use crate::{etcd_cluster::change::Desired, facts::Fact, observed::Observed, problem::Problems};
+
+/// The consequence of the commands that [`denied`] gives: the provider has no identity of its own.
+pub(crate) const GRANT_CAVEAT: &str = "All client certificates of this cluster have that common name, so the grant makes every \
+    client that has one an etcd root user, which can read and write all keys and run `auth disable`.";
+
+/// Why members cannot be changed, and the commands that let them; `None` if they can.
+pub(crate) fn denied(desired: &Desired, observed: &Observed) -> Option<[String; 2]> {
+    let members = observed.hosts.values().filter_map(Fact::known);
+    let mut members = members.filter_map(|host| host.etcd.as_ref());
+    let denied = &members.find(|etcd| !etcd.denied.is_empty())?.denied;
+    let user = common_name(&desired.name, Role::Client);
+    let grant = format!("`etcdctl user grant-role {user} root`");
+    Some(if denied.contains("not found") {
+        [
+            format!(
+                "authentication is on, and etcd has no user {user}, as which this provider calls it"
+            ),
+            format!("run `etcdctl user add {user} --no-password`, then {grant}"),
+        ]
+    } else {
+        [
+            format!(
+                "authentication is on, and etcd's user {user}, as which this provider calls it, lacks the \
+                 role root ({denied})"
+            ),
+            format!("run {grant}"),
+        ]
+    })
+}
+
+/// Warns before a member is lost that it could not be replaced.
+pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    if let Some([why, way]) = denied(desired, observed) {
+        problems.warning(
+            &[],
+            format!(
+                "Cluster {}: etcd lets this provider change no members",
+                desired.name
+            ),
+            format!(
+                "{}. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.\nHint: As a user of etcd \
+                 with the role root, {way}. {GRANT_CAVEAT}",
+                why.replacen('a', "A", 1)
+            ),
+        );
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+    use crate::etcd_cluster::{
+        fixture::{desired, etcd_mut, lose_data, observed, planned, relist, silence, warned},
+        state::status::status,
+    };
+
+    fn deny(observed: &mut Observed, why: &str) {
+        for node in ["1", "2", "3"] {
+            why.clone_into(&mut etcd_mut(observed, node).denied);
+        }
+    }
+
+    #[test]
+    fn the_user_that_is_missing_is_told_with_the_commands() {
+        let desired = desired(3);
+        let told = |why: &str| {
+            let mut seen = observed(&desired);
+            deny(&mut seen, why);
+            warned(&desired, &seen)
+        };
+        assert_eq!(told(""), "");
+        expect![[r#"
+            Cluster k8s: etcd lets this provider change no members
+            Authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
+            Hint: As a user of etcd with the role root, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&told("etcdserver: user name not found"));
+        expect![[r#"
+            Cluster k8s: etcd lets this provider change no members
+            Authentication is on, and etcd's user k8s.client.etcd.internal, as which this provider calls it, lacks the role root (etcdserver: permission denied). Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
+            Hint: As a user of etcd with the role root, run `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&told("etcdserver: permission denied"));
+    }
+
+    #[test]
+    fn a_member_is_not_replaced_half_way() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        deny(&mut seen, "etcdserver: user name not found");
+        lose_data(&desired, &mut seen, "3");
+        expect![[r#"
+            blocked: 3 (10.0.1.13) cannot join: authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it; run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`
+        "#]].assert_eq(&planned(&desired, &seen));
+        let mut learner = observed(&desired);
+        deny(&mut learner, "etcdserver: user name not found");
+        relist(&mut learner, |members| members[2].is_learner = true);
+        etcd_mut(&mut learner, "3").is_learner = true;
+        expect![[r#"
+            blocked: 3 (10.0.1.13) cannot join: authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it; run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`
+        "#]].assert_eq(&planned(&desired, &learner));
+    }
+
+    #[test]
+    fn restarts_need_no_user_because_etcd_hands_leadership_over_itself() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        deny(&mut seen, "etcdserver: user name not found");
+        let mut wanted = desired.clone();
+        wanted.options.set("snapshot-count", "20000");
+        expect![[r#"
+            write configuration and units on 2
+            restart 2; 0 further failures tolerated meanwhile
+            wait until 2 is healthy
+            write configuration and units on 3
+            restart 3; 0 further failures tolerated meanwhile
+            wait until 3 is healthy
+            write configuration and units on 1
+            restart 1; 0 further failures tolerated meanwhile
+            wait until 1 is healthy
+        "#]]
+        .assert_eq(&planned(&wanted, &seen));
+    }
+
+    /// 3.5.28 to 3.5.31 and 3.6 below 3.6.12 tell even their state only to root.
+    #[test]
+    fn health_that_is_not_told_is_no_drift_and_nothing_is_restarted() {
+        let desired = desired(1);
+        let mut seen = observed(&desired);
+        silence(&mut seen, "1");
+        etcd_mut(&mut seen, "1").denied = "etcdserver: user name not found".to_owned();
+        expect![].assert_eq(&planned(&desired, &seen));
+        expect!["0 of 1 members healthy; 1 (10.0.1.11) does not report its state (etcdserver: user name not found)"].assert_eq(&status(&desired, &seen));
+        let mut wanted = desired.clone();
+        wanted.options.set("snapshot-count", "20000");
+        expect![[r#"
+            blocked: 1 (10.0.1.11) needs a restart, but no member that sees a quorum returned the member list and the alarms (etcdserver: user name not found)
+        "#]].assert_eq(&planned(&wanted, &seen));
+    }
+}

@@ -1,0 +1,140 @@
+//! Other services on the ports of members, typically the unit of the previous tool that configuration management has restored.
+//!
+//! No apply stops them: they are not ours, and one that is running may have acknowledged writes.
+
+use crate::{
+    etcd_cluster::{change::Desired, names},
+    facts::PortConflict,
+    name::NodeKey,
+    observed::Observed,
+    problem::Problems,
+};
+
+/// A conflict on the host of a node, without the node in front.
+pub(crate) fn describe(desired: &Desired, key: &NodeKey, conflict: &PortConflict) -> String {
+    let (service, unit) = (&conflict.service, names::unit(&desired.name, key));
+    match &conflict.held_address {
+        Some(address) => format!(
+            "{service} listens on {address} in place of {unit} and is not a member of this cluster"
+        ),
+        None => format!("{service} is enabled and uses the ports of {unit}"),
+    }
+}
+
+/// All conflicts, as sentences of drift.
+pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
+    let of_node = |key| {
+        let conflicts = observed.port_conflicts(key).iter();
+        conflicts.map(move |conflict| {
+            format!(
+                "{}: {}",
+                desired.called(key),
+                describe(desired, key, conflict)
+            )
+        })
+    };
+    desired.nodes.keys().flat_map(of_node).collect()
+}
+
+/// Whether another service listens on the port of a member now.
+pub(crate) fn is_port_taken(desired: &Desired, observed: &Observed) -> bool {
+    let mut keys = desired.nodes.keys();
+    keys.any(|key| observed.port_holder(key).is_some())
+}
+
+/// Why no step may run: a member that is stopped or restarted could lose its ports to the other service.
+pub(crate) fn blocker(desired: &Desired, observed: &Observed) -> Option<String> {
+    let conflicts = drift(desired, observed);
+    let writes = if is_port_taken(desired, observed) {
+        " Writes that it has accepted are not in the cluster: save those that you need."
+    } else {
+        ""
+    };
+    (!conflicts.is_empty()).then(|| {
+        format!(
+            "{}.{writes} Stop and disable that service (`systemctl disable --now`), keep configuration management from \
+             restoring it, and apply again",
+            conflicts.join("; ")
+        )
+    })
+}
+
+/// Refuses a host on which an enabled etcd would compete with a new member. `except` is the unit that the member replaces.
+pub(crate) fn refuse_enabled(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    except: Option<&str>,
+    problems: &mut Problems,
+) {
+    let conflicts = observed
+        .host(key)
+        .into_iter()
+        .flat_map(|host| &host.port_conflicts);
+    // The check of the ports reports services that listen.
+    for conflict in conflicts.filter(|conflict| conflict.held_address.is_none()) {
+        let (service, host) = (&conflict.service, &desired.nodes[key].host);
+        if except != Some(service.as_str()) {
+            problems.error(
+                &["nodes", key.as_str()],
+                format!("Another etcd on {host} is configured for the same ports"),
+                format!(
+                    "{}. At the next boot it could start first and serve clients another database. Nothing was \
+                     changed.\nHint: Run `systemctl disable --now {service}` on {host}, or choose other ports.",
+                    describe(desired, key, conflict)
+                ),
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::{
+            fixture::{bare, desired, host_mut, key, observed, planned},
+            preflight::admission::admit,
+        },
+        etcd_status::{Cluster, Health},
+        on_hosts::OnHosts as _,
+    };
+
+    fn conflict(held_address: Option<&str>) -> Vec<PortConflict> {
+        vec![PortConflict {
+            service: "etcd.service".to_owned(),
+            held_address: held_address.map(str::to_owned),
+        }]
+    }
+
+    #[test]
+    fn another_process_on_the_port_is_critical_even_if_it_answers_like_the_member() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        host_mut(&mut seen, "2").port_conflicts = conflict(Some("10.0.1.12:2379"));
+        assert_eq!(
+            desired.status(&seen),
+            "2 of 3 members healthy; 2 (10.0.1.12): etcd.service listens on 10.0.1.12:2379 in place of \
+             etcd-k8s-2.service and is not a member of this cluster"
+        );
+        assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Critical);
+        assert!(planned(&desired, &seen).starts_with("blocked: 2 (10.0.1.12): etcd.service"));
+    }
+
+    #[test]
+    fn an_enabled_unit_on_the_ports_is_drift_and_refused_at_creation() {
+        let desired = desired(1);
+        let mut seen = observed(&desired);
+        host_mut(&mut seen, "1").port_conflicts = conflict(None);
+        assert_eq!(
+            desired.drift(&seen),
+            ["1 (10.0.1.11): etcd.service is enabled and uses the ports of etcd-k8s-1.service"]
+        );
+        assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Warning);
+        *host_mut(&mut seen, "1") = bare(&desired, &key("1"));
+        host_mut(&mut seen, "1").port_conflicts = conflict(None);
+        let mut problems = Problems::default();
+        admit(&desired, &seen, None, &mut problems);
+        assert!(problems.has_errors());
+    }
+}

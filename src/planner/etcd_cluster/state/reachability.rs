@@ -1,0 +1,215 @@
+//! Members that cannot call each other, because something between their hosts drops it.
+
+use std::{collections::BTreeMap, net::IpAddr};
+
+use crate::{
+    address::host_port, etcd_cluster::change::Desired, name::NodeKey, node::Node,
+    observed::Observed, problem::Problems,
+};
+
+/// Peer ports of the other nodes, as the host of `key` is to call them. What a name means is known to
+/// resolvers alone: nodes that are advertised by one are left out. Its own port comes last, and shows whether its member listens.
+pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
+    let others = desired.nodes.iter().filter(|(other, _)| *other != key);
+    others
+        .filter_map(|(_, node)| peer_port(desired, node))
+        .chain([own_port(desired, &desired.nodes[key])])
+        .collect()
+}
+
+fn own_port(desired: &Desired, node: &Node) -> String {
+    host_port(&node.address.to_string(), desired.peer_port)
+}
+
+/// Why a port that is open on its own host is refused from another one.
+const REJECTED: &str = "the member listens, but a firewall rejects the connection";
+
+/// Whether a firewall rejects the connections of one node to the peer port of another.
+fn is_rejected(desired: &Desired, observed: &Observed, from: &NodeKey, to: &NodeKey) -> bool {
+    let node = &desired.nodes[to];
+    let listens = observed
+        .host(to)
+        .is_some_and(|host| host.accepted.contains(&own_port(desired, node)));
+    let dial = observed.host(from).zip(peer_port(desired, node));
+    listens && dial.is_some_and(|(host, port)| host.refused.contains(&port))
+}
+
+/// Why no further member may move to another port or address: peers cannot reach one that has moved. That could not be known
+/// before something listened there.
+pub(crate) fn rejected_move(desired: &Desired, observed: &Observed) -> Option<String> {
+    let keys = || desired.nodes.keys();
+    let moved = keys()
+        .filter(|key| desired.change.former_places.contains_key(*key) && observed.is_healthy(key));
+    let rejected: Vec<&NodeKey> = moved
+        .filter(|to| keys().any(|from| is_rejected(desired, observed, from, to)))
+        .collect();
+    let sentences = cut_off(desired, observed, &rejected);
+    (!sentences.is_empty()).then(|| {
+        format!(
+            "{}; {}",
+            sentences.join("; "),
+            firewall_hint(desired).trim_end_matches('.')
+        )
+    })
+}
+
+fn peer_port(desired: &Desired, node: &Node) -> Option<String> {
+    let is_address = node.advertise.parse::<IpAddr>().is_ok();
+    is_address.then(|| host_port(&node.advertise, desired.peer_port))
+}
+
+/// Which of the nodes, and of those that they call or are called by, are cut off from each other, in
+/// sentences. A host that was not seen may be off.
+pub fn cut_off(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Vec<String> {
+    let silent = silent(desired, observed);
+    let of_nodes = silent.into_iter().filter_map(|(key, (port, callers))| {
+        let callers = callers.into_iter();
+        let callers: Vec<_> = callers
+            .filter(|(caller, _)| nodes.contains(&key) || nodes.contains(caller))
+            .collect();
+        let (_, why) = callers.first()?;
+        let hosts = callers
+            .iter()
+            .map(|(caller, _)| &*desired.nodes[*caller].host);
+        let hosts: Vec<&str> = hosts.collect();
+        Some(format!(
+            "{port} cannot be reached from {} ({why})",
+            hosts.join(", ")
+        ))
+    });
+    of_nodes.collect()
+}
+
+/// Nodes with their peer port, and which nodes can't reach it and why.
+type Silent<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
+
+fn silent<'a>(desired: &'a Desired, observed: &'a Observed) -> Silent<'a> {
+    let seen = || {
+        desired
+            .nodes
+            .iter()
+            .filter(|(key, _)| observed.host(key).is_some())
+    };
+    let mut silent = Silent::new();
+    for (key, node) in seen() {
+        let Some(port) = peer_port(desired, node) else {
+            continue;
+        };
+        let callers = seen().filter(|(caller, _)| *caller != key);
+        let callers = callers.filter_map(|(caller, _)| {
+            if is_rejected(desired, observed, caller, key) {
+                return Some((caller, REJECTED));
+            }
+            let why = observed.host(caller)?.cut_off.get(&port)?;
+            Some((caller, why.as_str()))
+        });
+        let callers: Vec<_> = callers.collect();
+        if !callers.is_empty() {
+            silent.insert(key, (port, callers));
+        }
+    }
+    silent
+}
+
+/// What opens the way.
+pub fn firewall_hint(desired: &Desired) -> String {
+    format!(
+        "open TCP port {} between all hosts of the cluster, in their own firewalls and between them.",
+        desired.peer_port
+    )
+}
+
+/// Warns before a cluster is made: the way may be opened in the same apply.
+pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    let all: Vec<&NodeKey> = desired.nodes.keys().collect();
+    let sentences = cut_off(desired, observed, &all);
+    if !sentences.is_empty() {
+        problems.warning(
+            &["peer_port"],
+            "Members will not reach each other",
+            format!(
+                "{}. Without this no member starts.\nHint: {}",
+                sentences.join("; "),
+                firewall_hint(desired).replacen('o', "O", 1)
+            ),
+        );
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+    use crate::{
+        etcd_cluster::{
+            fixture::{bare, config, desired, host_mut, key, lose, observed, planned, read},
+            preflight::admission::admit,
+        },
+        on_hosts::OnHosts as _,
+    };
+
+    #[test]
+    fn a_closed_port_is_told_once_before_anything_is_made() {
+        let desired = desired(3);
+        let mut seen = observed(&desired);
+        for node in ["1", "2", "3"] {
+            *host_mut(&mut seen, node) = bare(&desired, &key(node));
+        }
+        let mut close = |from: &str, to: &str| {
+            let cut_off = &mut host_mut(&mut seen, from).cut_off;
+            cut_off.insert(to.to_owned(), "no answer".to_owned());
+        };
+        close("1", "10.0.1.13:2380");
+        close("2", "10.0.1.13:2380");
+        close("3", "10.0.1.12:2380");
+        let mut problems = Problems::default();
+        admit(&desired, &seen, None, &mut problems);
+        let told = problems.0.pop().expect("a warning");
+        assert!(problems.0.is_empty() && !told.is_error);
+        expect![[r#"
+            10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). Without this no member starts.
+            Hint: Open TCP port 2380 between all hosts of the cluster, in their own firewalls and between them."#]].assert_eq(&told.detail);
+        let about = |node: &str| cut_off(&desired, &seen, &[&key(node)]);
+        assert_eq!(
+            about("1"),
+            ["10.0.1.13:2380 cannot be reached from 10.0.1.11 (no answer)"]
+        );
+        assert_eq!(about("3").len(), 2);
+        lose(&mut seen, "3");
+        assert_eq!(cut_off(&desired, &seen, &[&key("1"), &key("2")]), [""; 0]);
+    }
+
+    #[test]
+    fn addresses_are_called_and_names_are_not() {
+        let mut config = config(3);
+        let node = |config: &mut crate::etcd_cluster::Config, key: &str, name: &str| {
+            config.nodes.get_mut(key).expect("a node").advertise = Some(name.to_owned());
+        };
+        node(&mut config, "2", "db2.example");
+        node(&mut config, "3", "fd00::3");
+        let desired = read(&config);
+        assert_eq!(
+            peer_ports(&desired, &key("1")),
+            ["[fd00::3]:2380", "10.0.1.11:2380"]
+        );
+    }
+
+    #[test]
+    fn a_refused_connection_is_a_firewall_only_if_the_member_listens() {
+        let before = desired(3);
+        let mut desired = before.clone();
+        desired.peer_port = 2480;
+        let desired = desired.succeeding(&before);
+        let mut seen = observed(&before);
+        let port = "10.0.1.12:2480".to_owned();
+        host_mut(&mut seen, "1").refused.push(port.clone());
+        assert_eq!(cut_off(&desired, &seen, &[&key("2")]), [""; 0]);
+        assert_eq!(rejected_move(&desired, &seen), None);
+        host_mut(&mut seen, "2").accepted.push(port);
+        expect![[r#"
+            blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the member listens, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster, in their own firewalls and between them
+        "#]].assert_eq(&planned(&desired, &seen));
+    }
+}

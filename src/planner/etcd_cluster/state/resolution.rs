@@ -1,0 +1,118 @@
+//! Advertised names that other members cannot resolve.
+//!
+//! Established connections keep working, so the cluster looks healthy until a member has to be sent a snapshot.
+
+use std::net::IpAddr;
+
+use crate::{
+    etcd_cluster::{change::Desired, refusal::Refusal},
+    name::NodeKey,
+    observed::Observed,
+    problem::Problems,
+};
+
+const HINT: &str = "add the name to DNS, or to /etc/hosts on those hosts";
+
+impl Desired {
+    /// The names of the other members, which the host of a node must resolve.
+    pub fn peer_names(&self, key: &NodeKey) -> Vec<String> {
+        let others = self.nodes.iter().filter(|(other, _)| *other != key);
+        let names = others.map(|(_, node)| node.advertise.clone());
+        names
+            .filter(|name| name.parse::<IpAddr>().is_err())
+            .collect()
+    }
+
+    /// One sentence for each name that does not resolve. With `about`, only its name and the lookups on its host count. The name
+    /// of a host that is down may have been deleted with it, and is left out.
+    pub(crate) fn unresolved_names(
+        &self,
+        observed: &Observed,
+        about: Option<&NodeKey>,
+    ) -> Vec<String> {
+        let seen = || {
+            self.nodes
+                .iter()
+                .filter(|(key, _)| observed.host(key).is_some())
+        };
+        let sentences = seen().filter_map(|(key, node)| {
+            let failing = seen().filter(|(other, _)| {
+                *other != key
+                    && about.is_none_or(|about| about == key || about == *other)
+                    && observed
+                        .host(other)
+                        .is_some_and(|host| host.unresolved.contains(&node.advertise))
+            });
+            let hosts: Vec<&str> = failing.map(|(_, other)| other.host.as_str()).collect();
+            (!hosts.is_empty()).then(|| {
+                format!(
+                    "{}, the advertised name of {}, does not resolve on {}",
+                    node.advertise,
+                    self.called(key),
+                    hosts.join(", ")
+                )
+            })
+        });
+        sentences.collect()
+    }
+
+    /// Why the member of a node could not join or catch up.
+    pub fn unresolved_refusal(&self, observed: &Observed, key: &NodeKey) -> Option<Refusal> {
+        let sentences = self.unresolved_names(observed, Some(key));
+        (!sentences.is_empty()).then(|| Refusal {
+            why: sentences.join("; "),
+            hint: format!("{HINT}."),
+        })
+    }
+}
+
+/// Why no member can join, in one sentence with the hint.
+pub(crate) fn obstacle(desired: &Desired, observed: &Observed) -> Option<String> {
+    let sentences = desired.unresolved_names(observed, None);
+    (!sentences.is_empty()).then(|| format!("{}; {HINT}", sentences.join("; ")))
+}
+
+/// This is a warning and not drift, because no apply can repair it.
+pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    if let Some(obstacle) = obstacle(desired, observed) {
+        problems.warning(
+            &["nodes"],
+            format!("Cluster {}: members cannot resolve each other's names", desired.name),
+            format!("{obstacle}. Until then members cannot open new connections to that peer, and no member can join."),
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        etcd_cluster::fixture::{
+            config, host_mut, key, lose, lose_data, observed, planned, read, warned,
+        },
+        etcd_status::{Cluster, Health},
+    };
+
+    #[test]
+    fn an_unresolved_name_is_reported_and_blocks_the_removal_of_a_member() {
+        let mut config = config(3);
+        config.nodes.get_mut("3").expect("a node").advertise = Some("db3.example".to_owned());
+        let desired = read(&config);
+        assert_eq!(desired.peer_names(&key("1")), ["db3.example"]);
+        let mut seen = observed(&desired);
+        host_mut(&mut seen, "1").unresolved = vec!["db3.example".to_owned()];
+        let cause =
+            "db3.example, the advertised name of 3 (10.0.1.13), does not resolve on 10.0.1.11";
+        assert!(warned(&desired, &seen).contains(cause));
+        assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Warning);
+        assert_eq!(planned(&desired, &seen), "");
+        assert!(desired.unresolved_refusal(&seen, &key("2")).is_none());
+        lose_data(&desired, &mut seen, "3");
+        assert_eq!(
+            planned(&desired, &seen),
+            format!("blocked: 3 (10.0.1.13) cannot join: {cause}; {HINT}\n")
+        );
+        lose(&mut seen, "3");
+        assert_eq!(obstacle(&desired, &seen), None);
+    }
+}

@@ -1,0 +1,187 @@
+//! May a voting member be disrupted now? Unknown health is never healthy.
+
+use std::collections::BTreeSet;
+
+use formats::quorum::Quorum;
+
+use crate::{
+    etcd_cluster::{
+        blocker::Unsafe,
+        change::Desired,
+        state::{
+            cluster::ClusterState,
+            membership::{called, listed_former, unknown_members},
+            status::{status, why_not_healthy},
+            voters::healthy_ids,
+        },
+    },
+    facts::EtcdFact,
+    name::NodeKey,
+    observed::Observed,
+};
+
+/// Whether no member is known to serve.
+pub(crate) fn is_unavailable(desired: &Desired, observed: &Observed) -> bool {
+    !desired.nodes.keys().any(|key| observed.is_healthy(key))
+}
+
+/// Whether the member of `node` may be disrupted: now, or once the members that earlier steps wait for are healthy. Such
+/// steps end their waves, so an apply always decides this on a fresh observation.
+///
+/// # Errors
+/// [`Unsafe`] with the reason. At most one voter may be down, because two facts that are each old
+/// would otherwise add up to a lost quorum.
+pub(crate) fn may_disrupt(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
+    match may_disrupt_now(state, node) {
+        Err(_) if may_disrupt_later(state, node) => Ok(()),
+        verdict => verdict,
+    }
+}
+
+fn may_disrupt_later(state: &ClusterState<'_>, node: &NodeKey) -> bool {
+    !state.recovering().is_empty()
+        && check_quorum_without(state, node, state.recovering()).is_ok()
+        && check_single_leader(state).is_ok()
+}
+
+/// The same by the observation alone.
+pub(crate) fn may_disrupt_now(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
+    let own = state
+        .observed
+        .host(node)
+        .and_then(|host| host.etcd.as_ref());
+    if let Some(etcd) = own.filter(|etcd| !etcd.reachable && !etcd.denied.is_empty()) {
+        // Its return could not be observed.
+        let why = etcd.denied.clone();
+        return Err(Unsafe::Unanswered { why });
+    }
+    check_quorum_without(state, node, &BTreeSet::new())?;
+    if state.quorum().voters() > 1 {
+        check_member_list_known(state)?;
+    }
+    check_single_leader(state)
+}
+
+fn check_quorum_without(
+    state: &ClusterState<'_>,
+    node: &NodeKey,
+    recovering: &BTreeSet<NodeKey>,
+) -> Result<(), Unsafe> {
+    let voters = state.quorum().voters();
+    let others = state.nodes().filter(|key| *key != node);
+    let (healthy, rest): (Vec<&NodeKey>, Vec<&NodeKey>) =
+        others.partition(|key| state.is_healthy(key) || recovering.contains(key));
+    // A member that answers for two nodes is one, and one that answers for this node too goes with it.
+    let known = |key: &NodeKey| state.observed.member(key).map(|etcd| etcd.member_id);
+    let own = known(node);
+    let (counted, recovering_only): (Vec<_>, Vec<_>) = healthy
+        .iter()
+        .map(|key| known(key))
+        .partition(Option::is_some);
+    // Former members vote until they have left. They are counted on only to mend one that does not serve anyway.
+    let former = healthy_former(state).filter(|_| !state.is_healthy(node));
+    let counted: BTreeSet<_> = counted
+        .into_iter()
+        .chain(former.map(Some))
+        .filter(|id| *id != own)
+        .collect();
+    // A single member has no stand-in: it is disrupted or never changed.
+    if state
+        .quorum()
+        .allows_disruption(counted.len() + recovering_only.len())
+    {
+        return Ok(());
+    }
+    if let Some(exceptions) = &state.desired.change.exceptions {
+        // Service stops until it is back, and no node could join before: its own return must make the quorum.
+        let is_expected = |key: &&NodeKey| exceptions.without.contains(*key);
+        let mut unknown = unknown_members(state.desired, &state.observed).into_iter();
+        let is_enough = counted.len() + recovering_only.len() + 1 >= state.quorum().size();
+        if is_enough && rest.iter().all(is_expected) && unknown.all(|member| member.is_learner) {
+            return Ok(());
+        }
+    }
+    if voters == 2 && rest.is_empty() {
+        return Err(Unsafe::Pair {
+            node: state.desired.called(node),
+        });
+    }
+    let mut reasons: Vec<String> = rest
+        .iter()
+        .map(|key| why_not_healthy(state.desired, &state.observed, key))
+        .collect();
+    let unknown_members = unknown_members(state.desired, &state.observed);
+    let voting = unknown_members.iter().filter(|member| !member.is_learner);
+    reasons.extend(voting.map(|member| format!("{} is no node of this cluster", called(member))));
+    Err(Unsafe::NoQuorum {
+        node: state.desired.called(node),
+        healthy: counted.len() + recovering_only.len(),
+        others: voters - 1,
+        needed: state.quorum().size(),
+        reasons: reasons.join("; "),
+    })
+}
+
+fn healthy_former<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = u64> + 'a {
+    let healthy = healthy_ids(state.desired, &state.observed);
+    let members = listed_former(state.desired, &state.observed).into_iter();
+    members
+        .filter(move |(_, member)| !member.is_learner && healthy.contains(&member.id))
+        .map(|(_, member)| member.id)
+}
+
+fn healthy<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = &'a EtcdFact> {
+    let keys = state.nodes().filter(|key| state.is_healthy(key));
+    keys.filter_map(|key| state.observed.member(key))
+}
+
+/// The list and the alarms are the cluster's, so one whole answer is enough.
+pub(crate) fn check_member_list_known(state: &ClusterState<'_>) -> Result<(), Unsafe> {
+    let is_whole = |etcd: &EtcdFact| etcd.error.is_empty() && !etcd.members.is_empty();
+    if healthy(state).any(is_whole) {
+        return Ok(());
+    }
+    let why = healthy(state).next();
+    Err(Unsafe::Unanswered {
+        why: why.map(|etcd| etcd.error.clone()).unwrap_or_default(),
+    })
+}
+
+/// One cluster, one leader, and no doubt about the data.
+pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe> {
+    let views: BTreeSet<(u64, u64)> = healthy(state)
+        .map(|etcd| (etcd.cluster_id, etcd.leader_id))
+        .collect();
+    if views.len() > 1 {
+        return Err(Unsafe::Split);
+    }
+    let mut answers = state.nodes().filter_map(|key| state.observed.member(key));
+    if answers.any(|etcd| etcd.alarms.iter().any(|(_, kind)| kind == "CORRUPT")) {
+        return Err(Unsafe::Corrupt);
+    }
+    Ok(())
+}
+
+/// Whether `id` may leave the list: the others must be a quorum of what is left.
+///
+/// # Errors
+/// [`Unsafe`] with the reason.
+pub(crate) fn may_leave(state: &ClusterState<'_>, key: &NodeKey, id: u64) -> Result<(), Unsafe> {
+    let mut healthy = healthy_ids(state.desired, &state.observed);
+    healthy.remove(&id);
+    let left = state.quorum().voters().saturating_sub(1);
+    if healthy.len() < Quorum::of(left).size() {
+        return Err(Unsafe::NoQuorum {
+            node: key.to_string(),
+            healthy: healthy.len(),
+            others: left,
+            needed: Quorum::of(left).size(),
+            reasons: status(state.desired, &state.observed),
+        });
+    }
+    check_member_list_known(state)?;
+    check_single_leader(state)
+}
+
+#[cfg(test)]
+mod tests;

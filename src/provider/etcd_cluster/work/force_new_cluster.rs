@@ -1,0 +1,61 @@
+//! A member that becomes a cluster of its own, because the others are lost for good.
+
+use std::time::Duration;
+
+use planner::{
+    etcd_cluster::{self as cluster, InitialState, Note, names},
+    item::Item,
+    name::NodeKey,
+};
+
+use super::ClusterWork;
+use crate::{
+    executor::{Ensure, Retry, Work as _},
+    report::HostError,
+};
+
+/// Between two questions whether it serves.
+const PAUSE: Duration = Duration::from_millis(500);
+
+impl ClusterWork<'_> {
+    /// Starts the member of a node once without the others. Cut off, it is done again: no node joins before its end.
+    pub(super) async fn force_new_cluster(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let restore = self.desired.restore.as_ref();
+        let from = restore.map(|restore| restore.from.clone());
+        let begun = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
+        self.mark(key, &begun, false).await?;
+        let started = self.start_alone(key).await;
+        // Also after a failure: a later start with that option would forget the members that have joined or returned by then.
+        let note = if started.is_ok() {
+            Note::Started
+        } else {
+            Note::Nothing
+        };
+        let written = self.write(key, InitialState::Existing, note).await;
+        started.and(written)?;
+        self.mark(key, &begun, true).await?;
+        Ok(Ensure::Updated)
+    }
+
+    async fn start_alone(&self, key: &NodeKey) -> Result<(), HostError> {
+        let configuration = names::configuration(&self.desired.name, key);
+        let mut items = cluster::written(&self.for_now(key), key, InitialState::Existing);
+        for item in &mut items {
+            if let Item::File(file) = item
+                && file.path == configuration
+            {
+                file.content.push_str(cluster::FORGETS_OTHERS);
+            }
+        }
+        self.ensure(key, items).await?;
+        self.restart(key, false).await?;
+        let node = [key.clone()];
+        while let Err(error) = self.healthy(&node).await {
+            if self.retry(&error) == Retry::Permanent {
+                return Err(error);
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+}

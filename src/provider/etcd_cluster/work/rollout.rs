@@ -1,0 +1,173 @@
+//! The loop of an apply: asks the planner for the next task, and performs it.
+
+use std::collections::BTreeMap;
+
+use futures::future::try_join_all;
+use planner::etcd_cluster::{Desired, Failure, Halt, Observed, Rollout, Run, Target, Task};
+use semver::Version;
+use tf_plugin::Value;
+use tokio::time::Instant;
+
+use super::{ClusterWork, LOOK, roots, signing};
+use crate::{
+    common::held,
+    etcd_cluster::observe,
+    executor::{self, Limits},
+    on_hosts::{self, Job, Ran},
+    report::{HostError, chain},
+};
+
+type Error = executor::Error<String, HostError>;
+
+/// Performs tasks until the planner has none left. After a failure, those are its rollbacks.
+pub(crate) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
+    let mut rollout = Rollout::new(&job.view, job.desired, job.announced.clone());
+    let mut apply = Apply::new(&job, limits);
+    let mut result = Ok(());
+    while let Some(task) = rollout.next_task(&apply.seen) {
+        let outcome = match task {
+            Ok(task) => Box::pin(apply.perform(task, rollout.guards())).await,
+            Err(Halt::Refused(refusal)) => Err(Error::Observe(refusal.into())),
+            Err(Halt::Blocked(blocker)) => Err(Error::Blocked(vec![blocker.to_string()])),
+        };
+        if let Err(error) = &outcome {
+            rollout.fail(failure(error), &apply.seen);
+        }
+        match (&mut result, rollout.rollback_version()) {
+            (Ok(()), _) => result = outcome,
+            (Err(error), Some(version)) => apply.report_rollback(error, &version, &outcome),
+            (Err(_), None) => {
+                if let Err(error) = outcome {
+                    tracing::warn!(error = chain(&error), "a rollback failed");
+                }
+            }
+        }
+    }
+    apply.finish(result)
+}
+
+fn failure(error: &Error) -> Failure {
+    match error {
+        Error::Step { .. } => Failure::Step,
+        Error::Deadline { .. } => Failure::Deadline,
+        Error::Observe(_) | Error::Blocked(_) | Error::Stuck(_) | Error::Cancelled(_) => {
+            Failure::Other
+        }
+    }
+}
+
+/// What the tasks of an apply share.
+struct Apply<'a, 'b> {
+    job: &'a Job<'b, Desired>,
+    limits: Limits,
+    started: Instant,
+    /// The latest observation.
+    seen: Observed,
+    /// What the latest steps were based on. The state stores it.
+    converged: Observed,
+    exists: bool,
+    /// The checksums of the installed archives, by version and architecture.
+    archives: BTreeMap<Version, BTreeMap<String, String>>,
+}
+
+impl<'a, 'b> Apply<'a, 'b> {
+    fn new(job: &'a Job<'b, Desired>, limits: Limits) -> Self {
+        Self {
+            job,
+            limits,
+            started: Instant::now(),
+            seen: job.view.seen.clone(),
+            converged: job.view.seen.clone(),
+            exists: job.announced.is_some(),
+            archives: BTreeMap::new(),
+        }
+    }
+
+    async fn perform(&mut self, task: Task, guards: Run) -> Result<(), Error> {
+        let (job, hosts) = (self.job, &self.job.target.hosts);
+        let result = match task {
+            Task::Converge(target) => return Box::pin(self.converge(&target, guards)).await,
+            Task::Observe(desired) => {
+                self.seen = Observed::of(observe::all(hosts, &desired, LOOK, false).await.0);
+                Ok(())
+            }
+            Task::Run(desired, steps) => {
+                job.locked.keep().await.map_err(Error::Observe)?;
+                let work = ClusterWork::new(job, &desired, guards, &self.seen);
+                for step in &steps {
+                    Box::pin(work.carry_out(step))
+                        .await
+                        .map_err(Error::Observe)?;
+                }
+                Ok(())
+            }
+            Task::InstallRoots(overlap) => roots::install_both(job, &self.seen, &overlap).await,
+            Task::VerifyCertificates(desired) => {
+                signing::are_shown(hosts, &desired, &self.seen).await
+            }
+            Task::CleanUp(items) => {
+                let calls = items
+                    .iter()
+                    .map(|(key, items)| roots::ensure(job, key, items.clone()));
+                try_join_all(calls).await.map(|_| ())
+            }
+        };
+        result.map_err(Error::Observe)
+    }
+
+    async fn converge(&mut self, target: &Target, guards: Run) -> Result<(), Error> {
+        let work = ClusterWork::new(self.job, &target.desired, guards, &self.seen);
+        held(&work.awaits).clone_from(&target.awaits);
+        let limits = Limits {
+            timeout: self.limits.timeout.saturating_sub(self.started.elapsed()),
+            ..self.limits.clone()
+        };
+        let result = on_hosts::run(&work, limits).await;
+        self.exists |= work.exists();
+        let archives = self
+            .archives
+            .entry(target.desired.version.clone())
+            .or_default();
+        archives.append(&mut held(&work.archives));
+        self.seen = work.last.into_inner().unwrap_or_default();
+        self.converged.clone_from(&self.seen);
+        result
+    }
+
+    /// Adds to the error of a failed upgrade what the rollback to `version` has achieved.
+    fn report_rollback(&self, error: &mut Error, version: &Version, rollback: &Result<(), Error>) {
+        let Error::Step { source, .. } = error else {
+            return;
+        };
+        let mut keys = self.job.desired.nodes.keys();
+        let state = match rollback {
+            _ if keys.all(|key| self.seen.is_healthy(key)) => {
+                format!("all members run etcd {version} again and serve")
+            }
+            Err(error) => format!(
+                "it could not be put back to etcd {version}: {}",
+                chain(error)
+            ),
+            Ok(()) => format!("it does not serve as etcd {version} yet"),
+        };
+        *source = HostError::Refused {
+            why: format!("{}; {state}", source.line()),
+            hint: source.hint(),
+        };
+    }
+
+    fn finish(mut self, result: Result<(), Error>) -> Ran {
+        let archives = self
+            .archives
+            .remove(&self.job.desired.version)
+            .into_iter()
+            .flatten();
+        let archives = archives.map(|(architecture, sha256)| (architecture, Value::string(sha256)));
+        Ran {
+            result,
+            seen: self.converged,
+            exists: self.exists,
+            found: vec![("release_sha256", Value::Map(archives.collect()))],
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! The files with the roots that members trust.
+
+use futures::future::try_join_all;
+use planner::{
+    etcd_cluster::{self as cluster, Desired, Observed, Overlap},
+    item::Item,
+    name::NodeKey,
+};
+
+use crate::{certify, common, on_hosts::Job, report::HostError};
+
+/// Nodes whose hosts answer.
+fn answering<'a>(
+    job: &'a Job<'_, Desired>,
+    seen: &'a Observed,
+) -> impl Iterator<Item = &'a NodeKey> {
+    let keys = job.target.hosts.keys();
+    keys.filter(|key| seen.host(key).is_some())
+}
+
+/// Writes the roots of both CAs to all hosts that answer. That of the former is on the hosts of the members: it may be lost.
+pub(super) async fn install_both(
+    job: &Job<'_, Desired>,
+    seen: &Observed,
+    overlap: &Overlap,
+) -> Result<(), HostError> {
+    let hosts = &job.target.hosts;
+    let mut former = None;
+    for key in answering(job, seen) {
+        former = certify::known_root(hosts, &overlap.former, key).await;
+        if former.is_some() {
+            break;
+        }
+    }
+    let former = former.ok_or_else(|| HostError::Refused {
+        why: format!(
+            "no host has the root certificate of {}",
+            overlap.former.name
+        ),
+        hint: format!(
+            "put {} back on one of them, from any client of the cluster.",
+            overlap.former.root_path()
+        ),
+    })?;
+    let next = certify::root(hosts, &job.target.ca, &overlap.next).await?;
+    let items = [overlap.file(&former, &next)];
+    let written = answering(job, seen).map(|key| ensure(job, key, items.to_vec()));
+    try_join_all(written).await.map(|_| ())
+}
+
+pub(super) async fn ensure(
+    job: &Job<'_, Desired>,
+    key: &NodeKey,
+    items: Vec<Item>,
+) -> Result<(), HostError> {
+    let request = host::proto::EnsureRequest {
+        owner: cluster::names::owner(&job.desired.name),
+        id: job.desired.id.clone(),
+        items: common::items(items),
+        ..host::proto::EnsureRequest::default()
+    };
+    common::ensure(&job.target.hosts, key, request)
+        .await
+        .map(|_| ())
+}
