@@ -243,6 +243,12 @@ fn arguments() -> Vec<Attribute> {
             "Arbitrary string, such as a date. Changing it reissues all certificates without \
              restarting any member. The apply waits until every member serves its new certificate.",
         ),
+        Attribute::optional(
+            "restart_trigger",
+            Type::String,
+            "Arbitrary string, such as a date. Changing it to a new value triggers a rolling restart: one member at a time, \
+             the leader last, and only while the other members form a quorum. Removing it restarts nothing.",
+        ),
         Attribute::optional_computed(
             "user",
             Type::String,

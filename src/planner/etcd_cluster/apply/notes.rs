@@ -59,6 +59,7 @@ impl Notes {
             Note::OwesRestart => noted.started_with.clear(),
             Note::Started => {
                 noted.started_with = fingerprint(desired, key, &desired.nodes[key]);
+                noted.restart_trigger.clone_from(&desired.restart_trigger);
                 noted.former_origin = noted.origin.take().or(noted.former_origin);
                 noted.restored = self.restored_at_start(desired, noted.restored);
             }

@@ -24,6 +24,8 @@ impl Change {
             has_new_roots: before.trusted_roots != wanted.trusted_roots,
             is_renewed: wanted.renew_trigger.is_some()
                 && wanted.renew_trigger != before.renew_trigger,
+            is_restart_requested: wanted.restart_trigger.is_some()
+                && wanted.restart_trigger != before.restart_trigger,
             was_kept: before.trust == Trust::Kept && wanted.trust == Trust::Issuer,
             forces_convergence: forces_convergence(before, wanted),
             is_restore_applied: before.restore_trigger() == wanted.restore_trigger(),

@@ -57,6 +57,8 @@ pub struct Change {
     pub has_new_roots: bool,
     /// `renew_trigger` has changed.
     pub is_renewed: bool,
+    /// `restart_trigger` has changed.
+    pub is_restart_requested: bool,
     /// `take_over` was removed, so members give up the certificates of the previous tool.
     pub was_kept: bool,
     /// A changed setting only takes effect under this provider's units, so adopted members converge.

@@ -103,6 +103,13 @@ impl<'a> Findings<'a> {
         }
     }
 
+    /// Adds work that is no drift, on a host that was observed.
+    pub(crate) fn request(&mut self, key: &NodeKey, remedy: Remedy) {
+        if let Some(found) = self.0.get_mut(key) {
+            found.push(wanted(remedy));
+        }
+    }
+
     pub(crate) fn by_node(&self) -> impl Iterator<Item = (&'a NodeKey, &[Finding])> {
         self.0.iter().map(|(key, found)| (*key, found.as_slice()))
     }

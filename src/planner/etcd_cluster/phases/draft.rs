@@ -106,6 +106,11 @@ impl<'a> Draft<'a> {
         Rc::make_mut(&mut self.findings).retain(keep);
     }
 
+    /// Asks the later phases for a remedy.
+    pub(crate) fn request(&mut self, key: &NodeKey, remedy: Remedy) {
+        Rc::make_mut(&mut self.findings).request(key, remedy);
+    }
+
     pub(crate) fn finish(self) -> Plan {
         self.plan
     }

@@ -15,6 +15,7 @@ pub(crate) mod prepare_upgrade;
 pub(crate) mod remove_members;
 pub(crate) mod repair_corruption;
 pub(crate) mod restart_all;
+pub(crate) mod restart_on_request;
 pub(crate) mod restore;
 pub(crate) mod rolling_restart;
 pub(crate) mod start_members;

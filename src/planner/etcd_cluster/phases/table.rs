@@ -4,7 +4,7 @@ use crate::etcd_cluster::phases::{
     bootstrap, check_ports, detect_split_brain, disarm_alarm,
     draft::{Phase, When},
     join_members, move_data, prepare_hosts, prepare_upgrade, remove_members, repair_corruption,
-    restart_all, restore, rolling_restart, start_members, take_over,
+    restart_all, restart_on_request, restore, rolling_restart, start_members, take_over,
     transitions::{
         migrate_certificates,
         move_nodes::{self, Split},
@@ -43,6 +43,9 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Gate(When::Existing,  restore::in_place),
     Phase::Gate(When::Existing,  detect_split_brain::plan),
     Phase::Steps(When::Existing, repair_corruption::plan),
+
+    // Marks members for the rolling restart below.
+    Phase::Steps(When::Existing, restart_on_request::plan),
 
     // Users, binaries, certificates and files. No client notices these steps.
     Phase::Steps(When::Existing, prepare_hosts::skip_futile_repairs),

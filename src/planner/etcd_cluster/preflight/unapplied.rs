@@ -73,6 +73,7 @@ fn is_other_on(before: &Desired, wanted: &Desired, key: &NodeKey) -> bool {
             desired.certificate_lifetime_s,
             (desired.has_timers, desired.renew_trigger.clone()),
             desired.version.clone(),
+            desired.restart_trigger.clone(),
         )
     };
     of(before) != of(wanted)

@@ -62,6 +62,8 @@ pub struct Config {
     pub renewal_timers: Option<bool>,
     /// Another one has all certificates issued anew.
     pub renew_trigger: Option<String>,
+    /// Changing it restarts all members, one at a time.
+    pub restart_trigger: Option<String>,
     /// The roots that are trusted, where that is not the one of the issuer alone.
     pub trusted_roots: Roots,
     /// What the creation put into the names in certificates; none before it, or if an older build made it.
@@ -149,6 +151,7 @@ impl Spec {
             certificate_lifetime_s: lifetime?,
             has_timers: config.renewal_timers != Some(false),
             renew_trigger: config.renew_trigger.clone(),
+            restart_trigger: config.restart_trigger.clone(),
             trusted_roots: config.trusted_roots.clone(),
             certificate_scope: config.certificate_scope.clone(),
             user,

@@ -66,6 +66,8 @@ pub struct Spec {
     pub has_timers: bool,
     /// Another one has all certificates issued anew.
     pub renew_trigger: Option<String>,
+    /// Changing it restarts all members, one at a time.
+    pub restart_trigger: Option<String>,
     /// The roots that are trusted, where that is not the one of the issuer alone.
     pub trusted_roots: Roots,
     /// What only this creation has in the names that let certificates in; none if an older build made it.

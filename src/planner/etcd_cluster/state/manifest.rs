@@ -64,6 +64,9 @@ pub struct Manifest {
     /// Nodes that applies have given another peer URL in the member list, by that URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub entered: BTreeMap<String, NodeKey>,
+    /// The `restart_trigger` that was configured when an apply last started the member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart_trigger: Option<String>,
     /// What an import wants to find again; opaque here.
     #[serde(default)]
     pub record: String,
@@ -74,6 +77,8 @@ pub struct Manifest {
 pub(crate) struct Noted {
     /// As [`Manifest::started_with`].
     pub(crate) started_with: String,
+    /// As [`Manifest::restart_trigger`].
+    pub(crate) restart_trigger: Option<String>,
     /// As [`Manifest::bootstrapped`].
     pub(crate) bootstrapped: bool,
     /// As [`Manifest::restored`].
@@ -95,6 +100,7 @@ impl Manifest {
     pub(crate) fn noted(&self) -> Noted {
         Noted {
             started_with: self.started_with.clone(),
+            restart_trigger: self.restart_trigger.clone(),
             bootstrapped: self.bootstrapped,
             restored: self.restored.clone(),
             origin: self.origin.clone(),
@@ -126,6 +132,7 @@ impl Manifest {
             metrics_port: desired.metrics_port,
             issuer: desired.issuer.name.to_string(),
             started_with: noted.started_with.clone(),
+            restart_trigger: noted.restart_trigger.clone(),
             bootstrapped: noted.bootstrapped,
             restored: noted.restored.clone(),
             origin: noted.origin.clone(),

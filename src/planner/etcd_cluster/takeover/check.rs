@@ -116,6 +116,7 @@ pub(crate) fn check_change(
             before.version.minor != wanted.version.minor && !observed.is_adopted(),
         ),
         ("renew_trigger", wanted.change.is_renewed),
+        ("restart_trigger", wanted.change.is_restart_requested),
         ("restore", wanted.has_new_restore()),
     ];
     for (attribute, _) in changes.into_iter().filter(|(_, changes)| *changes) {

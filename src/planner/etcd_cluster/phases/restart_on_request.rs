@@ -1,0 +1,76 @@
+//! Restarts all members when `restart_trigger` changes.
+
+use crate::etcd_cluster::{findings::Remedy, phases::draft::Draft, state::cluster::ClusterState};
+
+/// Each host records the trigger when its member starts, so an interrupted apply continues with the remaining members.
+/// A member that is stopped or has to rejoin is started anyway.
+pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    if !state.desired.change.is_restart_requested {
+        return;
+    }
+    let findings = plan.findings();
+    for key in findings.nodes() {
+        let manifest = state.observed.manifest(key);
+        let is_due = manifest
+            .is_some_and(|manifest| manifest.restart_trigger != state.desired.restart_trigger);
+        if is_due && !findings.has(key, Remedy::Start) && !findings.has(key, Remedy::Rejoin) {
+            plan.request(key, Remedy::Restart);
+        }
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::needless_raw_string_hashes, reason = "expect-test writes them")]
+mod tests {
+    use expect_test::expect;
+
+    use crate::{
+        etcd_cluster::{
+            apply::notes::{Note, Notes},
+            change::Desired,
+            fixture::{desired, host_mut, key, lose, observed, planned},
+        },
+        on_hosts::OnHosts as _,
+    };
+
+    fn triggered() -> Desired {
+        let wanted = desired(3).with(|next| next.restart_trigger = Some("2026-12-26".to_owned()));
+        wanted.succeeding(&desired(3))
+    }
+
+    #[test]
+    fn restarts_the_members_that_have_not_recorded_the_trigger() {
+        let (wanted, mut seen) = (triggered(), observed(&desired(3)));
+        let mut notes = Notes::default();
+        notes.take(&seen);
+        let owner = host_mut(&mut seen, "2").owner.as_mut().expect("an owner");
+        owner.manifest = notes.manifest(&wanted, &key("2"), Note::Started).to_json();
+        expect![[r#"
+            restart 3; 0 further failures tolerated meanwhile
+            wait until 3 is healthy
+            move leadership from 1 to 2
+            restart 1; 0 further failures tolerated meanwhile
+            wait until 1 is healthy
+        "#]]
+        .assert_eq(&planned(&wanted, &seen));
+    }
+
+    #[test]
+    fn an_unchanged_or_removed_trigger_restarts_nothing() {
+        let seen = observed(&desired(3));
+        assert_eq!(planned(&triggered().succeeding(&triggered()), &seen), "");
+        assert_eq!(planned(&desired(3).succeeding(&triggered()), &seen), "");
+    }
+
+    #[test]
+    fn no_member_restarts_without_a_quorum_of_the_others() {
+        let mut seen = observed(&desired(3));
+        lose(&mut seen, "3");
+        let plan = planned(&triggered(), &seen);
+        assert_eq!(plan.lines().count(), 2, "{plan}");
+        assert!(
+            plan.lines().all(|line| line.starts_with("blocked: ")),
+            "{plan}"
+        );
+    }
+}
