@@ -330,25 +330,7 @@ fn computed() -> Vec<Attribute> {
             "endpoints",
             Type::list(Type::String),
             "Client URLs of all members, ordered by node key.",
-        )
-        .with_nested(&[
-            ("name", "Name of the member in etcd's member list."),
-            ("host", "The `host` of the member's node."),
-            ("address", "IP address that the member listens on."),
-            ("client_url", "URL that the member advertises to clients."),
-            ("peer_url", "URL that the member advertises to its peers."),
-            ("unit", "Name of the member's systemd unit."),
-            ("data_directory", "Path of the member's data directory."),
-            (
-                "configuration_file",
-                "Path of the member's etcd configuration file.",
-            ),
-            (
-                "client_certificate",
-                "Paths of the client certificate on the member's host. It has the same attributes \
-                 as the top-level `client_certificate`.",
-            ),
-        ]),
+        ),
         computed(
             "endpoints_joined",
             Type::String,
