@@ -18,6 +18,7 @@ pub(crate) enum Disruption {
     Defragment {
         node: NodeKey,
     },
+    Compact,
     DisarmCorrupt,
     Restore {
         nodes: Vec<NodeKey>,

@@ -382,6 +382,9 @@ pub struct EtcdFact {
     /// Hash of its key-value data; empty unless the CORRUPT alarm is raised.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub data_hash: String,
+    /// Whether a compaction would discard earlier revisions; false unless the NOSPACE alarm is raised.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_history: bool,
     /// Alarms: member id and kind.
     pub alarms: Vec<(u64, String)>,
     /// Whether a linearizable read succeeded, which proves that it has quorum.

@@ -223,6 +223,7 @@ fn etcd(fact: proto::EtcdFact) -> EtcdFact {
         storage_version: fact.storage_version,
         downgrade_target: fact.downgrade_target,
         data_hash: fact.data_hash,
+        has_history: fact.has_history,
         alarms: fact
             .alarms
             .into_iter()

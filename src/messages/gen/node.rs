@@ -725,6 +725,9 @@ pub struct EtcdFact {
     /// The 99th percentile of WAL fsync latency since the member started; 0 if unknown.
     #[prost(uint32, tag = "24")]
     pub disk_ms: u32,
+    /// Whether a compaction would discard earlier revisions. Only set during a NOSPACE alarm.
+    #[prost(bool, tag = "26")]
+    pub has_history: bool,
 }
 #[allow(clippy::all)]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -264,6 +264,11 @@ async fn probe(root: &Root, query: &EtcdQuery, fact: &mut EtcdFact) -> Result<()
     if fact.linearizable && fact.alarms.iter().any(|alarm| alarm.kind == "CORRUPT") {
         fact.data_hash = data_hash(root, query).await.unwrap_or_default();
     }
+    if fact.revision > 1 && fact.alarms.iter().any(|alarm| alarm.kind == "NOSPACE") {
+        // etcd rejects a read of a compacted revision.
+        let previous = GetOptions::new().with_revision(fact.revision - 1);
+        fact.has_history = client.get(PROBE_KEY, Some(previous)).await.is_ok();
+    }
     Ok(())
 }
 

@@ -118,6 +118,14 @@ fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
         Step::KeepSnapshot { node, .. } | Step::ChangeFormat { node, .. } => {
             (!state.is_healthy(node)).then(|| format!("{node} is not known to be healthy"))
         }
+        Step::Compact { node } => {
+            let alarms = state.observed.member(node).map(|etcd| &etcd.alarms);
+            let is_full = alarms
+                .into_iter()
+                .flatten()
+                .any(|(_, kind)| kind == "NOSPACE");
+            (!is_full).then(|| "history is discarded only to clear a NOSPACE alarm".to_owned())
+        }
         Step::Disarm { node } => {
             let is_silent = state.observed.member(node).is_none();
             is_silent.then(|| format!("{node} does not answer"))

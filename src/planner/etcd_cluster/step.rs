@@ -79,6 +79,11 @@ pub enum Step {
         /// It is an older one.
         is_older: bool,
     },
+    /// Discards the history of all keys, up to the current revision.
+    Compact {
+        /// The node whose member receives the request.
+        node: NodeKey,
+    },
     /// Gives the free space in a member's database back to the disk.
     Defragment {
         /// Which.
@@ -265,6 +270,7 @@ impl Step {
             | Self::AwaitHealthy { .. }
             | Self::RestoreMembers { stops: false, .. } => Class::Waits,
             Self::Defragment { .. }
+            | Self::Compact { .. }
             | Self::DisarmCorrupt { .. }
             | Self::ForceNewCluster { .. }
             | Self::TakeOver { .. }
@@ -299,6 +305,7 @@ impl Step {
             | Self::ClaimCreation { node }
             | Self::KeepSnapshot { node, .. }
             | Self::ChangeFormat { node, .. }
+            | Self::Compact { node }
             | Self::Disarm { node }
             | Self::Defragment { node, .. }
             | Self::DisarmCorrupt { node }
@@ -352,6 +359,7 @@ impl Step {
             },
             Self::RestartTogether { .. } => Disruption::RestartAll,
             Self::Defragment { node, .. } => Disruption::Defragment { node },
+            Self::Compact { .. } => Disruption::Compact,
             Self::DisarmCorrupt { .. } => Disruption::DisarmCorrupt,
             Self::RestoreMembers {
                 nodes,

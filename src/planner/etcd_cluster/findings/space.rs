@@ -20,6 +20,8 @@ const WORTH_PERCENT: u64 = 20;
 /// What helps the member of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Relief {
+    /// Its database is full, and includes earlier revisions.
+    Compact,
     /// Its database has free space that the file keeps.
     Defragment,
     /// It has raised the alarm, and has room.
@@ -31,6 +33,9 @@ impl Relief {
     pub(crate) fn sentence(self, desired: &Desired, key: &NodeKey) -> String {
         let member = names::member(&desired.name, key);
         match self {
+            Self::Compact => {
+                format!("the database of {member} is full, and its history has not been compacted")
+            }
             Self::Defragment => {
                 format!(
                     "the database of {member} is near its quota, and a part of it is free space"
@@ -43,8 +48,7 @@ impl Relief {
     }
 }
 
-/// What a member needs whose database is full, or was when the alarm was raised. Nothing where all of it is in use: that takes a larger
-/// quota, or a history that is compacted.
+/// The next action for a member whose database is full, or was when the alarm was raised. There is none if live keys fill it.
 pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> {
     let etcd = state.observed.member(key)?;
     let has_room = |bytes: u64| bytes > 0 && !is_nearly_full(state.desired, bytes);
@@ -52,6 +56,17 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
     alarms.retain(|(_, kind)| kind == "NOSPACE");
     let (size, used) = (etcd.database_size_bytes, etcd.database_used_bytes);
     if !has_room(size) {
+        // A member updates its figure at its next commit, which the alarm can postpone indefinitely. All have the same keys.
+        let members = state.nodes().filter_map(|key| state.observed.member(key));
+        let voters =
+            members.filter(|etcd| !alarms.is_empty() && !etcd.is_learner && etcd.linearizable);
+        let used = voters
+            .map(|etcd| etcd.database_used_bytes)
+            .filter(|bytes| *bytes > 0)
+            .fold(used, u64::min);
+        if !alarms.is_empty() && !has_room(used) && etcd.has_history {
+            return Some(Relief::Compact);
+        }
         // Before the alarm it must be worth it, and never stand in the way of anything else.
         let pays = size.saturating_sub(used) >= state.desired.quota_bytes() / 100 * WORTH_PERCENT
             && may_disrupt(state, key).is_ok();

@@ -2,6 +2,7 @@
 
 pub(crate) mod bootstrap;
 pub(crate) mod check_ports;
+pub(crate) mod compact;
 pub(crate) mod detect_split_brain;
 pub(crate) mod disarm_alarm;
 pub(crate) mod draft;

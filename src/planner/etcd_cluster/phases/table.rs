@@ -1,7 +1,7 @@
 //! The order of all operations on a cluster. The preview and the apply both walk these tables.
 
 use crate::etcd_cluster::phases::{
-    bootstrap, check_ports, detect_split_brain, disarm_alarm,
+    bootstrap, check_ports, compact, detect_split_brain, disarm_alarm,
     draft::{Phase, When},
     join_members, move_data, prepare_hosts, prepare_upgrade, remove_members, repair_corruption,
     restart_all, restart_on_request, restore, rolling_restart, start_members, take_over,
@@ -43,6 +43,9 @@ pub(crate) const PHASES: &[Phase] = &[
     Phase::Gate(When::Existing,  restore::in_place),
     Phase::Gate(When::Existing,  detect_split_brain::plan),
     Phase::Steps(When::Existing, repair_corruption::plan),
+
+    // Frees space in a full database, for the defragmentations below.
+    Phase::Steps(When::Existing, compact::plan),
 
     // Marks members for the rolling restart below.
     Phase::Steps(When::Existing, restart_on_request::plan),

@@ -137,6 +137,7 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
         | Step::KeepSnapshot { .. }
         | Step::ChangeFormat { .. }
         | Step::Defragment { .. }
+        | Step::Compact { .. }
         | Step::Disarm { .. }
         | Step::DisarmCorrupt { .. } => true,
         Step::PrepareHost { .. } | Step::InstallTmpfilesRule { .. } | Step::InstallPrograms { .. } | Step::IssueCertificate { .. }

@@ -143,9 +143,9 @@ fn alarms(desired: &Desired, observed: &Observed, what: &str, problems: &mut Pro
         let who = raiser(desired, observed, id);
         let detail = match kind.as_str() {
             "NOSPACE" => {
-                "The database has reached its quota: the cluster refuses every write but deletions.\nHint: Raise \
-                 quota_backend_bytes, or make room by `etcdctl compact REVISION`, and apply: that gives free space back \
-                 and takes the alarm back."
+                "The database has reached its quota, and the cluster rejects all writes except deletions.\nHint: Apply. The apply \
+                 compacts the history if necessary, defragments the members and disarms the alarm. If the alarm remains, raise \
+                 quota_backend_bytes or delete keys, and apply again."
             }
             "CORRUPT" => {
                 "The data of members differs, and the cluster refuses writes.\nHint: If all members answer and a quorum has the \

@@ -95,6 +95,14 @@ impl<'a> ClusterState<'a> {
                 }
                 self.with_facts(&observed)
             }
+            // How much it frees is unknown. Assuming that it is enough makes the plan announce the defragmentations.
+            Step::Compact { .. } => {
+                let mut observed = Observed::clone(&self.observed);
+                for etcd in observed.answers_mut() {
+                    (etcd.has_history, etcd.database_used_bytes) = (false, 1);
+                }
+                self.with_facts(&observed)
+            }
             _ => self.clone(),
         };
         match step {

@@ -55,6 +55,10 @@ fn sentence(step: &Step) -> String {
             "defragment the database of {node}; {}",
             meanwhile(*tolerance)
         ),
+        Step::Compact { .. } => {
+            "compact the history to the current revision; clients that watch or read earlier revisions must resynchronize"
+                .to_owned()
+        }
         Step::Disarm { .. } => "take back the alarm that a database is full".to_owned(),
         Step::DisarmCorrupt { .. } => {
             "take back the alarm CORRUPT: all members have the same data".to_owned()

@@ -1,6 +1,6 @@
 //! Work on the data of members that run.
 
-use host::proto::{EtcdQuery, MaintainRequest, maintain_request::Work};
+use host::proto::{CompactRequest, EtcdQuery, MaintainRequest, maintain_request::Work};
 use planner::{etcd_cluster::absent, name::NodeKey};
 
 use super::{ClusterWork, held};
@@ -29,6 +29,23 @@ impl ClusterWork<'_> {
             .hosts
             .call(key, "Maintain", |mut client| async move {
                 client.maintain(request).await
+            })
+            .await?;
+        Ok(ensured(response.outcome()))
+    }
+
+    /// Compacts the history to the current revision, and waits until the member has removed it.
+    pub(super) async fn compact(&self, key: &NodeKey) -> Result<Ensure, HostError> {
+        let request = CompactRequest {
+            etcd: Some(EtcdQuery {
+                timeout_ms: LIMIT_MS,
+                ..observe::member(self.desired, key)
+            }),
+        };
+        let response = self
+            .hosts
+            .call(key, "Compact", |mut client| async move {
+                client.compact(request).await
             })
             .await?;
         Ok(ensured(response.outcome()))

@@ -263,6 +263,7 @@ impl ClusterWork<'_> {
                 is_older,
             } => self.change_format(node, line, *is_older).await,
             Step::Defragment { node, .. } => self.maintain(node, Care::Defragment, "").await,
+            Step::Compact { node } => self.compact(node).await,
             Step::Disarm { node } => self.maintain(node, Care::Disarm, "").await,
             Step::DisarmCorrupt { node } => self.maintain(node, Care::DisarmCorrupt, "").await,
             Step::RestoreMembers { nodes, stops, .. } => self.restore(nodes, *stops).await,
