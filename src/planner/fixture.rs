@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    facts::{FileFact, HostFacts, UnitFact},
-    issuer::Issuer,
+    config::node::NodeConfig,
+    host::rendered_file::sha256,
     name::{Name, NodeKey},
-    node::NodeConfig,
-    rendered::sha256,
+    observation::facts::{FileFact, HostFacts, UnitFact},
+    pki::issuer::Issuer,
 };
 
 pub(crate) fn key(text: &str) -> NodeKey {

@@ -15,9 +15,11 @@ use planner::{etcd_cluster::names, name::NodeKey};
 use tf_plugin::{Attribute, Diagnostic, Diagnostics, Path, Value};
 
 use crate::{
-    executor::Ensure,
-    hosts::Hosts,
-    report::{HostError, ToDiagnostic},
+    lifecycle::{
+        diagnostics::{HostError, ToDiagnostic},
+        executor::Ensure,
+    },
+    remote::hosts::Hosts,
 };
 
 /// Sets `drift` and `status`, sanitized because they may quote files and output from the hosts.
@@ -48,12 +50,12 @@ fn combine(outcomes: &[i32]) -> Ensure {
 }
 
 /// Converts the planner's items to the helper's messages.
-pub(crate) fn items(items: Vec<planner::item::Item>) -> Vec<Item> {
+pub(crate) fn items(items: Vec<planner::host::item::Item>) -> Vec<Item> {
     items.into_iter().map(item).collect()
 }
 
-fn item(item: planner::item::Item) -> Item {
-    use planner::item::Item as Planned;
+fn item(item: planner::host::item::Item) -> Item {
+    use planner::host::item::Item as Planned;
     let root = || "root".to_owned();
     let item = match item {
         Planned::User { name, home, group } => item::Item::User(User {

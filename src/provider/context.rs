@@ -6,12 +6,15 @@ use std::{
 };
 
 use host::{Pool, Target};
-use planner::{archives::Archives, node::NodeConfig};
+use planner::{config::node::NodeConfig, release::checksums::Archives};
 use tf_plugin::{Diagnostic, Diagnostics};
 use tokio::sync::watch;
 
 use crate::{
-    common::held, download::Downloads, in_state::InState, services::Services, ssh::Logins,
+    common::held,
+    config::{services::Services, ssh::Logins},
+    download::Downloads,
+    lifecycle::state_index::InState,
     talos_artifact::Claims,
 };
 

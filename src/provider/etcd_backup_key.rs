@@ -12,10 +12,12 @@ use tf_plugin::{
 };
 
 use crate::{
-    attributes::AWS_CREDENTIALS,
     common::{protected, text, texts, unknown},
-    outcome::{created, gone, made},
-    report::{self, sentence},
+    config::attributes::AWS_CREDENTIALS,
+    lifecycle::{
+        diagnostics::{self, sentence},
+        outcome::{created, gone, made},
+    },
 };
 
 const DEFAULT_DELETION: i64 = 30;
@@ -222,7 +224,7 @@ impl Resource for EtcdBackupKey {
         .filter(|name| !config.get(name).is_wholly_known())
         .collect();
         problems.leave_out(&unknown);
-        report::problems(problems)
+        diagnostics::problems(problems)
     }
 
     async fn read(&self, current: Current) -> Outcome {

@@ -12,7 +12,10 @@ use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, Path, Schema, Type, Value, provider::DataSource,
 };
 
-use crate::{attributes::AWS_CREDENTIALS, bucket, common::text, report::sentence};
+use crate::{
+    backup::bucket, common::text, config::attributes::AWS_CREDENTIALS,
+    lifecycle::diagnostics::sentence,
+};
 
 /// Maximum size of a manifest, in bytes.
 const MAX_MANIFEST_BYTES: u64 = 1 << 20;

@@ -15,17 +15,23 @@ use tf_plugin::{
 };
 
 use crate::{
-    attributes::{self, AWS_CREDENTIALS, CLUSTER_REFERENCE},
-    bucket, cluster,
+    backup::{
+        bucket, local_directory,
+        snapshot::{self, Taken},
+    },
     common::{self, text},
+    config::{
+        attributes::{self, AWS_CREDENTIALS, CLUSTER_REFERENCE},
+        cluster_handle, nodes,
+    },
     context::ready,
     etcd_cluster::handle_type,
-    hosts::Hosts,
-    local_directory, nodes,
-    outcome::{created, gone},
+    lifecycle::{
+        diagnostics::{self, ToDiagnostic},
+        outcome::{created, gone},
+    },
     provider::Shared,
-    report::{self, ToDiagnostic},
-    snapshot::{self, Taken},
+    remote::hosts::Hosts,
 };
 
 /// A change to any of these attributes takes a new snapshot.
@@ -50,10 +56,10 @@ impl EtcdSnapshot {
     async fn take(&self, change: &Change) -> Result<Outcome, Diagnostics> {
         let context = ready(&self.0.get())?;
         let mut state = change.planned.clone();
-        let to = Place::read(&change.config).map_err(report::problems)?;
+        let to = Place::read(&change.config).map_err(diagnostics::problems)?;
         let handle = state.get("cluster");
         let nodes = match state.get("nodes") {
-            Value::Null => cluster::nodes(handle),
+            Value::Null => cluster_handle::nodes(handle),
             given => given.clone(),
         };
         let mut diagnostics = Diagnostics::new();
@@ -259,7 +265,7 @@ impl Resource for EtcdSnapshot {
             _ => bucket::check_access_keys(config),
         };
         problems.0.extend(local_directory::check(config).0);
-        report::problems(problems)
+        diagnostics::problems(problems)
     }
 
     async fn read(&self, current: Current) -> Outcome {

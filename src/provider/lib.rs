@@ -4,15 +4,11 @@
 //! It leaves safety and ordering to the planner, the wire protocols to `tf-plugin` and `host`, and
 //! all writes on a host to `etcd-node`.
 
-mod attributes;
-mod bucket;
-mod certify;
-mod change_plan;
-mod cluster;
+mod backup;
 pub mod command;
 mod common;
+mod config;
 mod context;
-mod creation;
 mod download;
 mod etcd_backup_key;
 mod etcd_backup_schedule;
@@ -31,27 +27,11 @@ mod etcd_snapshot;
 )]
 mod etcd_status;
 mod etcd_step_ca;
-mod executor;
-mod facts;
-mod helper;
-mod hosts;
-mod import;
-mod in_state;
-mod issuer;
-mod local_directory;
-mod nodes;
+mod lifecycle;
 mod on_hosts;
-mod outcome;
-mod programs;
+mod pki;
 mod provider;
-mod recorded;
-mod report;
-mod root_certificate;
-mod services;
-mod session;
-mod snapshot;
-mod ssh;
+mod remote;
 mod talos_artifact;
-mod timeouts;
 
 pub use provider::EtcdProvider;

@@ -7,7 +7,7 @@ use std::{
 
 use async_trait::async_trait;
 use host::{Dial, Pool};
-use planner::archives::Archives;
+use planner::release::checksums::Archives;
 use tf_plugin::{
     Attribute, Block, Diagnostic, Diagnostics, NestedBlock, Nesting, Path, Schema, Type, Value,
     provider::{DataSource, Function, Provider, Resource},
@@ -15,6 +15,10 @@ use tf_plugin::{
 use tokio::sync::watch;
 
 use crate::{
+    config::{
+        services,
+        ssh::{self, Logins, Role, WithSsh},
+    },
     context::{Context, Names, Setup},
     download::{Delivery, Downloads, Source},
     etcd_backup_key::EtcdBackupKey,
@@ -26,11 +30,9 @@ use crate::{
     etcd_snapshot::EtcdSnapshot,
     etcd_status::EtcdStatus,
     etcd_step_ca::EtcdStepCa,
-    helper,
-    in_state::InState,
+    lifecycle::state_index::InState,
     on_hosts::HostResource,
-    services,
-    ssh::{self, Logins, Role, WithSsh},
+    remote::helper,
     talos_artifact::{Claims, SchematicId, TalosArtifact},
 };
 

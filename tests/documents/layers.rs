@@ -25,6 +25,12 @@ const LAYERED: &[(&str, &str)] = &[
     ("src/node", "system"),
     ("src/node", "system::unit"),
     ("src/planner", ""),
+    ("src/planner", "config"),
+    ("src/planner", "observation"),
+    ("src/planner", "host"),
+    ("src/planner", "release"),
+    ("src/planner", "pki"),
+    ("src/planner", "lifecycle"),
     ("src/planner", "etcd_cluster"),
     ("src/planner", "etcd_cluster::phases"),
     ("src/planner", "etcd_cluster::phases::transitions"),
@@ -143,7 +149,7 @@ fn no_module_imports_what_is_made_of_it() {
         let source = root().join(source);
         let mut imports = Imports::new();
         read(&source, &source, parent, &mut imports);
-        assert!(imports.len() > 3, "{imports:?}");
+        assert!(imports.len() > 2, "{imports:?}");
         let left = circles(imports);
         assert!(
             left.is_empty(),

@@ -2,12 +2,14 @@
 
 use super::{desired::Desired, findings::record, install::time_zones, time_zone};
 use crate::{
-    admission,
     backup::job_file,
-    check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
-    observed::Observed,
-    on_hosts::{self, OnHosts as _},
-    place,
+    host::paths,
+    lifecycle::{
+        admission,
+        check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
+        on_hosts::{self, OnHosts as _},
+    },
+    observation::observed::Observed,
     problem::Problems,
 };
 
@@ -64,7 +66,7 @@ fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problem
             continue;
         };
         if let Some(path) = &configured.directory {
-            place::is_roots("directory", path, &node.host, host, problems);
+            paths::is_roots("directory", path, &node.host, host, problems);
         }
         for (place, zone) in time_zones(configured, key) {
             if time_zone::is_missing(&zone, host) {
@@ -106,7 +108,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_backup_schedule::fixture::{applied, desired, key, observe},
-        facts::FileFact,
+        observation::facts::FileFact,
     };
 
     #[test]

@@ -7,11 +7,11 @@ use crate::{
     backup::{
         Destination, Encryption, FINAL_NAME, Keys, Retention, S3, S3Config, SNAPSHOT_NAME, Tls,
     },
+    config::node::{self, Node, NodeConfig},
     etcd_cluster::names::HOME,
-    issuer::Issuer,
+    host::paths,
     name::{Name, NodeKey},
-    node::{self, Node, NodeConfig},
-    place,
+    pki::issuer::Issuer,
     problem::Problems,
 };
 
@@ -169,7 +169,7 @@ impl Desired {
             problems,
         );
         if let Some(path) = &config.directory {
-            place::check(
+            paths::check(
                 "directory",
                 path,
                 "Backups",

@@ -8,10 +8,9 @@ use super::{
 };
 use crate::{
     backup::{RECORD_FORMAT, Record, record_file, secrets_file},
-    facts::HostFacts,
-    finding::{self, Finding},
+    lifecycle::finding::{self, Finding},
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::HostFacts, observed::Observed},
     timestamp::rfc3339,
 };
 

@@ -10,10 +10,12 @@ use super::{
 pub(super) use crate::fixture::key;
 use crate::{
     backup::{Keys, RECORD_FORMAT, Record, S3Config, Tls, record_file, secrets_file},
-    facts::{Fact, FileFact, HostFacts, OwnerFact},
     fixture::{nodes, running, written},
     name::{Name, NodeKey},
-    observed::Observed,
+    observation::{
+        facts::{Fact, FileFact, HostFacts, OwnerFact},
+        observed::Observed,
+    },
     problem::{Problem, Problems},
 };
 

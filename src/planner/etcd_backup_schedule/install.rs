@@ -12,11 +12,13 @@ use crate::{
         record_file, secrets_file,
     },
     etcd_cluster::{names::HOME, server_name},
-    item::Item,
+    host::{
+        item::Item,
+        paths::parents,
+        rendered_file::{RenderedFile, unit_path},
+    },
     name::{Name, NodeKey},
-    place::parents,
-    rendered::{RenderedFile, unit_path},
-    renewal::{TIMER_HELPER, sandbox},
+    pki::renewal::{TIMER_HELPER, sandbox},
 };
 
 /// A helper command that a timer runs.

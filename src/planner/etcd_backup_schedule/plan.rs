@@ -5,7 +5,10 @@ use super::{
     findings::{findings, newest, record},
     step::Step,
 };
-use crate::{finding, observed::Observed, on_hosts::OnHosts as _};
+use crate::{
+    lifecycle::{finding, on_hosts::OnHosts as _},
+    observation::observed::Observed,
+};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
@@ -67,10 +70,12 @@ mod tests {
     use super::*;
     use crate::{
         backup::{Encryption, Record, record_file},
-        etcd_backup_schedule::fixture::{applied, desired, key, observe, set_record},
-        etcd_backup_schedule::installed,
-        facts::HostFacts,
-        item::Item,
+        etcd_backup_schedule::{
+            fixture::{applied, desired, key, observe, set_record},
+            installed,
+        },
+        host::item::Item,
+        observation::facts::HostFacts,
     };
 
     fn check(change: impl Fn(&mut Desired), on_second: impl Fn(&mut HostFacts), expected: &Expect) {

@@ -9,15 +9,17 @@ use super::{
 };
 use crate::{
     backup::record_file,
-    check::Stage,
-    finding::with_new_hosts,
+    config::node::Node,
+    host::rendered_file::sha256,
+    lifecycle::{
+        check::Stage,
+        finding::with_new_hosts,
+        on_hosts::{OnHosts, Outlook},
+        volatile_facts,
+    },
     name::{Name, NodeKey},
-    node::Node,
-    observed::Observed,
-    on_hosts::{OnHosts, Outlook},
+    observation::observed::Observed,
     problem::Problems,
-    rendered::sha256,
-    steady,
 };
 
 impl OnHosts for Desired {
@@ -91,13 +93,13 @@ impl OnHosts for Desired {
         let without_records = |observed: &Observed| {
             let mut hosts = observed.hosts.clone();
             for host in hosts.values_mut() {
-                if let crate::facts::Fact::Known(host) = host {
+                if let crate::observation::facts::Fact::Known(host) = host {
                     host.files.remove(&path);
                 }
             }
             hosts
         };
-        steady::is_same(&without_records(now), &without_records(before))
+        volatile_facts::is_same(&without_records(now), &without_records(before))
             && plan(self, now) == plan(self, before)
             && drift(self, now) == drift(self, before)
     }

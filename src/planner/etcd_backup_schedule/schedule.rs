@@ -4,7 +4,7 @@ use super::{
     calendar::{Calendar, Error},
     cron, time_zone,
 };
-use crate::{duration, problem::Problems};
+use crate::{config::duration, problem::Problems};
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;

@@ -2,7 +2,7 @@
 //!
 //! systemd accepts a file below `/usr/share/zoneinfo`, or an abbreviation of the host's own zone.
 
-use crate::{facts::HostFacts, near::nearest};
+use crate::{config::suggestion::nearest, observation::facts::HostFacts};
 
 const DIRECTORY: &str = "/usr/share/zoneinfo";
 const LOCAL: &str = "/etc/localtime";
@@ -61,7 +61,7 @@ pub(super) fn is_missing(zone: &str, host: &HostFacts) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::FileFact;
+    use crate::observation::facts::FileFact;
 
     #[test]
     fn a_host_knows_its_zone_files_and_its_own_abbreviations() {

@@ -2,9 +2,12 @@
 
 use super::desired::Desired;
 use crate::{
-    admission,
-    check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
-    on_hosts, place,
+    host::paths,
+    lifecycle::{
+        admission,
+        check::{self, ALL_WRITES, CREATIONS, Check, JOINS, Stage, row},
+        on_hosts,
+    },
     problem::Problems,
 };
 
@@ -94,7 +97,7 @@ fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
     for (key, node) in &view.wanted.nodes {
         if let Some(host) = view.seen.host(key) {
             for (attribute, path) in view.wanted.paths() {
-                place::is_roots(attribute, path, &node.host, host, problems);
+                paths::is_roots(attribute, path, &node.host, host, problems);
             }
         }
     }
@@ -105,7 +108,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_client_certificate::fixture::{bare, config, desired, host, problems, seen},
-        facts::{FileFact, HostFacts},
+        observation::facts::{FileFact, HostFacts},
     };
 
     fn summaries(stage: Stage, host: HostFacts) -> Vec<String> {

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use crate::{
+    config::{
+        node::{self, Node, NodeConfig},
+        suggestion::nearest,
+    },
     etcd_cluster::is_reserved,
-    issuer::Issuer,
+    host::paths,
     name::{Name, NodeKey},
-    near::nearest,
-    node::{self, Node, NodeConfig},
-    place,
+    pki::{issuer::Issuer, renewal::read_lifetime, trusted_roots::Roots},
     problem::Problems,
-    renewal::read_lifetime,
-    roots::Roots,
     system_user,
 };
 
@@ -241,7 +241,7 @@ fn check_paths(config: &Config, problems: &mut Problems) {
     ];
     for (index, (attribute, path)) in paths.iter().enumerate() {
         let near = format!("{DIRECTORY}/{attribute}");
-        if !place::check(attribute, path, "Renewal", &near, problems) {
+        if !paths::check(attribute, path, "Renewal", &near, problems) {
             continue;
         }
         if paths[..index].iter().any(|(_, other)| other == path) {

@@ -7,11 +7,11 @@ use super::{
 };
 use crate::{
     etcd_cluster::split_sans,
-    facts::{CertificateFact, HostFacts},
-    finding::{self, Finding},
+    host::rendered_file::sha256,
+    lifecycle::finding::{self, Finding},
     name::NodeKey,
-    rendered::sha256,
-    renewal::{is_late, lives_otherwise},
+    observation::facts::{CertificateFact, HostFacts},
+    pki::renewal::{is_late, lives_otherwise},
 };
 
 pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding<Step>> {

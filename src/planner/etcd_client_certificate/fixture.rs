@@ -6,12 +6,14 @@ use super::{
 };
 pub(super) use crate::fixture::bare;
 use crate::{
-    facts::{CertificateFact, Fact, HostFacts, OwnerFact},
     fixture::{issuer, key, node, running, written},
+    host::rendered_file::sha256,
     name::Name,
-    observed::Observed,
+    observation::{
+        facts::{CertificateFact, Fact, HostFacts, OwnerFact},
+        observed::Observed,
+    },
     problem::{Problem, Problems},
-    rendered::sha256,
 };
 
 fn name(text: &str) -> Name {

@@ -2,12 +2,14 @@
 
 use super::desired::{DIRECTORY, Desired};
 use crate::{
-    access::PUBLIC,
     etcd_cluster::{Role, Subject, common_name, names, split_sans},
-    item::Item,
-    place::parents,
-    rendered::{RenderedFile, unit_path},
-    renewal::Renewal,
+    host::{
+        item::Item,
+        paths::parents,
+        permissions::PUBLIC,
+        rendered_file::{RenderedFile, unit_path},
+    },
+    pki::renewal::Renewal,
 };
 
 /// The root-owned directories for client certificates and their renewal.

@@ -6,7 +6,11 @@ use super::{
     findings::{findings, is_valid},
     step::Step,
 };
-use crate::{finding, observed::Observed, on_hosts::OnHosts as _, renewal::unrenewable};
+use crate::{
+    lifecycle::{finding, on_hosts::OnHosts as _},
+    observation::observed::Observed,
+    pki::renewal::unrenewable,
+};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {
@@ -95,11 +99,11 @@ mod tests {
     use super::*;
     use crate::{
         etcd_client_certificate::fixture::{desired, host, seen},
+        lifecycle::on_hosts::View,
         name::NodeKey,
-        on_hosts::View,
     };
 
-    fn steps(change: impl Fn(&mut crate::facts::HostFacts)) -> String {
+    fn steps(change: impl Fn(&mut crate::observation::facts::HostFacts)) -> String {
         let desired = desired();
         let mut host = host(&desired);
         change(&mut host);

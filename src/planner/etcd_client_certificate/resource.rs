@@ -8,15 +8,17 @@ use super::{
     plan::{announce_creation, drift, plan, reloaded, renewing, status},
 };
 use crate::{
-    check::Stage,
-    finding::with_new_hosts,
+    config::node::Node,
+    host::rendered_file::sha256,
+    lifecycle::{
+        check::Stage,
+        finding::with_new_hosts,
+        on_hosts::{OnHosts, Outlook},
+        volatile_facts,
+    },
     name::{Name, NodeKey},
-    node::Node,
-    observed::Observed,
-    on_hosts::{OnHosts, Outlook},
+    observation::observed::Observed,
     problem::Problems,
-    rendered::sha256,
-    steady,
 };
 
 impl OnHosts for Desired {
@@ -99,7 +101,7 @@ impl OnHosts for Desired {
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {
-        steady::is_same(&now.hosts, &before.hosts)
+        volatile_facts::is_same(&now.hosts, &before.hosts)
             && plan(self, now) == plan(self, before)
             && drift(self, now) == drift(self, before)
     }

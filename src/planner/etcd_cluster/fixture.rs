@@ -26,17 +26,19 @@ use crate::{
             membership::{Standing, standing},
         },
     },
-    facts::{
-        CertificateFact, EtcdFact, Fact, FileFact, FileKind, HostFacts, MemberFact, OwnerFact,
-        UnitFact,
-    },
     fixture::{nodes, written},
+    host::rendered_file::sha256,
+    lifecycle::on_hosts::Outlook,
     name::NodeKey,
-    observed::Observed,
-    on_hosts::Outlook,
+    observation::{
+        facts::{
+            CertificateFact, EtcdFact, Fact, FileFact, FileKind, HostFacts, MemberFact, OwnerFact,
+            UnitFact,
+        },
+        observed::Observed,
+    },
     problem::{Problem, Problems},
-    rendered::sha256,
-    version,
+    release::version,
 };
 
 pub(crate) use crate::fixture::{issuer, key};

@@ -17,7 +17,7 @@ use crate::{
         step::{Removal, Step},
     },
     name::NodeKey,
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 /// A rule that a plan breaks.

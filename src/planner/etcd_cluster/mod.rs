@@ -70,8 +70,8 @@ pub use state::reachability::{cut_off, firewall_hint as way_to_peers, peer_ports
 pub use step::{Removal, Step};
 pub use takeover::options_of;
 
-pub use crate::observed::Observed;
-pub use crate::stored::TooNew;
+pub use crate::observation::observed::Observed;
+pub use crate::observation::private_state::TooNew;
 pub(crate) use findings::drift::{DriftKind, drift_entries};
 pub(crate) use formats::role::is_reserved;
 pub(crate) use render::certificate::split_sans;

@@ -1,9 +1,10 @@
 //! Names and paths of a cluster on a host, as today's users have them.
 
 use crate::{
-    access::PUBLIC,
+    host::permissions::PUBLIC,
     name::{Name, NodeKey},
-    system_user, version,
+    release::version,
+    system_user,
 };
 
 pub use formats::member::{HOME, owner};
@@ -20,7 +21,7 @@ pub const DIRECTORIES: [(&str, u32); 4] = [
 ];
 /// The group of all members, and the user of those of clusters that an older build made.
 pub const GROUP: &str = "etcd";
-pub use crate::renewal::TIMER_HELPER;
+pub use crate::pki::renewal::TIMER_HELPER;
 
 /// The command that takes a resource off the host on which it runs, and keeps its data aside.
 pub fn leave_command(owner: &str, id: &str) -> String {

@@ -10,7 +10,7 @@ use crate::{
         },
         state::root_certificate::reissued,
     },
-    on_hosts::{Outlook, View},
+    lifecycle::on_hosts::{Outlook, View},
 };
 
 pub(crate) fn outlook(view: &View<Desired>) -> Outlook {

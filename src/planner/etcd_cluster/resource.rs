@@ -6,7 +6,7 @@ use formats::quorum::Quorum;
 
 use crate::{
     backup,
-    check::Stage,
+    config::node::Node,
     etcd_cluster::{
         change::{
             Change, Desired,
@@ -27,11 +27,15 @@ use crate::{
         steady::is_same,
         takeover,
     },
-    facts::{Fact, HostFacts},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, Outlook},
+    },
     name::{Name, NodeKey},
-    node::Node,
-    observed::Observed,
-    on_hosts::{OnHosts, Outlook},
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
     problem::Problems,
 };
 

@@ -7,15 +7,15 @@ use crate::{
         phases::plan::plan,
         state::{cluster::ClusterState, safety::check_single_leader},
     },
-    observed::Observed,
-    steady,
+    lifecycle::volatile_facts,
+    observation::observed::Observed,
 };
 
 /// Whether nothing is different from before that a plan or a person would see.
 pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
     let agrees = |observed| check_single_leader(&ClusterState::new(desired, observed)).is_ok();
     now.on_same_machines(before)
-        && steady::is_same(&now.hosts, &before.hosts)
+        && volatile_facts::is_same(&now.hosts, &before.hosts)
         && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
         && drift(desired, now) == drift(desired, before)
         // Members that were asked during an election told two leaders: no later plan may build on that.
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{desired, host_mut, lose, observed},
-        facts::{HostFacts, UnitFact},
+        observation::facts::{HostFacts, UnitFact},
     };
 
     #[test]

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     consent::{Disruption, Grant},
+    lifecycle::step::Class,
     name::NodeKey,
-    step::Class,
 };
 
 /// Why a member joins anew.

@@ -4,13 +4,12 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use super::member::UnmanagedMember;
 use crate::{
-    address,
+    config::{address, node::NodeConfig},
     etcd_cluster::Config,
-    facts::{EtcdFact, MemberFact},
     name::{Name, NodeKey},
-    node::NodeConfig,
+    observation::facts::{EtcdFact, MemberFact},
     options::found::configured,
-    version,
+    release::version,
 };
 
 /// A cluster that this provider does not manage.
@@ -209,7 +208,7 @@ impl UnmanagedCluster<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::Process;
+    use crate::observation::facts::Process;
 
     /// Member `id` of three, as etcd-ansible sets it up.
     fn member(cluster_id: u64, id: u64, version: &str) -> (String, UnmanagedMember) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::tool::Tool;
 use crate::{
     etcd_cluster::options_of,
-    facts::{EtcdFact, Process},
+    observation::facts::{EtcdFact, Process},
 };
 
 /// An etcd member that this provider does not manage.

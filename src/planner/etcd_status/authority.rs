@@ -9,9 +9,11 @@ use super::{
 };
 use crate::{
     etcd_step_ca::Desired,
-    facts::{CaFact, Fact},
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHosts as _,
+    observation::{
+        facts::{CaFact, Fact},
+        observed::Observed,
+    },
 };
 
 const DAY_MS: i64 = 24 * 3_600_000;

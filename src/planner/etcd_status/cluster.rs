@@ -14,10 +14,12 @@ use formats::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{Desired, Role, Trust, kept_stem, names, raised},
-    facts::{Fact, HostFacts},
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
 };
 
 /// The status of a cluster.

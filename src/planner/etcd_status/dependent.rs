@@ -7,8 +7,9 @@ use super::{
     timestamp::Timestamp,
 };
 use crate::{
-    etcd_backup_schedule, etcd_client_certificate, facts::HostFacts, observed::Observed,
-    on_hosts::OnHosts,
+    etcd_backup_schedule, etcd_client_certificate,
+    lifecycle::on_hosts::OnHosts,
+    observation::{facts::HostFacts, observed::Observed},
 };
 
 /// The status of a backup schedule or a client certificate.

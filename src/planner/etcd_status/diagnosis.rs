@@ -9,10 +9,9 @@ use super::{
 use crate::{
     backup::log_file,
     etcd_cluster::{Desired, cut_off, names, way_to_peers},
-    facts::HostFacts,
     name::NodeKey,
-    observed::Observed,
-    version,
+    observation::{facts::HostFacts, observed::Observed},
+    release::version,
 };
 
 /// The WAL fsync latency at which a disk counts as slow. etcd recommends less than 10 ms (`docs/op-guide/hardware.md`),

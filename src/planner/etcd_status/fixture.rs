@@ -4,7 +4,7 @@ use super::{Authority, Backup, Cluster, Dependent, Fleet, Timestamp};
 use crate::{
     etcd_cluster::fixture::{NOW_MS, desired, etcd_mut, observed},
     etcd_step_ca::fixture as ca,
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 /// A healthy backup schedule.
@@ -31,7 +31,9 @@ pub(super) fn cluster(change: impl Fn(&mut Observed)) -> Cluster {
 }
 
 /// The CA, observed by `observe` from the facts of its healthy host.
-pub(super) fn authority(observe: impl Fn(crate::facts::HostFacts) -> Observed) -> Authority {
+pub(super) fn authority(
+    observe: impl Fn(crate::observation::facts::HostFacts) -> Observed,
+) -> Authority {
     let desired = ca::read(&ca::config());
     let mut host = ca::host(&desired);
     host.now_ms = NOW_MS;

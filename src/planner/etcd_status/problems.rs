@@ -11,8 +11,7 @@ use crate::{
         Desired, DriftKind, called_member, drift_entries, raised, raiser, unknown_members,
         warn_of_kept_certificates, why_not_healthy,
     },
-    facts::EtcdFact,
-    observed::Observed,
+    observation::{facts::EtcdFact, observed::Observed},
     problem::Problems,
 };
 

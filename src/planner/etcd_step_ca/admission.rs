@@ -3,8 +3,8 @@
 
 use super::{desired::Desired, names, observed::Observed};
 use crate::{
-    facts::{Fact, HostFacts},
-    issuer::root_path,
+    observation::facts::{Fact, HostFacts},
+    pki::issuer::root_path,
     problem::Problems,
 };
 
@@ -29,11 +29,11 @@ pub(super) fn admit(
             }
             None => continue,
         };
-        crate::admission::check_host(&node.host, host, &place, problems);
-        crate::space::check(
+        crate::lifecycle::admission::check_host(&node.host, host, &place, problems);
+        crate::host::disk_space::check(
             &node.host,
             host,
-            &[crate::space::PROGRAMS],
+            &[crate::host::disk_space::PROGRAMS],
             &place,
             problems,
         );

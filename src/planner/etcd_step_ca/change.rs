@@ -1,7 +1,7 @@
 //! Changes to an existing CA that the plan rejects.
 
 use super::desired::Desired;
-use crate::{on_hosts::OnHosts as _, problem::Problems};
+use crate::{lifecycle::on_hosts::OnHosts as _, problem::Problems};
 
 /// Rejects changes to immutable attributes, and a change that would leave no node with the keys.
 pub(super) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
@@ -53,11 +53,11 @@ pub(super) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
 mod tests {
     use super::*;
     use crate::{
+        config::node::NodeConfig,
         etcd_step_ca::{
             Config,
             fixture::{config, read},
         },
-        node::NodeConfig,
         problem::Problem,
     };
 

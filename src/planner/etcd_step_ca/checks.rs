@@ -5,8 +5,10 @@ use super::{
     observed::Observed, render::file as unit_file, root::other_root, warnings::warnings,
 };
 use crate::{
-    check::{self, CREATIONS, Check, JOINS, Stage, row},
-    creation, on_hosts,
+    lifecycle::{
+        check::{self, CREATIONS, Check, JOINS, Stage, row},
+        creation, on_hosts,
+    },
     problem::Problems,
 };
 
@@ -109,7 +111,7 @@ fn forgotten(view: &View, problems: &mut Problems) {
     let Some(root) = &view.wanted.root_fingerprint else {
         return;
     };
-    let has_unrecorded_ca = |host: &crate::facts::HostFacts| {
+    let has_unrecorded_ca = |host: &crate::observation::facts::HostFacts| {
         let ca = host.ca.as_ref();
         let has_root = ca.is_some_and(|ca| ca.root_fingerprint == *root);
         // Keys without a unit were restored from a backup.
@@ -130,7 +132,7 @@ mod tests {
 
     fn summaries(
         stage: Stage,
-        change: impl Fn(&mut View, &mut crate::facts::HostFacts),
+        change: impl Fn(&mut View, &mut crate::observation::facts::HostFacts),
     ) -> Vec<String> {
         let desired = read(&config());
         let mut host = host(&desired);

@@ -5,8 +5,8 @@ use super::{
     observed::{Manifest, Observed},
 };
 use crate::{
-    facts::{CaFact, HostFacts},
     name::NodeKey,
+    observation::facts::{CaFact, HostFacts},
 };
 
 /// The node that the keys are copied from. A node that currently signs is preferred to the

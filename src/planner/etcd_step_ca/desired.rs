@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    address,
-    archives::Archives,
-    duration,
-    issuer::{Issuer, name_of_ca},
+    config::{
+        address, duration,
+        node::{self, Node, NodeConfig},
+    },
+    host::rendered_file::sha256,
     name::{Name, NodeKey},
-    node::{self, Node, NodeConfig},
+    pki::issuer::{Issuer, name_of_ca},
     problem::Problems,
-    rendered::sha256,
+    release::checksums::Archives,
     system_user,
 };
 

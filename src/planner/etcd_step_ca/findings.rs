@@ -4,14 +4,19 @@
 
 use super::{copies, desired::Desired, names, observed::Observed, render, step::Step, sudo};
 use crate::{
-    access::{PUBLIC, shut},
-    drop_in, duration,
-    facts::{FileFact, HostFacts, UnitFact},
-    issuer::name_of_ca,
+    config::duration,
+    host::{
+        drop_in,
+        permissions::{PUBLIC, shut},
+    },
     name::NodeKey,
-    program::{lost_link, other_archive, program},
-    release::Program,
-    version,
+    observation::facts::{FileFact, HostFacts, UnitFact},
+    pki::issuer::name_of_ca,
+    release::{
+        archive::Program,
+        binaries::{lost_link, other_archive, program},
+        version,
+    },
 };
 
 /// One difference on a host.

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use super::{Config, Desired, Manifest, Observed, directory, unit, unit_file};
 use crate::{
-    facts::{CaFact, Fact, FileFact, HostFacts, OwnerFact, UnitFact},
     fixture::{self, node, running, written},
+    host::rendered_file::sha256,
     name::NodeKey,
+    observation::facts::{CaFact, Fact, FileFact, HostFacts, OwnerFact, UnitFact},
     problem::{Problem, Problems},
-    rendered::sha256,
-    version,
+    release::version,
 };
 
 pub(super) fn key() -> NodeKey {

@@ -3,7 +3,7 @@
 use formats::ca::stem;
 pub use formats::ca::{directory, owner, user};
 
-use crate::{name::Name, version};
+use crate::{name::Name, release::version};
 
 /// The symlink through which units start step-ca.
 pub const LINK: &str = "/opt/bin/step-ca";

@@ -2,7 +2,7 @@
 
 pub use formats::ca::Manifest;
 
-pub use crate::observed::Observed;
+pub use crate::observation::observed::Observed;
 
 #[cfg(test)]
 mod tests {

@@ -3,7 +3,7 @@
 use super::{
     desired::Desired, findings::findings, names, observed::Observed, root::other_root, step::Step,
 };
-use crate::{facts::Fact, name::NodeKey, version};
+use crate::{name::NodeKey, observation::facts::Fact, release::version};
 
 /// The ordered steps from `observed` to `desired`, and the blockers.
 pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) {

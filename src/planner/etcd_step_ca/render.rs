@@ -1,7 +1,7 @@
 //! The systemd unit of step-ca.
 
 use super::{desired::Desired, names};
-use crate::rendered::RenderedFile;
+use crate::host::rendered_file::RenderedFile;
 
 /// Binding a lower port requires a capability.
 const FIRST_FREE_PORT: u16 = 1024;

@@ -11,11 +11,13 @@ use super::{
     steady::is_same,
 };
 use crate::{
-    check::Stage,
+    config::node::Node,
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, Outlook},
+    },
     name::{Name, NodeKey},
-    node::Node,
-    observed::Observed,
-    on_hosts::{OnHosts, Outlook},
+    observation::observed::Observed,
     problem::Problems,
 };
 

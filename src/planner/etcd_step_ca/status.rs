@@ -1,7 +1,7 @@
 //! The `status` of a CA.
 
 use super::{copies, desired::Desired, names, observed::Observed, root::other_root};
-use crate::{drop_in, facts::Fact};
+use crate::{host::drop_in, observation::facts::Fact};
 
 /// `ready`, or what is wrong.
 pub(super) fn status(desired: &Desired, observed: &Observed) -> String {

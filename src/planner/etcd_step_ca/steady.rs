@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use super::{desired::Desired, drift::drift, observed::Observed, plan::plan};
 use crate::{
-    facts::{Fact, HostFacts},
-    issuer::root_path,
+    lifecycle::volatile_facts,
     name::NodeKey,
-    steady,
+    observation::facts::{Fact, HostFacts},
+    pki::issuer::root_path,
 };
 
 /// Whether the observations differ in nothing that a plan or a user would notice.
 pub(super) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
-    steady::is_same(
+    volatile_facts::is_same(
         &without_consumers(desired, now),
         &without_consumers(desired, before),
     ) && plan(desired, now) == plan(desired, before)

@@ -4,8 +4,11 @@ use std::fmt::Write as _;
 
 use super::desired::Desired;
 use crate::{
-    facts::HostFacts, finding, item::Item, name::Name, rendered::RenderedFile,
-    renewal::TIMER_HELPER,
+    host::{item::Item, rendered_file::RenderedFile},
+    lifecycle::finding,
+    name::Name,
+    observation::facts::HostFacts,
+    pki::renewal::TIMER_HELPER,
 };
 
 /// Path of the sudoers file.
@@ -62,7 +65,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_step_ca::fixture::{config, lost, problems, read},
-        on_hosts::OnHosts,
+        lifecycle::on_hosts::OnHosts,
     };
 
     #[test]

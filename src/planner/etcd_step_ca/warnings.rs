@@ -1,7 +1,7 @@
 //! Warnings about problems of a CA that no apply can repair.
 
 use super::{desired::Desired, names, observed::Observed, render};
-use crate::{drop_in, problem::Problems};
+use crate::{host::drop_in, problem::Problems};
 
 /// One year, which is enough time to move every cluster to another CA.
 const SOON_MS: i64 = 365 * 24 * 3_600_000;

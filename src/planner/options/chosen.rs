@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use semver::Version;
 
 use super::{EtcdOption, NUMBER, OPTIONS, Source, attributes, find, quote};
-use crate::{near::nearest, problem::Problems};
+use crate::{config::suggestion::nearest, problem::Problems};
 
 /// A cluster's non-default options by name, as literals of the configuration file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -141,7 +141,7 @@ fn refuses_what_the_provider_sets_itself() {
 
 #[test]
 fn rejects_an_unknown_option_with_a_suggestion() {
-    let version = crate::version::default_version();
+    let version = crate::release::version::default_version();
     let mut problems = Problems::default();
     let options = BTreeMap::from([("max-request-byte".to_owned(), "1".to_owned())]);
     let read = Options::read(&BTreeMap::new(), &options, &version, &mut problems);

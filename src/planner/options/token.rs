@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::duration;
+use crate::config::duration;
 
 /// The JWT signing methods that `golang-jwt` supports.
 pub(super) const SIGN_METHODS: [&str; 12] = [

@@ -1,7 +1,7 @@
 //! The types of option values, and their literals in the configuration file.
 
 use super::token::{SIGN_METHODS, Token};
-use crate::duration;
+use crate::config::duration;
 
 /// The type of an option.
 #[derive(Clone, Copy, Debug)]

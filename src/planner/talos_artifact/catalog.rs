@@ -6,7 +6,7 @@ use super::{
     extension::{Lookup, look_up},
     release::missing_version,
 };
-use crate::{facts::Fact, problem::Problems};
+use crate::{observation::facts::Fact, problem::Problems};
 
 /// The versions, extensions and overlays that a factory offers.
 #[derive(Clone, Debug, PartialEq)]
@@ -92,7 +92,7 @@ pub fn check_catalog(
         && !overlay.is_empty()
         && !offered.contains(overlay)
     {
-        let near = crate::near::nearest(overlay, offered.iter().map(String::as_str));
+        let near = crate::config::suggestion::nearest(overlay, offered.iter().map(String::as_str));
         let place: &[&str] = if is_raw {
             &["schematic"]
         } else {

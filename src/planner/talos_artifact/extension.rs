@@ -1,6 +1,6 @@
 //! Names of official system extensions.
 
-use crate::near::nearest;
+use crate::config::suggestion::nearest;
 
 /// Old extension names and the replacements that the factory uses when the old name does not exist
 /// (image-factory v1.0.3, `internal/profile`).

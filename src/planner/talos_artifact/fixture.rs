@@ -9,9 +9,9 @@ use super::{
     first_unapproved_step, plan, queries, schematic_at, status, tags, wave,
 };
 use crate::{
-    facts::Fact,
+    host::rendered_file::sha256,
+    observation::facts::Fact,
     problem::{Problem, Problems},
-    rendered::sha256,
 };
 
 pub(super) fn proxmox(storage: &str, nodes: &[&str]) -> ProxmoxConfig {

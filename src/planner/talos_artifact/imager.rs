@@ -5,7 +5,7 @@ mod profile;
 use serde::{Deserialize, Serialize};
 
 use super::{platform::Architecture, reference::Variant, release::TalosVersion};
-use crate::rendered::sha256;
+use crate::host::rendered_file::sha256;
 
 pub use profile::ImagerLayout;
 pub(super) use profile::{LAYOUT, layout_error};

@@ -11,9 +11,9 @@ use super::{
     reference::FactoryUrl,
     schematic::SchematicId,
 };
-use crate::{
+use crate::observation::{
     facts::Fact,
-    stored::{self, TooNew},
+    private_state::{self, TooNew},
 };
 
 /// The latest observation, together with the record of earlier applies. Stored in private state.
@@ -169,7 +169,7 @@ impl Observed {
 
     /// Serializes the observation for private state.
     pub fn store(&self) -> Vec<u8> {
-        stored::store(self)
+        private_state::store(self)
     }
 
     /// Parses private state. Returns `None` if it is empty or unreadable.
@@ -178,7 +178,7 @@ impl Observed {
     ///
     /// [`TooNew`] if a newer provider wrote it.
     pub fn load(bytes: &[u8]) -> Result<Option<Self>, TooNew> {
-        stored::load(bytes)
+        private_state::load(bytes)
     }
 
     /// Whether the endpoint now belongs to a different Proxmox cluster than the recorded one. That

@@ -10,7 +10,7 @@ use super::{
     observed::{Bytes, Observed, VolumeKey},
     step::{Step, StepOutcome},
 };
-use crate::facts::Fact;
+use crate::observation::facts::Fact;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Recorded {

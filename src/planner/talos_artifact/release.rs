@@ -5,7 +5,7 @@ use std::fmt;
 use semver::{BuildMetadata, Version};
 use serde::{Deserialize, Serialize};
 
-use crate::near::nearest;
+use crate::config::suggestion::nearest;
 
 /// A Talos version, displayed with a `v` prefix.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! The `discover` command: prints the configuration that imports the clusters and CAs on some hosts.
 
-use planner::{etcd_status::Health, node::NodeConfig};
+use planner::{config::node::NodeConfig, etcd_status::Health};
 
 use super::{
     CommandResult, Output,

@@ -3,11 +3,11 @@
 use std::{error::Error, time::Duration};
 
 use host::Pool;
-use planner::node::NodeConfig;
+use planner::config::node::NodeConfig;
 use tf_plugin::Value;
 
 use super::arguments::LoginArguments;
-use crate::{etcd_status::HostAccess, helper, ssh::Settings};
+use crate::{config::ssh::Settings, etcd_status::HostAccess, remote::helper};
 
 /// Prepares connections to hosts. `--user` overrides the user of a node in the state.
 pub(super) fn host_access(arguments: &LoginArguments) -> Result<HostAccess, Box<dyn Error>> {

@@ -5,7 +5,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use planner::{archives, version};
+use planner::release::{checksums, version};
 use semver::Version;
 use tf_plugin::{Diagnostics, Value};
 
@@ -15,8 +15,8 @@ use super::{
 };
 use crate::{
     download::{self, Architecture, Downloads, Program, Release},
+    lifecycle::diagnostics::chain,
     provider::{read_archives, read_source},
-    report::chain,
 };
 
 /// Why the directory is not complete.
@@ -108,7 +108,7 @@ fn record_checksum(file: &Path, archive: &str, line: &str) -> io::Result<()> {
         result => planner::text::decode(result?),
     };
     let mut lines: Vec<&str> = existing.lines().collect();
-    lines.retain(|other| archives::listed(other, archive).is_none());
+    lines.retain(|other| checksums::listed(other, archive).is_none());
     lines.push(line.trim_end());
     fs::write(file, lines.join("\n") + "\n")
 }

@@ -27,7 +27,7 @@ use planner::etcd_status::Health;
 use tempfile::NamedTempFile;
 
 use self::arguments::{Arguments, Command};
-use crate::report::chain;
+use crate::lifecycle::diagnostics::chain;
 
 const BINARY: &str = "terraform-provider-etcd";
 

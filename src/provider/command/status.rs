@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use planner::{etcd_status::Fleet, node::NodeConfig};
+use planner::{config::node::NodeConfig, etcd_status::Fleet};
 use presentation::{
     html,
     terminal::{self, Style},

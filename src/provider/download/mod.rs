@@ -15,14 +15,14 @@ use std::{
 };
 
 use host::proto::SharedArchive;
-use planner::archives::{self, Wanted};
+use planner::release::checksums::{self, Wanted};
 use tokio::sync::{Mutex, OnceCell};
 
 use store::web as http;
 
 pub(crate) use cache::default_directory;
 pub(crate) use delivery::Delivery;
-pub(crate) use planner::release::{Architecture, Program, Release};
+pub(crate) use planner::release::archive::{Architecture, Program, Release};
 pub(crate) use source::Source;
 
 /// An archive that was checked against its SHA-256.
@@ -308,7 +308,7 @@ impl Downloads {
 /// The line of a `sha256sum` file that names the archive.
 fn checksum(text: &str, release: &Release, place: &str) -> Result<Wanted, Error> {
     let file = release.file_name();
-    let wanted = archives::listed(text, &file).map(|sha256| Wanted {
+    let wanted = checksums::listed(text, &file).map(|sha256| Wanted {
         sha256,
         origin: "the release's checksum file",
     });

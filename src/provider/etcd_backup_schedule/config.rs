@@ -10,12 +10,14 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value, json};
 
 use super::schema;
 use crate::{
-    bucket, cluster,
+    backup::bucket,
     common::{integer, record, text, texts},
-    issuer,
-    nodes::{self, Nodes},
+    config::{
+        cluster_handle, issuer_handle,
+        nodes::{self, Nodes},
+    },
+    lifecycle::diagnostics,
     on_hosts::Read,
-    report,
 };
 
 /// Attributes and blocks that must be known before anything can be planned.
@@ -54,8 +56,8 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
         return;
     }
     let nodes = match planned.get("issuer") {
-        Value::Null => cluster::nodes(planned.get("cluster")),
-        issuer => issuer::nodes(issuer),
+        Value::Null => cluster_handle::nodes(planned.get("cluster")),
+        issuer => issuer_handle::nodes(issuer),
     };
     planned.set("nodes", nodes);
 }
@@ -69,7 +71,7 @@ pub(super) fn check(values: &Value) -> Diagnostics {
     if let Some(schedule) = text(values.get("rehearsal"), "schedule") {
         problems.extend_in("rehearsal", check_schedule(&schedule));
     }
-    let mut diagnostics = report::problems(problems);
+    let mut diagnostics = diagnostics::problems(problems);
     let (cluster, issuer) = (values.get("cluster"), values.get("issuer"));
     // An unknown value may turn out to be null.
     let is_known = !cluster.is_unknown() && !issuer.is_unknown();
@@ -112,7 +114,7 @@ pub(super) fn check_write_only(config: &Value) -> Diagnostics {
         _ if recipients.is_empty() || !config.get("recipients").is_wholly_known() => None,
         Some(identity) => store::check_identity(identity, &recipients)
             .err()
-            .map(|error| report::sentence(&error.to_string())),
+            .map(|error| diagnostics::sentence(&error.to_string())),
         None => (rehearsal.as_map().is_some() && rehearsal.get("identity").is_null())
             .then(|| "rehearsal.identity is not set.".to_owned()),
     };
@@ -126,7 +128,7 @@ pub(super) fn check_write_only(config: &Value) -> Diagnostics {
             ),
         );
     }
-    report::problems(problems)
+    diagnostics::problems(problems)
 }
 
 /// Whether any secret is set.
@@ -168,10 +170,10 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
     let (cluster, ca) = (values.get("cluster"), values.get("issuer"));
     let ca = match ca {
         Value::Null => {
-            cluster::read_issuer(cluster, diagnostics);
+            cluster_handle::read_issuer(cluster, diagnostics);
             None
         }
-        ca => issuer::read(ca, diagnostics),
+        ca => issuer_handle::read(ca, diagnostics),
     };
     let is_invalid = diagnostics.has_errors();
     let is_known =
@@ -183,7 +185,7 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
             Cluster::of_ca(&ca.issuer, keys)
         }
         None if cluster.is_null() => None,
-        None => cluster::identify(cluster, diagnostics),
+        None => cluster_handle::identify(cluster, diagnostics),
     };
     let desired = source.and_then(|of_cluster| {
         let mut problems = Problems::default();
@@ -192,7 +194,7 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         if is_invalid {
             problems.leave_out(&["nodes"]);
         }
-        diagnostics.extend(report::problems(problems));
+        diagnostics.extend(diagnostics::problems(problems));
         desired.filter(|_| !is_invalid).map(|desired| Desired {
             id: text(values, "id").unwrap_or_default(),
             record: record_of(values),

@@ -7,20 +7,21 @@ mod work;
 use async_trait::async_trait;
 use host::proto::{FileQuery, ObserveRequest};
 use planner::{
-    archives::Archives,
     backup::record_file,
-    check::Stage,
     etcd_backup_schedule::{Desired, Step, View, observed_paths, plan, timers},
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    observation::observed::Observed,
+    release::checksums::Archives,
 };
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 use crate::{
-    executor::{Ensure, Limits},
+    lifecycle::{
+        diagnostics::HostError,
+        executor::{Ensure, Limits},
+    },
     on_hosts::{Job, Kind, Ran, Read, Steps, Target, check_joining, observe::probe, take_all},
-    report::HostError,
 };
 
 pub(crate) struct EtcdBackupSchedule;

@@ -3,10 +3,12 @@
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
 use crate::{
-    attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, ISSUER_REFERENCE},
-    bucket,
+    backup::bucket,
+    config::{
+        attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS, ISSUER_REFERENCE},
+        issuer_handle, timeouts,
+    },
     etcd_cluster::handle_type,
-    issuer, timeouts,
 };
 
 pub(super) fn schema() -> Schema {
@@ -51,7 +53,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         ),
         Attribute::optional(
             "issuer",
-            issuer::ty(),
+            issuer_handle::ty(),
             &format!(
                 "The CA to back up instead of a cluster. Set it to `etcd_step_ca.<name>.issuer`. \
                  By default its keys are checked every 5 minutes, saved when they have changed, \

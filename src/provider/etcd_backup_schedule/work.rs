@@ -6,16 +6,15 @@ use host::proto::{Absent, EnsureRequest, File, Item, control_unit_request::Verb,
 use planner::{
     backup::secrets_file,
     etcd_backup_schedule::{Desired, Manifest, installed, service, timers},
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    on_hosts::OnHosts as _,
 };
 
 use super::config;
 use crate::{
     common::{self, control, control_within, ensure},
-    executor::Ensure,
+    lifecycle::{diagnostics::HostError, executor::Ensure},
     on_hosts::Job,
-    report::HostError,
 };
 
 /// How long to wait for a backup. A longer backup keeps running, and the next refresh reports its

@@ -2,18 +2,21 @@
 
 use planner::{
     etcd_client_certificate::{Cluster, Config, Desired, default_paths},
+    pki::trusted_roots,
     problem::Problems,
-    roots,
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use super::schema;
 use crate::{
-    cluster,
     common::{record, text, texts},
-    nodes::{self, Nodes},
+    config::{
+        cluster_handle,
+        nodes::{self, Nodes},
+    },
+    lifecycle::diagnostics,
     on_hosts::Read,
-    report, root_certificate,
+    pki::root_certificate,
 };
 
 /// Attributes for the files, in the order of [`default_paths`].
@@ -62,11 +65,11 @@ pub(super) fn complete(config: &Value, planned: &mut Value) {
 pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desired> {
     let nodes = nodes::read(values.get("nodes"), diagnostics);
     let cluster = values.get("cluster");
-    let issuer = cluster::read_issuer(cluster, diagnostics);
+    let issuer = cluster_handle::read_issuer(cluster, diagnostics);
     let is_invalid = diagnostics.has_errors();
     let is_known = !nodes.is_unknown && unknown(values).is_empty();
     let known = match (&issuer, is_known) {
-        (Some(issuer), true) => cluster::identify(cluster, diagnostics).map(|cluster| {
+        (Some(issuer), true) => cluster_handle::identify(cluster, diagnostics).map(|cluster| {
             let cluster = Cluster {
                 name: cluster.name,
                 id: cluster.id,
@@ -83,7 +86,7 @@ pub(super) fn read(values: &Value, diagnostics: &mut Diagnostics) -> Read<Desire
         if is_invalid {
             problems.leave_out(&["nodes"]);
         }
-        diagnostics.extend(report::problems(problems));
+        diagnostics.extend(diagnostics::problems(problems));
         desired.filter(|_| !is_invalid).map(|desired| Desired {
             id: text(values, "id").unwrap_or_default(),
             record: record(values, &schema::attributes()),
@@ -130,7 +133,8 @@ pub(super) fn check_roots(values: &Value) -> Diagnostics {
         .into_iter()
         .flatten()
         .filter_map(|(_, member)| text(member.get("client_certificate"), "ca_file"));
-    if !values.get("trusted_roots").is_null() || !files.any(|file| file.ends_with(roots::FILE_END))
+    if !values.get("trusted_roots").is_null()
+        || !files.any(|file| file.ends_with(trusted_roots::FILE_END))
     {
         return Diagnostics::new();
     }

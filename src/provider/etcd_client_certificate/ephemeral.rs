@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use host::proto::{Consumer, SignRequest};
 use planner::{
-    duration,
+    config::duration,
     etcd_cluster::{Role, common_name},
 };
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
@@ -15,14 +15,14 @@ use tf_plugin::{
 };
 
 use crate::{
-    attributes::CLUSTER_REFERENCE,
-    certify, cluster,
     common::{self, text},
+    config::{attributes::CLUSTER_REFERENCE, cluster_handle},
     context::ready,
     etcd_cluster::handle_type,
-    hosts::Hosts,
+    lifecycle::diagnostics,
+    pki::{issuance, root_certificate},
     provider::Shared,
-    report, root_certificate,
+    remote::hosts::Hosts,
 };
 
 pub(crate) struct EphemeralCertificate(pub(crate) Arc<Shared>);
@@ -93,16 +93,23 @@ impl EphemeralCertificate {
     async fn issue(&self, config: &mut Value) -> Result<(), Diagnostics> {
         let mut diagnostics = Diagnostics::new();
         let given = config.get("cluster");
-        let read = cluster::identify(given, &mut diagnostics)
-            .and_then(|cluster| Some((cluster, cluster::read_issuer(given, &mut diagnostics)?)));
+        let read = cluster_handle::identify(given, &mut diagnostics).and_then(|cluster| {
+            Some((
+                cluster,
+                cluster_handle::read_issuer(given, &mut diagnostics)?,
+            ))
+        });
         let (cluster, handle) = read.ok_or(diagnostics)?;
         let failed = |why: &str, hint: &str| {
             let summary = format!(
                 "Cannot issue a client certificate for cluster {}",
                 cluster.name
             );
-            Diagnostic::error(summary, report::sentence(why) + &report::hint(hint))
-                .at(Path::attribute("cluster"))
+            Diagnostic::error(
+                summary,
+                diagnostics::sentence(why) + &diagnostics::hint(hint),
+            )
+            .at(Path::attribute("cluster"))
         };
         let (issuer, name) = (&handle.issuer, common_name(&cluster.name, Role::Client));
         let (key, csr_pem) = new_key(&name, &cluster.client_name)
@@ -121,7 +128,7 @@ impl EphemeralCertificate {
             ..SignRequest::default()
         };
         let ca = Hosts::new(&ready(&self.0.get())?, &handle.nodes)?;
-        let signed = certify::sign(&ca, &issuer.name, request)
+        let signed = issuance::sign(&ca, &issuer.name, request)
             .await
             .map_err(|error| {
                 let first = "If this run is meant to repair the CA, first apply with -target set to the \

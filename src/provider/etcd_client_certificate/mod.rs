@@ -8,19 +8,20 @@ mod work;
 use async_trait::async_trait;
 use host::proto::{CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
-    archives::Archives,
-    check::Stage,
     etcd_client_certificate::{Desired, Step, observed_paths, plan, reloaded, renewing, units},
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    observation::observed::Observed,
+    release::checksums::Archives,
 };
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
 use crate::{
-    executor::{Ensure, Error, Limits},
+    lifecycle::{
+        diagnostics::HostError,
+        executor::{Ensure, Error, Limits},
+    },
     on_hosts::{Job, Kind, Ran, Read, Steps, take_all},
-    report::HostError,
 };
 
 pub(crate) use ephemeral::EphemeralCertificate;

@@ -3,9 +3,11 @@
 use tf_plugin::{Attribute, Block, Schema, Type};
 
 use crate::{
-    attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS},
+    config::{
+        attributes::{self, CLUSTER_REFERENCE, IDENTIFYING_ADDRESS},
+        timeouts,
+    },
     etcd_cluster::handle_type,
-    timeouts,
 };
 
 pub(super) fn schema() -> Schema {

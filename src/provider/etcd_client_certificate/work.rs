@@ -3,17 +3,16 @@
 use host::proto::{Consumer, EnsureRequest, control_unit_request::Verb};
 use planner::{
     etcd_client_certificate::{Desired, Manifest, installed, reload_stem, subject, units},
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    on_hosts::OnHosts as _,
 };
 
 use crate::{
-    certify::{self, Order},
     common::{self, control, ensure},
-    executor::Ensure,
-    hosts::Hosts,
+    lifecycle::{diagnostics::HostError, executor::Ensure},
     on_hosts::{Job, Target},
-    report::HostError,
+    pki::issuance::{self, Order},
+    remote::hosts::Hosts,
 };
 
 /// Writes the root certificates and the renewal units.
@@ -21,9 +20,9 @@ pub(super) async fn install(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ens
     let (Target { hosts, ca, .. }, desired) = (job.target, job.desired);
     let issuer = &desired.issuer;
     // Prefer a copy on the hosts, because the CA may be down and is needed only for signing.
-    let root = match certify::known_root(hosts, issuer, key).await {
+    let root = match issuance::known_root(hosts, issuer, key).await {
         Some(root) => root,
-        None => certify::root(hosts, ca, issuer).await?,
+        None => issuance::root(hosts, ca, issuer).await?,
     };
     let manifest = Manifest {
         format: 1,
@@ -69,7 +68,7 @@ pub(super) async fn issue(job: &Job<'_, Desired>, key: &NodeKey) -> Result<Ensur
         },
         foreign: None,
     };
-    certify::issue(&job.target.hosts, &job.target.ca, key, order).await
+    issuance::issue(&job.target.hosts, &job.target.ca, key, order).await
 }
 
 /// Reloads `reload_unit`, one host at a time.

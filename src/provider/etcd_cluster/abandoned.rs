@@ -5,13 +5,20 @@ use std::sync::Arc;
 
 use host::proto::Consumer;
 use planner::{
-    creation::unfinished,
     etcd_cluster::{self, Desired, Observed, names},
+    lifecycle::creation::unfinished,
 };
 use tf_plugin::{Diagnostics, Value, json};
 
 use super::{EtcdCluster, certify, observe, schema};
-use crate::{common, context::Context, hosts::Hosts, import, on_hosts::Target, session, timeouts};
+use crate::{
+    common,
+    config::timeouts,
+    context::Context,
+    lifecycle::import,
+    on_hosts::Target,
+    remote::{hosts::Hosts, session},
+};
 
 /// A cluster by what its CA knows of it: how it was configured, and where it is.
 fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Value, Target<Desired>)> {

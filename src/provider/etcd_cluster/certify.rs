@@ -11,9 +11,9 @@ use planner::{
 use tf_plugin::Diagnostics;
 
 use crate::{
-    certify::{OTHERS, Order, of_ca},
-    hosts::{Hosts, soon},
-    report::sentence,
+    lifecycle::diagnostics::sentence,
+    pki::issuance::{OTHERS, Order, of_ca},
+    remote::hosts::{Hosts, soon},
 };
 
 /// Limit for reading the register of a CA.

@@ -1,12 +1,11 @@
 //! From a configuration or state to what the planner knows.
 
 use planner::{
-    archives::Archives,
     etcd_cluster::{self as cluster, Config, Desired, Restore, names},
     name::Name,
     options::{self, EtcdOption},
     problem::Problems,
-    version,
+    release::{checksums::Archives, version},
 };
 use semver::Version;
 use tf_plugin::{Diagnostics, Path, Value, provider::Change};
@@ -14,10 +13,13 @@ use tf_plugin::{Diagnostics, Path, Value, provider::Change};
 use super::schema;
 use crate::{
     common::{integer, record, text, text_map, texts},
-    issuer,
-    nodes::{self, Nodes},
+    config::{
+        issuer_handle,
+        nodes::{self, Nodes},
+    },
+    lifecycle::diagnostics,
     on_hosts::Read,
-    report, root_certificate,
+    pki::root_certificate,
 };
 
 /// The backup that the data was taken from.
@@ -63,7 +65,7 @@ pub(super) fn read(
 ) -> Read<Desired> {
     let nodes = nodes::read(values.get("nodes"), diagnostics);
     let has_bad_nodes = diagnostics.has_errors();
-    let issuer = issuer::read(values.get("issuer"), diagnostics);
+    let issuer = issuer_handle::read(values.get("issuer"), diagnostics);
     let has_bad_parts = diagnostics.has_errors();
     let is_unknown = (nodes.is_unknown && !has_bad_nodes)
         || decisive().any(|name| !values.get(name).is_wholly_known());
@@ -84,7 +86,7 @@ pub(super) fn read(
     let mut problems = Problems::default();
     // All but the issuer can be wrong before the issuer is known.
     let known = issuer.as_ref().map(|handle| handle.issuer.clone());
-    let signer = known.unwrap_or_else(issuer::anonymous);
+    let signer = known.unwrap_or_else(issuer_handle::anonymous);
     let desired = Desired::read(&config, signer, &mut problems)
         .filter(|_| issuer.is_some() && !has_bad_parts)
         .map(|mut desired| {
@@ -95,7 +97,7 @@ pub(super) fn read(
     if has_bad_nodes {
         problems.leave_out(&["nodes"]);
     }
-    diagnostics.extend(report::problems(problems));
+    diagnostics.extend(diagnostics::problems(problems));
     Read {
         nodes,
         issuer,

@@ -3,22 +3,22 @@
 use planner::{
     backup::{BackupName, Destination, FINAL_NAME, Listed, complete, instant},
     etcd_cluster::Desired,
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHosts as _,
+    observation::observed::Observed,
     problem::Problems,
 };
 use tf_plugin::{Block, Diagnostics, NestedBlock, Nesting, Value};
 
 use super::observe;
 use crate::{
-    attributes::AWS_CREDENTIALS,
-    bucket, cluster,
+    backup::{
+        bucket, local_directory,
+        snapshot::{self, Store},
+    },
     common::now_ms,
-    local_directory,
+    config::{attributes::AWS_CREDENTIALS, cluster_handle, timeouts},
+    lifecycle::diagnostics::{self, ToDiagnostic},
     on_hosts::Target,
-    report::{self, ToDiagnostic},
-    snapshot::{self, Store},
-    timeouts,
 };
 
 const NAME: &str = "final_snapshot";
@@ -82,7 +82,7 @@ pub(super) async fn take(
     if block.is_null() {
         return Ok(diagnostics);
     }
-    let to = snapshot::destination(block).map_err(report::problems)?;
+    let to = snapshot::destination(block).map_err(diagnostics::problems)?;
     let (handle, name) = (state.get("cluster"), target.desired.name());
     let taken = snapshot::take(&target.hosts, handle, &to, None, FINAL_NAME).await;
     let location = match taken {
@@ -112,7 +112,7 @@ async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> O
     if seen.hosts.keys().any(|key| seen.is_healthy(key)) {
         return None;
     }
-    let cluster = cluster::identify(state.get("cluster"), &mut Diagnostics::new())?;
+    let cluster = cluster_handle::identify(state.get("cluster"), &mut Diagnostics::new())?;
     let store = Store::open(to, None, &cluster).await.ok()?;
     let files = store.list().await.ok()?;
     let since_s = now_ms() / 1000 - RECENT_S;

@@ -17,12 +17,11 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use planner::{
-    archives::Archives,
-    check::Stage,
     etcd_cluster::{Desired, View, names},
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    observation::observed::Observed,
+    release::checksums::Archives,
 };
 use tf_plugin::{Diagnostics, Schema, Value, provider::Change};
 
@@ -30,13 +29,14 @@ pub(crate) use abandoned::{has_left, is_abandoned, take_away};
 pub(crate) use schema::cluster as handle_type;
 
 use crate::{
+    config::issuer_handle,
     context::Context,
-    executor::Limits,
-    facts::Facts,
-    hosts::Hosts,
-    issuer,
+    lifecycle::{
+        diagnostics::{self, HostError},
+        executor::Limits,
+    },
     on_hosts::{Job, Kind, Ran, Read, Target},
-    report::{self, HostError},
+    remote::{facts::Facts, hosts::Hosts},
 };
 
 /// The resource.
@@ -75,7 +75,7 @@ impl Kind for EtcdCluster {
     fn check(values: &Value, archives: &Archives) -> Diagnostics {
         let mut problems = config::check_pins(values, archives);
         problems.0.extend(final_snapshot::check(values).0);
-        report::problems(problems)
+        diagnostics::problems(problems)
     }
 
     fn set_derived(state: &mut Value, desired: &Desired) {
@@ -163,7 +163,7 @@ impl Kind for EtcdCluster {
     }
 
     fn check_removal(state: &Value) -> Diagnostics {
-        report::problems(final_snapshot::check_removal(state))
+        diagnostics::problems(final_snapshot::check_removal(state))
     }
 
     async fn before_removal(
@@ -180,7 +180,7 @@ impl Kind for EtcdCluster {
         target: &Target<Desired>,
         prior: &Value,
     ) -> Diagnostics {
-        let Some(handle) = issuer::read(prior.get("issuer"), &mut Diagnostics::new()) else {
+        let Some(handle) = issuer_handle::read(prior.get("issuer"), &mut Diagnostics::new()) else {
             return Diagnostics::new();
         };
         if handle.issuer == target.desired.issuer {

@@ -4,20 +4,23 @@ use std::{net::SocketAddr, time::Duration};
 
 use host::proto::{CertificateQuery, EtcdQuery, FileQuery, ListenerQuery, ObserveRequest};
 use planner::{
-    address,
+    config::address,
     etcd_cluster::{
         Desired, InitialState, Observed, Reach, Role, Trust, added, admitted,
         defragmentation_units, files, kept_stem, names, peer_ports, without_data,
     },
-    facts::Fact,
+    host::disk_space,
     name::NodeKey,
-    space, version,
+    observation::facts::Fact,
+    release::version,
 };
 
 use crate::{
-    facts::{Facts, from_response},
-    hosts::Hosts,
-    report::HostError,
+    lifecycle::diagnostics::HostError,
+    remote::{
+        facts::{Facts, from_response},
+        hosts::Hosts,
+    },
 };
 
 /// Looks at all hosts side by side, and once more at those whose data seems lost: it may have been
@@ -287,7 +290,7 @@ pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
             .disks
             .by_attribute()
             .map(|(_, path)| path)
-            .chain([space::PROGRAMS.0, space::DATA.0])
+            .chain([disk_space::PROGRAMS.0, disk_space::DATA.0])
             .map(str::to_owned)
             .collect(),
         ..ObserveRequest::default()

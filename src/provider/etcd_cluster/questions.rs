@@ -5,14 +5,13 @@ use std::{collections::BTreeSet, time::Duration};
 use futures::future::join_all;
 use host::proto::ObserveRequest;
 use planner::{
-    check::Stage,
     etcd_cluster::{
         self as cluster, Desired, Observed, Registered, View, backup_in_progress, leftovers, names,
         scope_of,
     },
-    facts::Fact,
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
     name::NodeKey,
-    on_hosts::OnHosts as _,
+    observation::facts::Fact,
 };
 use semver::Version;
 use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
@@ -20,9 +19,9 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 use super::{EtcdCluster, certify, observe, restore};
 use crate::{
     download::{self, Architecture, Program, Release},
-    facts::{Facts, from_response},
+    lifecycle::diagnostics,
     on_hosts::{Target, check_joining, observe::probe},
-    report,
+    remote::facts::{Facts, from_response},
 };
 
 /// Limit for observing a host that a cluster is to get.
@@ -79,7 +78,7 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> 
                     "{} Until it answers, no certificate can be issued, and the apply fails.\nHint: See that \
                      issuer is that of a CA that was applied, and no value that stands for one, such as \
                      mock_outputs.",
-                    report::sentence(&why)
+                    diagnostics::sentence(&why)
                 ),
             );
             diagnostics.push(warning.at(Path::attribute("issuer")));
@@ -210,8 +209,8 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
         };
         let detail = format!(
             "{}{}",
-            report::sentence(&report::chain(&error)),
-            report::hint(&error.hint())
+            diagnostics::sentence(&diagnostics::chain(&error)),
+            diagnostics::hint(&error.hint())
         );
         let diagnostic = match error {
             download::Error::NoSuchRelease { .. } => {
@@ -273,7 +272,7 @@ pub(super) async fn ask_backup(
     let found = match restore::find(config, name, &view.wanted.id, &chosen).await {
         Ok(found) => found,
         Err(error) => {
-            let (cause, hint) = (report::sentence(&error.to_string()), error.hint());
+            let (cause, hint) = (diagnostics::sentence(&error.to_string()), error.hint());
             let summary = "The backup cannot be used now";
             // The apply that creates a cluster may also create its backup. No user agrees to lose data for a missing one.
             let told = if is_new && !error.is_permanent() {

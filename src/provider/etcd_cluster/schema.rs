@@ -4,9 +4,9 @@ use planner::options::{self, EtcdOption};
 use tf_plugin::{Attribute, Block, Schema, Type};
 
 use super::{final_snapshot, restore};
-use crate::{
+use crate::config::{
     attributes::{self, ISSUER_REFERENCE},
-    issuer, timeouts,
+    issuer_handle, timeouts,
 };
 
 pub(super) fn schema() -> Schema {
@@ -61,7 +61,7 @@ pub(crate) fn cluster() -> Type {
         ("client_port", Type::Number),
         ("peer_port", Type::Number),
         ("members", Type::map(member())),
-        ("issuer", issuer::ty()),
+        ("issuer", issuer_handle::ty()),
     ])
 }
 
@@ -116,7 +116,7 @@ fn arguments() -> Vec<Attribute> {
         ),
         Attribute::required(
             "issuer",
-            issuer::ty(),
+            issuer_handle::ty(),
             &format!(
                 "The CA that signs the cluster's certificates. Set it to \
                  `etcd_step_ca.<name>.issuer`, or describe [your own \

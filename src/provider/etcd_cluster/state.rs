@@ -1,10 +1,10 @@
 //! From configuration and facts to the state of a cluster.
 
 use planner::{
+    config::node::Node,
     etcd_cluster::{Desired, Observed, Role, admitted, names},
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    node::Node,
-    on_hosts::OnHosts as _,
 };
 use tf_plugin::Value;
 

@@ -5,17 +5,19 @@ use std::time::Duration;
 use futures::future::join_all;
 use host::proto::{CertificateQuery, EtcdQuery, ObserveRequest};
 use planner::{
-    check::Stage,
     etcd_cluster::{Desired, Observed, Origin, Trust, View},
-    facts::{EtcdFact, Fact},
+    lifecycle::check::Stage,
     name::NodeKey,
+    observation::facts::{EtcdFact, Fact},
 };
 
 use crate::{
-    facts::{file_request, from_response, link_destination},
-    hosts::Hosts,
+    lifecycle::diagnostics::HostError,
     on_hosts::Target,
-    report::HostError,
+    remote::{
+        facts::{file_request, from_response, link_destination},
+        hosts::Hosts,
+    },
 };
 
 /// Asks each by its own certificate how it is, and of which cluster.

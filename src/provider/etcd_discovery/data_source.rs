@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use planner::node::NodeConfig;
+use planner::config::node::NodeConfig;
 use tf_plugin::{Attribute, Block, Diagnostics, Schema, Type, Value, provider::DataSource};
 
 use super::inventory::{Inventory, node_for_host};
@@ -11,8 +11,8 @@ use crate::{
     common::{text, texts},
     context::ready,
     etcd_status::HostAccess,
+    lifecycle::recorded::Recorded,
     provider::Shared,
-    recorded::Recorded,
 };
 
 pub(crate) struct EtcdDiscovery(pub(crate) Arc<Shared>);

@@ -8,15 +8,15 @@ use host::{
     proto::{EtcdQuery, ObserveRequest, ObserveResponse},
 };
 use planner::{
+    config::node::NodeConfig,
     etcd_cluster::Manifest,
     etcd_discovery::{UnmanagedMember, clusters, undiscovered_hosts},
     etcd_status::Problem,
-    facts::EtcdFact,
-    node::NodeConfig,
+    observation::facts::EtcdFact,
 };
 
 use super::{configuration, takeover};
-use crate::{etcd_status::HostAccess, facts, recorded::Recorded};
+use crate::{etcd_status::HostAccess, lifecycle::recorded::Recorded, remote::facts};
 
 /// Everything that discovery found.
 #[derive(Default)]

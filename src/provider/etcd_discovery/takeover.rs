@@ -1,9 +1,9 @@
 //! Generates the resources that take over an unmanaged cluster. They have no ID and need no import block.
 
-use planner::{etcd_cluster::Config, node::NodeConfig, options};
+use planner::{config::node::NodeConfig, etcd_cluster::Config, options};
 use tf_plugin::Value;
 
-use crate::recorded::Recorded;
+use crate::lifecycle::recorded::Recorded;
 
 /// Adds the cluster and a dedicated CA. The CA is not shared because, while the members still use the certificates of the
 /// previous tool, they accept every certificate that it issues.

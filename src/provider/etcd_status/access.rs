@@ -12,13 +12,13 @@ use host::{
     proto::{ObserveRequest, ObserveResponse},
 };
 use planner::{
+    config::node::NodeConfig,
     etcd_status::{Cause, Health, Problem},
-    node::NodeConfig,
 };
 
 use crate::{
     context::{BadTarget, Context},
-    report::chain,
+    lifecycle::diagnostics::chain,
 };
 
 /// The time limit for observing one host from a data source.

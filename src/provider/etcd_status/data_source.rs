@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use planner::{etcd_status::Cluster, node::NodeConfig};
+use planner::{config::node::NodeConfig, etcd_status::Cluster};
 use presentation::{
     html,
     terminal::{self, Style},

@@ -4,9 +4,14 @@ use std::collections::BTreeMap;
 
 use host::proto::ObserveRequest;
 use planner::{
-    archives::Archives, check::Stage, etcd_backup_schedule, etcd_client_certificate, etcd_cluster,
-    etcd_status::Dependent, etcd_step_ca, name::NodeKey, node::NodeConfig, observed::Observed,
-    on_hosts::OnHosts,
+    config::node::NodeConfig,
+    etcd_backup_schedule, etcd_client_certificate, etcd_cluster,
+    etcd_status::Dependent,
+    etcd_step_ca,
+    lifecycle::{check::Stage, on_hosts::OnHosts},
+    name::NodeKey,
+    observation::observed::Observed,
+    release::checksums::Archives,
 };
 use tf_plugin::{Diagnostics, Value};
 

@@ -4,7 +4,7 @@ use serde::Deserialize;
 use tf_plugin::json;
 
 use super::resource::Resource;
-use crate::recorded::schema;
+use crate::lifecycle::recorded::schema;
 
 /// The state format version of both OpenTofu and Terraform.
 const VERSION: u64 = 4;
@@ -72,7 +72,7 @@ pub(crate) fn resources_in_state(text: &[u8]) -> Result<Vec<Resource>, Error> {
             let mut parsed = parsed.ok_or_else(|| Error::InvalidResource {
                 address: format!("{}.{}", resource.kind, resource.name),
             })?;
-            crate::ssh::apply_stored_host_keys(&instance.attributes, &mut parsed.nodes);
+            crate::config::ssh::apply_stored_host_keys(&instance.attributes, &mut parsed.nodes);
             resources.push(parsed);
         }
     }

@@ -8,13 +8,15 @@ use host::{
     proto::{ObserveRequest, OwnerFact},
 };
 use planner::{
+    config::node::NodeConfig,
     etcd_status::{
         Authority, Cause, Cluster, Dependent, Finding, Fleet, Health, Problem, Timestamp, diagnose,
     },
-    facts::{Fact, HostFacts},
     name::NodeKey,
-    node::NodeConfig,
-    observed::Observed,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
 };
 
 use super::{
@@ -22,7 +24,7 @@ use super::{
     batch::{self, Part},
     resource::{Depth, Desired, Resource},
 };
-use crate::{common::now_ms, facts, recorded::Recorded};
+use crate::{common::now_ms, lifecycle::recorded::Recorded, remote::facts};
 
 /// The number of recent operations that `status --watch` shows.
 const RECENT_OPERATIONS: u32 = 8;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use planner::{etcd_step_ca::Desired, version};
+use planner::{etcd_step_ca::Desired, release::version};
 use tf_plugin::{Diagnostic, Diagnostics};
 
 use crate::{
     download::{Architecture, Error, Program, Release},
-    facts::Facts,
+    lifecycle::diagnostics,
     on_hosts::Target,
-    report,
+    remote::facts::Facts,
 };
 
 /// Reports the archives that are missing for the architectures of these hosts. Other failures may be transient, and the
@@ -38,8 +38,8 @@ pub(super) async fn check(target: &Target<Desired>, hosts: &Facts, diagnostics: 
                     format!("The archive {} is not available", release.file_name()),
                     format!(
                         "{} Nothing was changed.{}",
-                        report::sentence(&report::chain(&error)),
-                        report::hint(&error.hint())
+                        diagnostics::sentence(&diagnostics::chain(&error)),
+                        diagnostics::hint(&error.hint())
                     ),
                 ));
             }

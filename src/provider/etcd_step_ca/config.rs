@@ -1,17 +1,17 @@
 //! Converts a configuration or a state to the planner's types.
 
 use planner::{
-    archives::Archives,
     etcd_step_ca::{Config, Desired},
     problem::Problems,
+    release::checksums::Archives,
 };
 use tf_plugin::{Diagnostics, Path, Value};
 
 use crate::{
     common::{integer, record, text, texts},
-    nodes,
+    config::nodes,
+    lifecycle::diagnostics,
     on_hosts::Read,
-    report,
 };
 
 use super::schema;
@@ -92,7 +92,7 @@ pub(super) fn read(
     if has_bad_nodes {
         problems.leave_out(&["nodes", "active_node"]);
     }
-    diagnostics.extend(report::problems(problems));
+    diagnostics.extend(diagnostics::problems(problems));
     Read {
         nodes,
         issuer: None,

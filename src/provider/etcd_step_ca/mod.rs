@@ -13,14 +13,17 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use planner::{
-    archives::Archives, check::Stage, etcd_step_ca::Desired, name::NodeKey, observed::Observed,
-    on_hosts::View,
+    etcd_step_ca::Desired,
+    lifecycle::{check::Stage, on_hosts::View},
+    name::NodeKey,
+    observation::observed::Observed,
+    release::checksums::Archives,
 };
 use tf_plugin::{Diagnostics, Schema, Value};
 
 use crate::{
     context::Context,
-    executor::Limits,
+    lifecycle::executor::Limits,
     on_hosts::{Job, Kind, Ran, Read, Target, check_joining},
 };
 

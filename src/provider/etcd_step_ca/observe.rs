@@ -3,8 +3,9 @@
 use host::proto::{CaQuery, CertificateQuery, FileQuery, ObserveRequest};
 use planner::{
     etcd_step_ca::{self as planner_ca, Desired},
-    issuer::root_path,
-    space, version,
+    host::disk_space,
+    pki::issuer::root_path,
+    release::version,
 };
 
 /// Requests every fact that the drift, the plan and the status depend on.
@@ -37,7 +38,7 @@ pub(super) fn request(desired: &Desired) -> ObserveRequest {
         }],
         ports: vec![desired.port.into()],
         owners: vec![planner_ca::owner(&desired.name)],
-        space: vec![space::PROGRAMS.0.to_owned()],
+        space: vec![disk_space::PROGRAMS.0.to_owned()],
         ..ObserveRequest::default()
     }
 }

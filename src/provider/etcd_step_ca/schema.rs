@@ -2,7 +2,7 @@
 
 use tf_plugin::{Attribute, Block, Schema, Type};
 
-use crate::{attributes, issuer, timeouts};
+use crate::config::{attributes, issuer_handle, timeouts};
 
 pub(super) fn schema() -> Schema {
     Schema {
@@ -106,7 +106,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
          the directory is moved aside and stays on the hosts.",
     ));
     attributes.extend([
-        issuer::output(),
+        issuer_handle::output(),
         computed(
             "root_certificate",
             Type::String,

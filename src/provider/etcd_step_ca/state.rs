@@ -2,11 +2,14 @@
 
 use planner::{
     etcd_step_ca::{Desired, Observed},
-    on_hosts::OnHosts as _,
+    lifecycle::on_hosts::OnHosts as _,
 };
 use tf_plugin::{Diagnostics, Value};
 
-use crate::{common, issuer, nodes};
+use crate::{
+    common,
+    config::{issuer_handle, nodes},
+};
 
 /// Sets the attributes that follow from the configuration. The fingerprint is unknown until the
 /// root exists.
@@ -19,7 +22,7 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
     );
     state.set(
         "issuer",
-        issuer::value(&handle, &desired.provisioner, &nodes.entries),
+        issuer_handle::value(&handle, &desired.provisioner, &nodes.entries),
     );
 }
 

@@ -10,10 +10,10 @@ use host::proto::{
 };
 use planner::{
     etcd_step_ca::{self as planner_ca, Desired, Observed, Step},
-    facts::Fact,
-    item::Item,
+    host::item::Item,
     name::NodeKey,
-    version,
+    observation::facts::Fact,
+    release::version,
 };
 use tokio::time::{Instant, timeout};
 
@@ -21,13 +21,17 @@ use super::observe;
 use crate::{
     common::{self, control, ensure, ensured, held},
     download::Program,
-    executor::{Ensure, Limits, Next, Retry, Work},
-    facts::{self, Facts},
-    hosts::Hosts,
+    lifecycle::{
+        diagnostics::HostError,
+        executor::{Ensure, Limits, Next, Retry, Work},
+    },
     on_hosts::{self, Job, Ran},
-    programs,
-    report::HostError,
-    session::{self, Locked},
+    remote::{
+        binaries,
+        facts::{self, Facts},
+        hosts::Hosts,
+        session::{self, Locked},
+    },
 };
 
 /// step-ca normally responds within a second of starting.
@@ -140,7 +144,7 @@ impl CaWork<'_> {
             .host(key)
             .map(|host| host.architecture.clone())
             .unwrap_or_default();
-        let installation = programs::Installation {
+        let installation = binaries::Installation {
             owner: &self.owner(),
             id: &self.desired.id,
             program: Program::StepCa,
@@ -149,7 +153,7 @@ impl CaWork<'_> {
             address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,
         };
-        let installed = programs::install(self.hosts, key, &installation).await?;
+        let installed = binaries::install(self.hosts, key, &installation).await?;
         Ok(installed.ensure)
     }
 

@@ -1,10 +1,11 @@
 //! A creation: from nothing, or from where an earlier one was cut off.
 
 use planner::{
-    check::Stage,
-    facts::Fact,
-    observed::Observed,
-    on_hosts::{OnHosts, View},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View},
+    },
+    observation::{facts::Fact, observed::Observed},
 };
 use tf_plugin::{
     Diagnostics, Severity, Value,
@@ -14,13 +15,15 @@ use tf_plugin::{
 use super::{Job, Kind, Target, observe::observe, stored};
 use crate::{
     common,
+    config::timeouts::{self, limits},
     context::{Context, Setup, ready},
-    creation,
-    executor::Error,
-    outcome::created,
-    report::{self, errors},
-    session::{self, Locked},
-    timeouts::{self, limits},
+    lifecycle::{
+        creation,
+        diagnostics::{self, errors},
+        executor::Error,
+        outcome::created,
+    },
+    remote::session::{self, Locked},
 };
 
 pub(super) async fn create<K: Kind>(setup: &Setup, change: Change) -> Outcome {
@@ -57,7 +60,7 @@ async fn admitted<K: Kind>(
     K::ask(target, Stage::Creation, &mut view, config, ignored).await;
     let problems = K::Desired::check(Stage::Creation, &view);
     if problems.has_errors() {
-        return Err(errors(&report::problems(problems)));
+        return Err(errors(&diagnostics::problems(problems)));
     }
     Ok(view)
 }
@@ -105,9 +108,9 @@ async fn create_locked<K: Kind>(
                 "The {} exists. The next apply completes it in place.",
                 K::Desired::WHAT
             );
-            let mut diagnostic = report::run(&what, &error, &next);
+            let mut diagnostic = diagnostics::run(&what, &error, &next);
             diagnostic.severity = Severity::Warning;
-            let reason = format!("incomplete: {}", report::chain(&error));
+            let reason = format!("incomplete: {}", diagnostics::chain(&error));
             let mut outcome = stored::<K>(change, &desired, ran, diagnostic.into());
             outcome.state.set("status", Value::string(reason));
             outcome
@@ -124,7 +127,7 @@ async fn create_locked<K: Kind>(
             } else {
                 K::given_up(&desired)
             };
-            return Err(report::run(&what, &error, &next).into());
+            return Err(diagnostics::run(&what, &error, &next).into());
         }
     };
     session::hand_back(hosts, &owner, desired.id(), &fingerprint).await;

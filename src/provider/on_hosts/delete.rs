@@ -1,9 +1,11 @@
 //! The removal from hosts.
 
 use planner::{
-    check::Stage,
-    observed::Observed,
-    on_hosts::{OnHosts, View},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View},
+    },
+    observation::observed::Observed,
 };
 use tf_plugin::{
     Diagnostics, Value,
@@ -13,10 +15,13 @@ use tf_plugin::{
 use super::{Kind, Target};
 use crate::{
     common,
+    config::timeouts,
     context::{Setup, ready},
-    outcome::deleted,
-    report::{self, ToDiagnostic},
-    session, timeouts,
+    lifecycle::{
+        diagnostics::{self, ToDiagnostic},
+        outcome::deleted,
+    },
+    remote::session,
 };
 
 /// What stands against a removal that is planned.
@@ -77,7 +82,7 @@ pub(super) async fn take_off<K: Kind>(
     let (facts, _) = K::observe(target, Stage::Removal, limit).await;
     // Without its ledger a host would let go of what other resources need, and leave what is there running.
     let view = View::of(desired.clone(), Observed::of(facts));
-    let mut diagnostics = report::problems(K::Desired::check(Stage::Removal, &view));
+    let mut diagnostics = diagnostics::problems(K::Desired::check(Stage::Removal, &view));
     if diagnostics.has_errors() {
         return Err(diagnostics);
     }

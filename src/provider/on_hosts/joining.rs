@@ -4,17 +4,18 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use planner::{
-    check::Stage,
-    facts::Fact,
-    observed::Observed,
-    on_hosts::{OnHosts as _, View},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts as _, View},
+    },
+    observation::{facts::Fact, observed::Observed},
 };
 use tf_plugin::{Diagnostic, Diagnostics, Path};
 
 use super::{Kind, Target};
 use crate::{
-    facts::{Facts, from_response},
-    report,
+    lifecycle::diagnostics,
+    remote::facts::{Facts, from_response},
 };
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -57,7 +58,7 @@ pub(crate) async fn check_joining<K: Kind>(
                     ),
                     format!(
                         "{} This is expected if the same apply creates it.",
-                        report::sentence(&cause)
+                        diagnostics::sentence(&cause)
                     ),
                 );
                 diagnostics.push(warning.at(Path::attribute("nodes").key(key.as_str())));
@@ -69,6 +70,6 @@ pub(crate) async fn check_joining<K: Kind>(
         ..View::of(view.wanted.clone(), Observed::of(facts.clone()))
     };
     let problems = K::Desired::check(Stage::PlanJoin, &new_hosts);
-    diagnostics.extend(report::problems(problems));
+    diagnostics.extend(diagnostics::problems(problems));
     facts
 }

@@ -18,14 +18,15 @@ use std::{marker::PhantomData, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use host::proto::ObserveRequest;
 use planner::{
-    archives::Archives,
-    check::Stage,
     consent::Consent,
     etcd_cluster::names,
-    facts::Fact,
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View},
+    },
     name::NodeKey,
-    observed::Observed,
-    on_hosts::{OnHosts, View},
+    observation::{facts::Fact, observed::Observed},
+    release::checksums::Archives,
 };
 use tf_plugin::{
     Diagnostics, Schema, Value,
@@ -37,18 +38,22 @@ pub(crate) use steps::{Steps, take_all};
 pub(crate) use target::{Read, Target};
 
 use crate::{
-    bucket,
+    backup::bucket,
     common::set_sentences,
+    config::{issuer_handle, timeouts},
     context::Context,
-    executor::{self, Ensure, Limits, Work},
-    facts::Facts,
-    hosts::Hosts,
-    import, issuer,
-    outcome::made,
+    lifecycle::{
+        diagnostics::{self, HostError},
+        executor::{self, Ensure, Limits, Work},
+        import,
+        outcome::made,
+    },
     provider::Shared,
-    report::{self, HostError},
-    session::{self, Locked},
-    timeouts,
+    remote::{
+        facts::Facts,
+        hosts::Hosts,
+        session::{self, Locked},
+    },
 };
 
 /// Limit for observing the hosts within a change.
@@ -310,10 +315,10 @@ impl<K: Kind> Resource for HostResource<K> {
 
     async fn validate(&self, config: &Value) -> Diagnostics {
         let mut diagnostics = Diagnostics::new();
-        let (archives, real) = (Archives::default(), issuer::without_mock(config));
+        let (archives, real) = (Archives::default(), issuer_handle::without_mock(config));
         K::read(&real, &archives, &mut diagnostics);
         diagnostics.extend(K::check(config, &archives));
-        diagnostics.extend(report::problems(bucket::check_access_keys(config)));
+        diagnostics.extend(diagnostics::problems(bucket::check_access_keys(config)));
         timeouts::validate(config, &mut diagnostics);
         diagnostics
     }

@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use host::proto::ObserveRequest;
-use planner::{facts::Fact, name::NodeKey};
+use planner::{name::NodeKey, observation::facts::Fact};
 use tf_plugin::{Diagnostic, Diagnostics, Severity};
 
 use crate::{
-    facts::Facts,
-    hosts::Hosts,
-    report::{HostError, ToDiagnostic, sentence},
+    lifecycle::diagnostics::{HostError, ToDiagnostic, sentence},
+    remote::{facts::Facts, hosts::Hosts},
 };
 
 /// Limit for looking at hosts within a plan: warnings come from it, no facts.

@@ -1,11 +1,12 @@
 //! What an apply would do, in words, and what stands against it.
 
 use planner::{
-    check::Stage,
     consent::Consent,
-    facts::Fact,
-    observed::Observed,
-    on_hosts::{OnHosts, View, departures},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View, departures},
+    },
+    observation::{facts::Fact, observed::Observed},
 };
 use tf_plugin::{
     Diagnostic, Diagnostics, Mode, Path, Value,
@@ -14,14 +15,16 @@ use tf_plugin::{
 
 use super::{Kind, Read, Target, observe::probe, titled};
 use crate::{
-    change_plan,
     common::{self, text, texts},
+    config::{change_plan, nodes},
     context::{Setup, ready},
-    creation,
-    hosts::Hosts,
-    import, nodes,
-    outcome::stores_settings,
-    report::{self, errors},
+    lifecycle::{
+        creation,
+        diagnostics::{self, errors},
+        import,
+        outcome::stores_settings,
+    },
+    remote::hosts::Hosts,
 };
 
 pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
@@ -111,7 +114,7 @@ async fn plan_creation<K: Kind>(
     }
     K::set_answered(planned, &view);
     let problems = K::Desired::check(Stage::PlanCreation, &view);
-    diagnostics.extend(report::problems(problems));
+    diagnostics.extend(diagnostics::problems(problems));
 }
 
 /// Looks at the hosts of a creation. Those that are away may be made in the same apply.
@@ -191,7 +194,7 @@ async fn plan_change<K: Kind>(
     }
     K::set_answered(planned, &view);
     let problems = K::Desired::check(Stage::PlanChange, &view);
-    diagnostics.extend(report::problems(problems));
+    diagnostics.extend(diagnostics::problems(problems));
     K::set_derived(planned, desired);
     let mut outlook = K::Desired::outlook(&view);
     let departures = departures(&view);
@@ -224,7 +227,7 @@ async fn plan_change<K: Kind>(
         for reason in outlook.blocked {
             diagnostics.warning(
                 format!("{what}: something cannot be done now"),
-                report::sentence(&reason),
+                diagnostics::sentence(&reason),
             );
         }
     }
@@ -280,7 +283,7 @@ async fn look_behind<K: Kind>(
             let host = &hosts.target(key).host;
             let warning = Diagnostic::warning(
                 format!("Whether {host} is the machine of node \"{key}\" is not known"),
-                report::sentence(why),
+                diagnostics::sentence(why),
             );
             diagnostics.push(warning.at(Path::attribute("nodes").key(key.as_str())));
         }

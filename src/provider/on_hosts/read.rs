@@ -1,9 +1,11 @@
 //! What a refresh sees.
 
 use planner::{
-    check::Stage,
-    observed::Observed,
-    on_hosts::{OnHosts, View},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View},
+    },
+    observation::observed::Observed,
 };
 use tf_plugin::{
     Value,
@@ -12,10 +14,13 @@ use tf_plugin::{
 
 use super::{Kind, Target, observe::warn_unseen, titled};
 use crate::{
+    config::timeouts,
     context::{Setup, ready},
-    creation,
-    outcome::{gone, made, not_read},
-    report, session, timeouts,
+    lifecycle::{
+        creation, diagnostics,
+        outcome::{gone, made, not_read},
+    },
+    remote::session,
 };
 
 pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
@@ -40,7 +45,7 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     let view = View::of(desired.clone(), Observed::of(facts).remembering(&before));
     let problems = K::Desired::check(Stage::Read, &view);
     let is_refused = problems.has_errors();
-    diagnostics.extend(report::problems(problems));
+    diagnostics.extend(diagnostics::problems(problems));
     if is_refused {
         return Outcome::unchanged(current, diagnostics);
     }

@@ -9,13 +9,15 @@ use std::{
 };
 
 use async_trait::async_trait;
-use planner::{name::NodeKey, observed::Observed};
+use planner::{name::NodeKey, observation::observed::Observed};
 
 use super::{Job, Kind, Ran, run, see_all};
 use crate::{
     common::held,
-    executor::{Ensure, Limits, Next, Retry, Work},
-    report::HostError,
+    lifecycle::{
+        diagnostics::HostError,
+        executor::{Ensure, Limits, Next, Retry, Work},
+    },
 };
 
 /// Such a resource.

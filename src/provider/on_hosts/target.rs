@@ -2,11 +2,16 @@
 
 use std::sync::Arc;
 
-use planner::{node::NodeConfig, on_hosts::OnHosts};
+use planner::{config::node::NodeConfig, lifecycle::on_hosts::OnHosts};
 use tf_plugin::{Diagnostics, Value};
 
 use super::Kind;
-use crate::{context::Context, hosts::Hosts, issuer::Handle, nodes::Nodes, report::errors};
+use crate::{
+    config::{issuer_handle::Handle, nodes::Nodes},
+    context::Context,
+    lifecycle::diagnostics::errors,
+    remote::hosts::Hosts,
+};
 
 /// A configuration that was read.
 pub(crate) struct Read<D> {

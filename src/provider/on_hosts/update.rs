@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use planner::{
-    check::Stage,
     consent::Consent,
     etcd_cluster::names,
-    observed::Observed,
-    on_hosts::{OnHosts, View},
+    lifecycle::{
+        check::Stage,
+        on_hosts::{OnHosts, View},
+    },
+    observation::observed::Observed,
 };
 use tf_plugin::{
     Diagnostics, Severity, Value,
@@ -16,12 +18,14 @@ use tf_plugin::{
 
 use super::{Job, Kind, Target, delete::take_off, observe::unseen, stored};
 use crate::{
+    config::timeouts::{self, limits},
     context::{Context, Setup, ready},
-    executor::Error,
-    outcome::{updated, with_settings, without_hosts},
-    report::{self, ToDiagnostic},
-    session,
-    timeouts::{self, limits},
+    lifecycle::{
+        diagnostics::{self, ToDiagnostic},
+        executor::Error,
+        outcome::{updated, with_settings, without_hosts},
+    },
+    remote::session,
 };
 
 pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
@@ -117,7 +121,7 @@ async fn try_update<K: Kind>(
     };
     let problems = K::Desired::check(Stage::Change, &view);
     if problems.has_errors() {
-        return Err(report::problems(problems));
+        return Err(diagnostics::problems(problems));
     }
     let mut diagnostics = Diagnostics::new();
     if !K::Desired::LEAVES_LAST {
@@ -145,7 +149,7 @@ async fn try_update<K: Kind>(
     locked.release().await;
     let next = "What was done stays; the next apply goes on from there.";
     if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
-        let mut told = report::run(&what, &error, next);
+        let mut told = diagnostics::run(&what, &error, next);
         // What is lost for good must not keep a run from storing what lets it be destroyed, here and in what
         // depends on it.
         let is_as_before = before
@@ -160,7 +164,7 @@ async fn try_update<K: Kind>(
     }
     let not_applied = before.map(|before| before.not_applied(desired, &ran.seen));
     if let Some(reasons) = not_applied.filter(|reasons| !reasons.is_empty()) {
-        return Err(report::blocked(&what, &reasons, next).into());
+        return Err(diagnostics::blocked(&what, &reasons, next).into());
     }
     diagnostics.extend(K::after_change(&context, &target, &change.prior).await);
     if K::Desired::LEAVES_LAST {

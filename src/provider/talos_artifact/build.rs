@@ -22,7 +22,11 @@ use super::{
     factory::Fetched,
     progress::Progress,
 };
-use crate::{context::Context, executor::Retry, hosts::Hosts, report::HostError};
+use crate::{
+    context::Context,
+    lifecycle::{diagnostics::HostError, executor::Retry},
+    remote::hosts::Hosts,
+};
 
 /// A host with a container engine.
 pub(super) struct Builder {

@@ -1,7 +1,7 @@
 //! Converts a Terraform configuration, plan or state to the planner's types.
 
 use planner::{
-    node::NodeConfig,
+    config::node::NodeConfig,
     problem::Problems,
     talos_artifact::{
         BuilderConfig, Config, CopyConfig, Desired, Handle, InstallerConfig, OverlayConfig,
@@ -12,8 +12,8 @@ use tf_plugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::{
     common::{text, text_map, texts},
-    report,
-    services::Services,
+    config::services::Services,
+    lifecycle::diagnostics,
 };
 
 /// A parsed configuration.
@@ -115,7 +115,7 @@ pub(super) fn artifact(
     };
     let mut problems = Problems::default();
     let desired = Desired::read(&config, &mut problems);
-    diagnostics.extend(report::problems(problems));
+    diagnostics.extend(diagnostics::problems(problems));
     Read {
         desired,
         config: Some(config),
@@ -153,7 +153,7 @@ pub(super) fn copy(values: &Value, diagnostics: &mut Diagnostics) -> Read {
     };
     let mut problems = Problems::default();
     let desired = Desired::read_copy(&config, &mut problems);
-    diagnostics.extend(report::problems(problems));
+    diagnostics.extend(diagnostics::problems(problems));
     Read {
         desired,
         config: None,

@@ -3,7 +3,7 @@
 use tf_plugin::{Attribute, Block, Schema, Type};
 
 use super::{handle, shared};
-use crate::{attributes, timeouts};
+use crate::config::{attributes, timeouts};
 
 /// The outputs that are derived from `source`.
 pub(super) const FROM_SOURCE: [&str; 6] = [

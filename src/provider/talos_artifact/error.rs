@@ -7,9 +7,9 @@ use planner::talos_artifact::{Desired, Refused, Source, Step, attribute as attri
 use tf_plugin::{Diagnostic, Path};
 
 use super::{cache, factory};
-use crate::{
+use crate::lifecycle::{
+    diagnostics::{self, HostError, ToDiagnostic, sentence},
     executor::Retry,
-    report::{self, HostError, ToDiagnostic, sentence},
 };
 
 /// A failed operation on an artifact.
@@ -82,10 +82,10 @@ impl ArtifactError {
     /// The error chain on one line, without the hint.
     pub(super) fn line(&self) -> String {
         match self {
-            Self::Factory(error) => report::chain(error),
-            Self::Proxmox(error) => report::chain(error),
-            Self::Registry(error) => report::chain(&**error),
-            Self::Image(error) => report::chain(error),
+            Self::Factory(error) => diagnostics::chain(error),
+            Self::Proxmox(error) => diagnostics::chain(error),
+            Self::Registry(error) => diagnostics::chain(&**error),
+            Self::Image(error) => diagnostics::chain(error),
             Self::Builder(error) => error.line(),
             other => other.to_string(),
         }
@@ -123,7 +123,7 @@ impl ArtifactError {
     pub(super) fn observation_error(&self) -> String {
         let line = match self {
             Self::Proxmox(error) => {
-                format!("{}: {}", error.endpoint(), report::chain(error.kind()))
+                format!("{}: {}", error.endpoint(), diagnostics::chain(error.kind()))
             }
             other => other.line(),
         };
@@ -171,7 +171,7 @@ impl ArtifactError {
 
     /// The attribute to blame when `step` fails with this error.
     pub(super) fn place_in(&self, desired: &Desired, step: &Step) -> Option<Path> {
-        let of_step = || report::path(attribute_of_step(desired, step));
+        let of_step = || diagnostics::path(attribute_of_step(desired, step));
         match self {
             Self::Factory(error) if error.is_configuration_error() => {
                 Some(Path::attribute(match step {
@@ -222,7 +222,7 @@ fn registry_place(error: &registry::Error, desired: &Desired, step: &Step) -> Op
     }
     let place = attribute_of_step(desired, step);
     if place.first().map(String::as_str) != Some("installer") {
-        return report::path(place);
+        return diagnostics::path(place);
     }
     let is_tag = matches!(error, Error::OtherContent { .. } | Error::Immutable { .. });
     let member = if is_tag { "tag" } else { "repository" };
@@ -252,8 +252,8 @@ impl ToDiagnostic for ArtifactError {
         if let Self::Builder(error) = self {
             return error.diagnostic(summary).at(builder_place(error));
         }
-        let parts = [sentence(&self.line()), report::hint(&self.hint())];
-        report::error_at(summary, &parts, self.place())
+        let parts = [sentence(&self.line()), diagnostics::hint(&self.hint())];
+        diagnostics::error_at(summary, &parts, self.place())
     }
 }
 

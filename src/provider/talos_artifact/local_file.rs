@@ -9,7 +9,7 @@ use std::{
 };
 
 use planner::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{Desired, Observed, ObservedLocalFile},
 };
 use rustix::fs::Access;

@@ -28,7 +28,7 @@ use tf_plugin::{
     provider::{Change, Current, Outcome, Plan, Resource},
 };
 
-use crate::{provider::Shared, timeouts};
+use crate::{config::timeouts, provider::Shared};
 use lifecycle::Kind;
 
 pub(crate) use claims::Claims;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
 use futures::future::join_all;
 use planner::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{
         self as planner_artifact, Absent, Desired, Observed, ObservedStorage, ObservedTag, Query,
         RecordedFile, Refused, Source, Tagged, Target, Transfer, listed,
@@ -19,7 +19,7 @@ use super::{
     local_file,
     publish::{CONTENT, content_of},
 };
-use crate::{context::Context, services::Services};
+use crate::{config::services::Services, context::Context};
 
 /// How much to observe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

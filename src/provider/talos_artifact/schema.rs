@@ -3,7 +3,7 @@
 use tf_plugin::{Attribute, Block, NestedBlock, Nesting, Schema, Type};
 
 use super::{handle, shared};
-use crate::{attributes, timeouts};
+use crate::config::{attributes, timeouts};
 
 /// Computed attributes that are known only after an apply.
 pub(super) const KNOWN_AFTER_APPLY: [&str; 4] =

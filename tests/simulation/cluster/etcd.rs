@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use formats::name::NodeKey;
-use planner::rendered::sha256;
+use planner::host::rendered_file::sha256;
 use semver::Version;
 
 use super::{

@@ -7,7 +7,7 @@ use node::proto::{
     self as wire, Outcome, control_unit_request::Verb, failure::Kind, maintain_request::Work,
     node_server::Node,
 };
-use planner::rendered::sha256;
+use planner::host::rendered_file::sha256;
 use prost::Message;
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status, Streaming};

@@ -5,7 +5,7 @@ use node::proto::{
     CaFact, EtcdFact, EtcdMember, EtcdQuery, FileFact, FileQuery, Host as Machine, IssuerFact,
     ObserveRequest, ObserveResponse, OwnerFact, PortFact, SpaceFact, UnitFact, UserFact, file_fact,
 };
-use planner::rendered::sha256;
+use planner::host::rendered_file::sha256;
 
 use super::{
     names,

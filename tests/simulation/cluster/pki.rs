@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use formats::{name::NodeKey, role::Role};
 use node::proto::{CertificateFact, CertificateQuery, Consumer, EtcdQuery, failure::Kind};
-use planner::rendered::sha256;
+use planner::host::rendered_file::sha256;
 use tokio::sync::watch;
 
 use super::{

@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use formats::name::NodeKey;
 use node::proto::{RestoreDataRequest, failure::Kind};
-use planner::rendered::sha256;
+use planner::host::rendered_file::sha256;
 
 use super::{
     config::Restore,

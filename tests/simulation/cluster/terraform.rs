@@ -8,9 +8,11 @@ use std::{
 };
 
 use planner::{
-    release::{Architecture, Program, Release},
-    rendered::sha256,
-    version,
+    host::rendered_file::sha256,
+    release::{
+        archive::{Architecture, Program, Release},
+        version,
+    },
 };
 use provider::EtcdProvider;
 use semver::Version;

@@ -8,7 +8,7 @@ use std::{
 
 use formats::name::NodeKey;
 use node::proto::JournalEntry;
-use planner::rendered::sha256;
+use planner::host::rendered_file::sha256;
 use semver::Version;
 use tokio::{sync::watch, time::Instant};
 

@@ -13,7 +13,7 @@ use crate::{
         },
     },
     name::NodeKey,
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 /// What a step lets a host write down about its member.

@@ -15,9 +15,9 @@ use crate::{
             transitions::stage::{Failure, Halt, Progress, Stage, Target, Task},
         },
     },
+    lifecycle::on_hosts::View,
     name::NodeKey,
-    observed::Observed,
-    on_hosts::View,
+    observation::observed::Observed,
 };
 
 /// An apply in progress.
@@ -143,8 +143,8 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{desired, etcd_mut, observed, silence, unit_mut},
+        lifecycle::on_hosts::OnHosts as _,
         name::Name,
-        on_hosts::OnHosts as _,
     };
 
     fn view(before: &Desired, edit: impl FnOnce(&mut Desired)) -> View<Desired> {

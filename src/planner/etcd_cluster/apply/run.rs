@@ -13,8 +13,7 @@ use crate::{
         state::{machines::wrong_machine, status::status},
         step::Step,
     },
-    facts::Fact,
-    observed::Observed,
+    observation::{facts::Fact, observed::Observed},
 };
 
 /// A change under way.

@@ -6,7 +6,10 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    etcd_cluster::names, issuer::Issuer, item::Item, name::NodeKey, rendered::RenderedFile,
+    etcd_cluster::names,
+    host::{item::Item, rendered_file::RenderedFile},
+    name::NodeKey,
+    pki::issuer::Issuer,
 };
 
 /// What the name of a file with two roots ends with.

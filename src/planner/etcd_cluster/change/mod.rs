@@ -24,8 +24,8 @@ use crate::{
             trust::{Trust, roots_path},
         },
     },
-    issuer::Issuer,
     name::NodeKey,
+    pki::issuer::Issuer,
     problem::Problems,
 };
 

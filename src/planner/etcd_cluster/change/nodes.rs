@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use crate::{
+    config::node::Node,
     etcd_cluster::change::{
         Desired,
         former::{Former, FormerPlace},
     },
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    node::Node,
-    on_hosts::OnHosts as _,
 };
 
 /// Nodes that the current configuration has on no machine, or on another one.

@@ -9,9 +9,9 @@ use crate::{
         names,
         render::certificate::{CERTIFICATE_MODE, KEY_MODE, split_sans, subject},
     },
-    facts::{CertificateFact, HostFacts},
     name::NodeKey,
-    renewal::{is_late, lives_otherwise},
+    observation::facts::{CertificateFact, HostFacts},
+    pki::renewal::{is_late, lives_otherwise},
 };
 
 pub(super) fn certificates(

@@ -11,8 +11,8 @@ use crate::{
         takeover,
     },
     name::NodeKey,
-    observed::Observed,
-    renewal::unrenewable,
+    observation::observed::Observed,
+    pki::renewal::unrenewable,
 };
 
 /// One difference. Code decides by `node` and `kind`, never by the sentence.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use formats::member::parse;
 
 use crate::{
-    access::exposed,
+    config::node::Node,
     etcd_cluster::{
         change::Desired,
         findings::{Finding, Remedy, drifted, wanted},
@@ -15,11 +15,13 @@ use crate::{
             files::{self, InitialState, effective, essence},
         },
     },
-    facts::{FileFact, HostFacts, UnitFact},
+    host::{
+        permissions::exposed,
+        rendered_file::{RenderedFile, sha256},
+    },
     name::NodeKey,
-    node::Node,
+    observation::facts::{FileFact, HostFacts, UnitFact},
     options::{found::GATEWAY, is_for_first_start},
-    rendered::{RenderedFile, sha256},
 };
 
 pub(super) fn written(

@@ -1,7 +1,6 @@
 //! What a member needs of its host: user, directories, programs, units that start at boot.
 
 use crate::{
-    access::{PUBLIC, exposed, shut},
     etcd_cluster::{
         change::Desired,
         findings::{Finding, Remedy, drifted, wanted},
@@ -9,11 +8,14 @@ use crate::{
         render::install::{idle_timers, units},
         state::{manifest::Manifest, root_certificate::other_root},
     },
-    facts::HostFacts,
+    host::permissions::{PUBLIC, exposed, shut},
     name::NodeKey,
-    program::{lost_link, other_archive, program_fault},
-    release::Program,
-    version,
+    observation::facts::HostFacts,
+    release::{
+        archive::Program,
+        binaries::{lost_link, other_archive, program_fault},
+        version,
+    },
 };
 
 /// Users are looked at by the name that the members should have.

@@ -3,7 +3,7 @@
 use formats::quorum::Quorum;
 
 use crate::{
-    drop_in,
+    config::node::Node,
     etcd_cluster::{
         change::Desired,
         findings::{Finding, Remedy, drifted, space::relief, wanted},
@@ -14,11 +14,10 @@ use crate::{
             peer_urls::outdated,
         },
     },
-    facts::{Fact, HostFacts, UnitFact},
+    host::drop_in,
     name::NodeKey,
-    node::Node,
-    program::other_archive,
-    release::Program,
+    observation::facts::{Fact, HostFacts, UnitFact},
+    release::{archive::Program, binaries::other_archive},
 };
 
 /// A cluster that had its quorum: every member should vote and answer.

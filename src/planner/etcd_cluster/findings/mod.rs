@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use formats::role::Role;
 
 use crate::{
+    config::node::Node,
     etcd_cluster::{
         change::Desired,
         findings::space::Relief,
@@ -23,9 +24,8 @@ use crate::{
         render::running::{as_it_runs, former_user},
         state::cluster::ClusterState,
     },
-    facts::HostFacts,
     name::NodeKey,
-    node::Node,
+    observation::facts::HostFacts,
 };
 
 /// Something on a host that is not as it should be.

@@ -100,7 +100,7 @@ mod tests {
             fixture::{desired, etcd_mut, id, key, observed},
             phases::plan::plan,
         },
-        observed::Observed,
+        observation::observed::Observed,
     };
 
     /// A cluster in which member 2 has raised the alarm, with these sizes of all databases in MiB.

@@ -2,7 +2,6 @@ use expect_test::{Expect, expect};
 
 use super::*;
 use crate::{
-    archives::Archives,
     etcd_cluster::{
         findings::drift::drift as sentences,
         fixture::{
@@ -11,8 +10,11 @@ use crate::{
         },
         names,
     },
-    facts::{EtcdFact, JournalFact},
-    observed::Observed,
+    observation::{
+        facts::{EtcdFact, JournalFact},
+        observed::Observed,
+    },
+    release::checksums::Archives,
 };
 
 const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-2-conf.yaml";
@@ -235,7 +237,7 @@ fn who_uses_programs_is_written_down() {
     let desired = desired(3);
     let mut seen = observed(&desired);
     for file in host_mut(&mut seen, "2").files.values_mut() {
-        if file.sha256 == crate::rendered::sha256(b"etcd") {
+        if file.sha256 == crate::host::rendered_file::sha256(b"etcd") {
             "etcd_cluster/other".clone_into(&mut file.owner);
         }
     }
@@ -345,7 +347,7 @@ fn finds_programs_of_another_archive() {
 
 #[test]
 fn finds_certificates() {
-    let certificate = |change: fn(&mut crate::facts::CertificateFact)| {
+    let certificate = |change: fn(&mut crate::observation::facts::CertificateFact)| {
         move |seen: &mut Observed| {
             change(host_mut(seen, "2").certificates.get_mut(PEER).expect(PEER));
         }
@@ -354,7 +356,9 @@ fn finds_certificates() {
         certificate(|fact| fact.present = false),
         &expect!["2 (10.0.1.12): peer certificate is missing"],
     );
-    let torn = |fact: &mut crate::facts::CertificateFact| "not PEM".clone_into(&mut fact.error);
+    let torn = |fact: &mut crate::observation::facts::CertificateFact| {
+        "not PEM".clone_into(&mut fact.error)
+    };
     check(
         certificate(torn),
         &expect!["2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt is not a certificate"],
@@ -371,7 +375,9 @@ fn finds_certificates() {
             "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0640 and owner etcd, wanted 0400 and etcd"
         ],
     );
-    let root = |fact: &mut crate::facts::CertificateFact| "root".clone_into(&mut fact.key_user);
+    let root = |fact: &mut crate::observation::facts::CertificateFact| {
+        "root".clone_into(&mut fact.key_user)
+    };
     check(
         certificate(root),
         &expect![
@@ -384,7 +390,7 @@ fn finds_certificates() {
             "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.key has mode 0000 and owner etcd, wanted 0400 and etcd"
         ],
     );
-    let foreign = |fact: &mut crate::facts::CertificateFact| {
+    let foreign = |fact: &mut crate::observation::facts::CertificateFact| {
         "CN=x is not signed by CN=main Root CA".clone_into(&mut fact.chain_error);
     };
     check(
@@ -397,7 +403,8 @@ fn finds_certificates() {
             "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0000 and owner etcd, wanted 0644 and etcd"
         ],
     );
-    let owned = |fact: &mut crate::facts::CertificateFact| "root".clone_into(&mut fact.user);
+    let owned =
+        |fact: &mut crate::observation::facts::CertificateFact| "root".clone_into(&mut fact.user);
     check(
         certificate(owned),
         &expect![
@@ -405,7 +412,7 @@ fn finds_certificates() {
         ],
     );
     // Two thirds and a day of two years; a minute before it is no drift yet.
-    let late = |fact: &mut crate::facts::CertificateFact| {
+    let late = |fact: &mut crate::observation::facts::CertificateFact| {
         let life = fact.not_after_ms - fact.not_before_ms;
         fact.not_before_ms = NOW_MS - life / 3 * 2 - 24 * 3_600_000 - 1;
         fact.not_after_ms = fact.not_before_ms + life;
@@ -414,13 +421,13 @@ fn finds_certificates() {
         certificate(late),
         &expect!["2 (10.0.1.12): renewal of the peer certificate is overdue"],
     );
-    let soon = |fact: &mut crate::facts::CertificateFact| {
+    let soon = |fact: &mut crate::observation::facts::CertificateFact| {
         let life = fact.not_after_ms - fact.not_before_ms;
         fact.not_before_ms = NOW_MS - life / 3 * 2 - 24 * 3_600_000;
         fact.not_after_ms = fact.not_before_ms + life;
     };
     check(certificate(soon), &expect![[""]]);
-    let early = |fact: &mut crate::facts::CertificateFact| {
+    let early = |fact: &mut crate::observation::facts::CertificateFact| {
         fact.not_after_ms += NOW_MS + 1 - fact.not_before_ms;
         fact.not_before_ms = NOW_MS + 1;
     };
@@ -638,7 +645,7 @@ fn a_unit_that_an_older_build_worded_plans_nothing() {
         .filter(|line| !line.starts_with("UnsetEnvironment="));
     let older: String = lines.flat_map(|line| [line, "\n"]).collect();
     assert_ne!(older, text);
-    unit.sha256 = crate::rendered::sha256(older.as_bytes());
+    unit.sha256 = crate::host::rendered_file::sha256(older.as_bytes());
     unit.recorded_sha256.clone_from(&unit.sha256);
     unit.content = Some(older);
     let plan = crate::etcd_cluster::plan(&desired, &seen);
@@ -653,7 +660,7 @@ fn renewals_of_an_older_build_get_their_sandbox_without_a_restart() {
     let unit = file_mut(&mut seen, "2", path);
     let text = unit.content.take().expect("a unit");
     let end = text.find("TimeoutStartSec=").expect("what came later");
-    unit.sha256 = crate::rendered::sha256(&text.as_bytes()[..end]);
+    unit.sha256 = crate::host::rendered_file::sha256(&text.as_bytes()[..end]);
     unit.recorded_sha256.clone_from(&unit.sha256);
     unit.content = Some(text[..end].to_owned());
     let plan = crate::etcd_cluster::plan(&desired, &seen);
@@ -747,7 +754,7 @@ fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
     let mut seen = observed(&desired);
     let vendor = "/usr/lib/tmpfiles.d".to_owned();
     let files = &mut host_mut(&mut seen, "2").files;
-    files.insert(vendor, crate::facts::FileFact::default());
+    files.insert(vendor, crate::observation::facts::FileFact::default());
     assert_eq!(
         sentences(&desired, &seen),
         [

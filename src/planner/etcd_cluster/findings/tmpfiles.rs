@@ -6,7 +6,7 @@ use crate::{
         findings::{Finding, Remedy, drifted},
         names,
     },
-    facts::HostFacts,
+    observation::facts::HostFacts,
 };
 
 pub(super) fn rule(desired: &Desired, host: &HostFacts) -> Option<Finding> {

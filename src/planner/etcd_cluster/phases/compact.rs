@@ -25,7 +25,7 @@ mod tests {
             phases::plan::plan,
             step::Step,
         },
-        observed::Observed,
+        observation::observed::Observed,
     };
 
     /// Three full database files, of which these MiB are in use.

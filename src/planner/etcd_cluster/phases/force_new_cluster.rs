@@ -101,9 +101,11 @@ mod tests {
             spec::restore::Restored,
             state::manifest::Manifest,
         },
-        facts::{Fact, HostFacts},
-        observed::Observed,
-        on_hosts::OnHosts as _,
+        lifecycle::on_hosts::OnHosts as _,
+        observation::{
+            facts::{Fact, HostFacts},
+            observed::Observed,
+        },
     };
 
     fn wanted(from: &str, gone: &[&str]) -> Desired {

@@ -23,9 +23,11 @@ use crate::{
         },
         step::{Removal, Step},
     },
-    facts::{HostFacts, MemberFact, UnitFact},
     name::NodeKey,
-    observed::Observed,
+    observation::{
+        facts::{HostFacts, MemberFact, UnitFact},
+        observed::Observed,
+    },
 };
 
 /// What a node needs, in the order in which nodes are worked on.

@@ -107,7 +107,7 @@ mod tests {
             preflight::data_directories::{admit, refuse},
             spec::disks::Disks,
         },
-        observed::Observed,
+        observation::observed::Observed,
         problem::Problems,
     };
 

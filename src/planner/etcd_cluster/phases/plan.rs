@@ -11,7 +11,7 @@ use crate::{
         plan::Plan,
         state::cluster::ClusterState,
     },
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 /// Steps from `observed` to `desired`, in order; empty when nothing is left to do.

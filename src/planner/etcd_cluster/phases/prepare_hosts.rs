@@ -20,8 +20,8 @@ use crate::{
         },
         step::Step,
     },
-    facts::UnitFact,
     name::NodeKey,
+    observation::facts::UnitFact,
 };
 
 /// Drops findings whose repair could not help.

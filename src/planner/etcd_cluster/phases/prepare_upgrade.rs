@@ -11,10 +11,9 @@ use crate::{
         },
         step::Step,
     },
-    facts::EtcdFact,
     name::NodeKey,
-    observed::Observed,
-    version,
+    observation::{facts::EtcdFact, observed::Observed},
+    release::version,
 };
 
 /// How old a snapshot may be when the first member goes to another version, in milliseconds.

@@ -21,10 +21,9 @@ use crate::{
         },
         step::Step,
     },
-    facts::MemberFact,
     name::NodeKey,
-    observed::Observed,
-    version,
+    observation::{facts::MemberFact, observed::Observed},
+    release::version,
 };
 
 /// The same, knowing which former members were healthy at the refresh. Plan and apply both go by that, and so agree on the
@@ -160,7 +159,6 @@ fn unknown_member_list(state: &ClusterState<'_>) -> Option<Blocker> {
 mod tests {
     use super::*;
     use crate::{
-        check::Stage,
         etcd_cluster::{
             blocker::sentences,
             change::nodes::{former_members, joining},
@@ -169,8 +167,11 @@ mod tests {
             preflight::membership,
             spec::restore::Restore,
         },
-        facts::{Fact, HostFacts},
-        on_hosts::{OnHosts as _, View},
+        lifecycle::{
+            check::Stage,
+            on_hosts::{OnHosts as _, View},
+        },
+        observation::facts::{Fact, HostFacts},
         problem::Problems,
     };
 
@@ -199,7 +200,7 @@ mod tests {
         loud.map(ToString::to_string).collect()
     }
 
-    fn fourth(wanted: &mut Desired) -> crate::node::Node {
+    fn fourth(wanted: &mut Desired) -> crate::config::node::Node {
         let node = read(&config(4)).nodes[&key("4")].clone();
         wanted.nodes.remove(&key("4"));
         node

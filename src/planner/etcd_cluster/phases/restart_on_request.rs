@@ -30,7 +30,7 @@ mod tests {
             change::Desired,
             fixture::{desired, host_mut, key, lose, observed, planned},
         },
-        on_hosts::OnHosts as _,
+        lifecycle::on_hosts::OnHosts as _,
     };
 
     fn triggered() -> Desired {

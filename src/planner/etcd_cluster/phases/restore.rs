@@ -179,7 +179,6 @@ mod tests {
 
     use crate::{
         backup::{self, REVISION_BUMP as BUMP},
-        check::Stage,
         etcd_cluster::{
             change::{Desired, nodes::former_members},
             fixture::{desired, etcd_mut, host_mut, key, lose, observed, unlist},
@@ -190,9 +189,11 @@ mod tests {
             spec::restore::{Restore, Restored},
             state::manifest::Manifest,
         },
-        facts::OwnerFact,
-        observed::Observed,
-        on_hosts::{OnHosts as _, View},
+        lifecycle::{
+            check::Stage,
+            on_hosts::{OnHosts as _, View},
+        },
+        observation::{facts::OwnerFact, observed::Observed},
     };
 
     fn wanted(trigger: Option<&str>) -> Desired {
@@ -270,7 +271,7 @@ mod tests {
         let desired = wanted(Some("now"));
         let mut seen = observed(&desired);
         assert!(!plan(&desired, &seen).steps.is_empty());
-        host_mut(&mut seen, "2").port_conflicts = vec![crate::facts::PortConflict {
+        host_mut(&mut seen, "2").port_conflicts = vec![crate::observation::facts::PortConflict {
             service: "etcd.service".to_owned(),
             held_address: Some("10.0.1.12:2379".to_owned()),
         }];

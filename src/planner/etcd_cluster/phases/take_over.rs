@@ -19,8 +19,8 @@ use crate::{
         step::Step,
         takeover,
     },
-    facts::UnitFact,
     name::NodeKey,
+    observation::facts::UnitFact,
 };
 
 /// Refreshes copied certificates, and retires jobs of the previous tool.

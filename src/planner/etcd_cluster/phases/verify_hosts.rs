@@ -5,7 +5,7 @@ use crate::{
         phases::draft::{Draft, Flow},
         state::{cluster::ClusterState, machines::wrong_machine, unobserved::unobserved_hosts},
     },
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 pub(crate) fn check_machines(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {

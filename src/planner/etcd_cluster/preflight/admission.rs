@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use crate::{
-    admission::check_host,
+    config::node::Node,
     etcd_cluster::{
         change::{Desired, nodes::staying},
         names,
@@ -15,12 +15,14 @@ use crate::{
             root_certificate::check_root,
         },
     },
-    facts::{Fact, FileFact, FileKind, HostFacts},
+    host::disk_space,
+    lifecycle::admission::check_host,
     name::NodeKey,
-    node::Node,
-    observed::Observed,
+    observation::{
+        facts::{Fact, FileFact, FileKind, HostFacts},
+        observed::Observed,
+    },
     problem::Problems,
-    space,
 };
 
 /// Collects what stands against making the cluster; hosts that were not seen are warnings.
@@ -65,10 +67,10 @@ pub(crate) fn admit(
             }
         }
         check_host(&node.host, host, &place, problems);
-        space::check(
+        disk_space::check(
             &node.host,
             host,
-            &[space::PROGRAMS, space::DATA],
+            &[disk_space::PROGRAMS, disk_space::DATA],
             &place,
             problems,
         );

@@ -6,7 +6,7 @@ use semver::Version;
 use crate::{
     backup,
     etcd_cluster::{change::Desired, refusal::Refusal},
-    version,
+    release::version,
 };
 
 /// Largest request in bytes that etcd takes unless it is told otherwise (`max-request-bytes`).

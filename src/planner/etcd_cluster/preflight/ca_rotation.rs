@@ -11,7 +11,7 @@ use crate::{
         state::voters::tolerance,
     },
     name::NodeKey,
-    observed::Observed,
+    observation::observed::Observed,
     problem::Problems,
 };
 

@@ -2,10 +2,9 @@
 
 use crate::{
     etcd_cluster::{change::Desired, phases::move_data::FEWEST},
-    facts::FileKind,
-    observed::Observed,
+    host::disk_space,
+    observation::{facts::FileKind, observed::Observed},
     problem::Problems,
-    space,
 };
 
 /// Refuses a change of directories that cannot be made, or not together with another change.
@@ -60,8 +59,8 @@ pub(crate) fn admit(desired: &Desired, observed: &Observed, problems: &mut Probl
             .member(key)
             .map_or(0, |etcd| etcd.database_size_bytes);
         for ((attribute, path), bytes) in desired.disks.by_attribute().zip([database, 0]) {
-            let needs = [(path, space::DATA.1.saturating_add(bytes))];
-            space::check(&node.host, host, &needs, &[attribute], problems);
+            let needs = [(path, disk_space::DATA.1.saturating_add(bytes))];
+            disk_space::check(&node.host, host, &needs, &[attribute], problems);
         }
         for (attribute, path) in desired.disks.ancestors() {
             let Some(found) = host.files.get(path) else {

@@ -8,12 +8,14 @@ use std::{collections::BTreeMap, net::IpAddr};
 use formats::role::Role;
 
 use crate::{
-    address,
+    config::address,
     etcd_cluster::{change::Desired, names, state::manifest::Manifest},
-    facts::{Fact, HostFacts},
-    issuer::root_path,
     name::{Name, NodeKey},
-    observed::Observed,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
+    pki::issuer::root_path,
     problem::Problems,
 };
 

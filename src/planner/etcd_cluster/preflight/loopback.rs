@@ -1,7 +1,10 @@
 //! Hosts that take their own advertised name for themselves: Debian's installer maps the name of a host to
 //! 127.0.1.1, where no member listens.
 
-use crate::{address, etcd_cluster::change::Desired, observed::Observed, problem::Problems};
+use crate::{
+    config::address, etcd_cluster::change::Desired, observation::observed::Observed,
+    problem::Problems,
+};
 
 /// Warns where clients on a member's host cannot reach it under the name that is published.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {

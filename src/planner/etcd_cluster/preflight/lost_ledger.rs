@@ -8,9 +8,8 @@ use crate::{
         names,
         render::files::{InitialState, files},
     },
-    facts::FileFact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::FileFact, observed::Observed},
 };
 
 /// Nodes whose configuration is on their host although the ledger there knows nothing of it: it was lost,

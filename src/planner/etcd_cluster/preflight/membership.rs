@@ -8,8 +8,8 @@ use crate::{
         former::Former,
         nodes::{forces_new_cluster, former_members, joining, moved, moves},
     },
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    on_hosts::OnHosts as _,
     problem::Problems,
 };
 

@@ -19,8 +19,6 @@ pub(crate) mod user;
 pub(crate) mod warnings;
 
 use crate::{
-    check::{self, CREATIONS, Check, Stage, row},
-    creation,
     etcd_cluster::{
         change::{
             Desired,
@@ -43,10 +41,15 @@ use crate::{
         state::{machines::check_machines, quota::check_quota, root_certificate::reissued},
         takeover,
     },
-    facts::{Fact, HostFacts},
+    lifecycle::{
+        check::{self, CREATIONS, Check, Stage, row},
+        creation, on_hosts,
+    },
     name::NodeKey,
-    observed::Observed,
-    on_hosts,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
     problem::Problems,
 };
 

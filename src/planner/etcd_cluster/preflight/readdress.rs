@@ -14,9 +14,9 @@ use crate::{
             resolution,
         },
     },
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    observation::observed::Observed,
     problem::Problems,
 };
 

@@ -2,7 +2,7 @@
 
 use formats::quorum::Quorum;
 
-use crate::{etcd_cluster::change::Desired, name::NodeKey, observed::Observed};
+use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
 
 /// Whether what the host of a node has under this name can never have a quorum again: it had one, and most
 /// hosts of its cluster were seen without it.

@@ -20,9 +20,9 @@ use crate::{
         },
         step::{Removal, Step},
     },
-    on_hosts::{OnHosts as _, View},
+    lifecycle::on_hosts::{OnHosts as _, View},
     problem::Problems,
-    version,
+    release::version,
 };
 
 /// Runs them all.

@@ -12,9 +12,8 @@ use crate::{
         },
         state::unobserved::unobserved_hosts,
     },
-    facts::Fact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::Fact, observed::Observed},
     problem::Problems,
 };
 

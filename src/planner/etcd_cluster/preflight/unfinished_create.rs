@@ -2,7 +2,7 @@
 
 use formats::role::is_scope;
 
-use crate::{etcd_cluster::change::Desired, observed::Observed, problem::Problems};
+use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
 
 /// Refuses to go on with other members than those that were started: what has data is changed by updates
 /// alone, which know what may follow on what. `id` is the uid of the creation that was begun.

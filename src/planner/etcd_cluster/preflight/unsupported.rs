@@ -5,11 +5,13 @@ use semver::Version;
 
 use crate::{
     etcd_cluster::{change::Desired, names, spec::trust::Trust},
-    facts::{FileFact, FileKind},
-    observed::Observed,
+    observation::{
+        facts::{FileFact, FileKind},
+        observed::Observed,
+    },
     options::found::GATEWAY,
     problem::Problems,
-    version,
+    release::version,
 };
 
 /// The first patch of 3.5 that reads `allowed-hostname` as a list from its file.

@@ -2,8 +2,7 @@
 
 use crate::{
     etcd_cluster::{change::Desired, names},
-    facts::Fact,
-    observed::Observed,
+    observation::{facts::Fact, observed::Observed},
     problem::Problems,
     system_user,
 };

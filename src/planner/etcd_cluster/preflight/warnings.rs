@@ -3,7 +3,6 @@
 use formats::role::Role;
 
 use crate::{
-    drop_in,
     etcd_cluster::{
         change::Desired,
         names,
@@ -18,9 +17,10 @@ use crate::{
             status::{raised, raiser},
         },
     },
-    observed::Observed,
+    host::drop_in,
+    observation::observed::Observed,
+    pki::renewal::minutes_between_looks,
     problem::Problems,
-    renewal::minutes_between_looks,
 };
 
 /// Collects it as warnings.
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
     use crate::{
         etcd_cluster::fixture::{desired, etcd_mut, host_mut, lose, observed, unit_mut, warned},
-        facts::{MemberFact, UnitFact},
+        observation::facts::{MemberFact, UnitFact},
     };
 
     fn check(change: impl Fn(&mut Observed), expected: &Expect) {

@@ -2,9 +2,9 @@
 
 use crate::{
     etcd_cluster::{change::Desired, names},
+    host::rendered_file::{RenderedFile, unit_path},
     name::{Name, NodeKey},
-    rendered::{RenderedFile, unit_path},
-    renewal::{TIMER_HELPER, sandbox},
+    pki::renewal::{TIMER_HELPER, sandbox},
 };
 
 /// Minutes between two members: the one before has come back by then, or the next one waits for another day.

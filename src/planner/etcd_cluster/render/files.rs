@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt::Write as _};
 use formats::role::Role;
 
 use crate::{
-    address,
+    config::{address, node::Node},
     etcd_cluster::{
         change::Desired,
         names,
@@ -16,12 +16,11 @@ use crate::{
         },
         state::membership::{Standing, is_of_node, standing},
     },
+    host::rendered_file::{RenderedFile, sha256},
     name::NodeKey,
-    node::Node,
-    observed::Observed,
+    observation::observed::Observed,
     options::{found::GATEWAY, quote},
-    rendered::{RenderedFile, sha256},
-    renewal::Renewal,
+    pki::renewal::Renewal,
 };
 
 /// Before or after the cluster's first quorum.

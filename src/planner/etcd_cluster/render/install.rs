@@ -15,10 +15,9 @@ use crate::{
         spec::trust,
         state::origin::Origin,
     },
-    item::Item,
+    host::{item::Item, rendered_file::RenderedFile},
     name::NodeKey,
-    observed::Observed,
-    rendered::RenderedFile,
+    observation::observed::Observed,
 };
 
 /// What a member needs before it can have programs and certificates. `root` is the certificate of its CA.

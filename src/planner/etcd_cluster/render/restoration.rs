@@ -3,9 +3,9 @@
 use crate::{
     backup::{self, REVISION_BUMP as BUMP},
     etcd_cluster::{change::Desired, names, spec::restore::Restored},
+    host::rendered_file::sha256,
     name::NodeKey,
-    observed::Observed,
-    rendered::sha256,
+    observation::observed::Observed,
 };
 
 /// More revisions than a cluster ever has. A host that lies cannot make the revision overflow.

@@ -3,11 +3,10 @@
 use std::borrow::Cow;
 
 use crate::{
-    drop_in,
     etcd_cluster::{change::Desired, names, render::files::fingerprint, state::manifest::disks_on},
-    facts::HostFacts,
+    host::drop_in,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::HostFacts, observed::Observed},
 };
 
 /// The user that a member runs as, or is started as again and again, if it is another one than it should be, and

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use semver::Version;
 
 use crate::{
-    archives::{Archives, is_sha256},
     problem::Problems,
-    release::{Architecture, Program, Release},
+    release::{
+        archive::{Architecture, Program, Release},
+        checksums::{Archives, is_sha256},
+    },
 };
 
 /// Where they stand.
@@ -82,7 +84,7 @@ pub fn corrected(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::version::default_version;
+    use crate::release::version::default_version;
 
     #[test]
     fn a_pin_that_pins_nothing_is_refused() {

@@ -9,7 +9,7 @@ use formats::{
 use semver::Version;
 
 use crate::{
-    archives::Archives,
+    config::node::{self, NodeConfig},
     etcd_cluster::{
         names,
         spec::{
@@ -17,14 +17,12 @@ use crate::{
             trust::Trust,
         },
     },
-    issuer::Issuer,
     name::Name,
-    node::{self, NodeConfig},
     options::{Options, found::GATEWAY},
+    pki::{issuer::Issuer, renewal, trusted_roots::Roots},
     problem::Problems,
-    renewal,
-    roots::Roots,
-    system_user, version,
+    release::{checksums::Archives, version},
+    system_user,
 };
 
 /// A cluster as the user wrote it. Types are checked; meaning is not.

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     etcd_cluster::names,
-    facts::HostFacts,
     name::{Name, NodeKey},
+    observation::facts::HostFacts,
     problem::Problems,
 };
 

@@ -1,6 +1,9 @@
 //! Where a member serves its metrics.
 
-use crate::{address, node::Node, problem::Problems};
+use crate::{
+    config::{address, node::Node},
+    problem::Problems,
+};
 
 /// Addresses that the metrics port is listened on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -13,8 +13,7 @@ use std::collections::BTreeMap;
 use semver::Version;
 
 use crate::{
-    address,
-    archives::Archives,
+    config::{address, node::Node},
     etcd_cluster::{
         names,
         spec::{
@@ -25,12 +24,11 @@ use crate::{
             trust::Trust,
         },
     },
-    issuer::Issuer,
+    host::rendered_file::sha256,
     name::{Name, NodeKey},
-    node::Node,
     options::Options,
-    rendered::sha256,
-    roots::Roots,
+    pki::{issuer::Issuer, trusted_roots::Roots},
+    release::checksums::Archives,
 };
 
 /// A cluster as configured: known, valid and complete.

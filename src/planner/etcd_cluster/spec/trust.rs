@@ -7,8 +7,8 @@ use formats::role::{self, Role};
 
 use crate::{
     etcd_cluster::names,
+    host::rendered_file::RenderedFile,
     name::{Name, NodeKey},
-    rendered::RenderedFile,
 };
 
 /// What the name of a file ends with that holds the roots of an older tool and of the cluster's CA.

@@ -18,9 +18,8 @@ use crate::{
         },
         step::{Removal, Step},
     },
-    facts::MemberFact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::MemberFact, observed::Observed},
 };
 
 /// What is known of the member of one node.

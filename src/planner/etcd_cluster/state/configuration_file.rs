@@ -1,6 +1,10 @@
 //! What the configuration file on a host says of its member.
 
-use crate::{etcd_cluster::change::Desired, facts::MemberFact, name::NodeKey, observed::Observed};
+use crate::{
+    etcd_cluster::change::Desired,
+    name::NodeKey,
+    observation::{facts::MemberFact, observed::Observed},
+};
 
 /// Whether the member list has a node by a URL that it was to have by a change before this one: its own file says so.
 pub(crate) fn is_written(

@@ -14,7 +14,7 @@ use crate::{
         step::{Removal, Step},
     },
     name::NodeKey,
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 const ALARM: &str = "CORRUPT";

@@ -3,7 +3,7 @@
 use crate::{
     etcd_cluster::{change::Desired, refusal::Refusal},
     name::NodeKey,
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 /// The node whose member is asked for a change of the member list that is about `key`: one that sees a quorum, and the

@@ -9,9 +9,8 @@ use crate::{
         state::{manifest::Manifest, membership::unknown_members},
         step::Step,
     },
-    facts::MemberFact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::MemberFact, observed::Observed},
 };
 
 /// What the hosts of healthy members write down before this step, if it adds a node that `is_new` or enters another peer URL.

@@ -4,16 +4,15 @@
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
 use crate::{
+    config::node::Node,
     etcd_cluster::{
         blocker::{Blocker, Location},
         change::Desired,
         names,
         state::membership::unknown_members,
     },
-    facts::HostFacts,
     name::NodeKey,
-    node::Node,
-    observed::Observed,
+    observation::{facts::HostFacts, observed::Observed},
     problem::Problems,
 };
 

@@ -10,8 +10,8 @@ use crate::{
         spec::{disks::Disks, restore::Restored},
         state::origin::Origin,
     },
-    facts::HostFacts,
     name::NodeKey,
+    observation::facts::HostFacts,
 };
 
 /// The cluster as this host last knew it.

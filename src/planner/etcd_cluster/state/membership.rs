@@ -5,9 +5,8 @@ use crate::{
         change::{Desired, former::Former},
         state::configuration_file::is_written,
     },
-    facts::MemberFact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::MemberFact, observed::Observed},
 };
 
 /// How a node stands in the member list.

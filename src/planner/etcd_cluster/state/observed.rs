@@ -11,9 +11,11 @@ use crate::{
             origin::Origin,
         },
     },
-    facts::{EtcdFact, Fact, MemberFact, PortConflict},
     name::{Name, NodeKey},
-    observed::Observed,
+    observation::{
+        facts::{EtcdFact, Fact, MemberFact, PortConflict},
+        observed::Observed,
+    },
 };
 
 impl Observed {

@@ -10,9 +10,8 @@ use crate::{
         },
         step::Step,
     },
-    facts::MemberFact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::MemberFact, observed::Observed},
 };
 
 /// Whether a member that runs is called by other names or addresses than it should be. Its certificates change right
@@ -26,7 +25,7 @@ pub(crate) fn is_renamed(desired: &Desired, observed: &Observed, key: &NodeKey) 
         let is = written(desired, observed, key, option);
         is.is_some_and(|is| host(is) != host(wanted))
     };
-    let own = crate::address::https(&node.address.to_string(), desired.peer_port);
+    let own = crate::config::address::https(&node.address.to_string(), desired.peer_port);
     is_other("listen-peer-urls", &own)
         || is_other("initial-advertise-peer-urls", &desired.peer_url(node))
 }

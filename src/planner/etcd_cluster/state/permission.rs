@@ -5,7 +5,11 @@
 
 use formats::role::{Role, common_name};
 
-use crate::{etcd_cluster::change::Desired, facts::Fact, observed::Observed, problem::Problems};
+use crate::{
+    etcd_cluster::change::Desired,
+    observation::{facts::Fact, observed::Observed},
+    problem::Problems,
+};
 
 /// The consequence of the commands that [`denied`] gives: the provider has no identity of its own.
 pub(crate) const GRANT_CAVEAT: &str = "All client certificates of this cluster have that common name, so the grant makes every \

@@ -4,9 +4,8 @@
 
 use crate::{
     etcd_cluster::{change::Desired, names},
-    facts::PortConflict,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::PortConflict, observed::Observed},
     problem::Problems,
 };
 
@@ -97,7 +96,7 @@ mod tests {
             preflight::admission::admit,
         },
         etcd_status::{Cluster, Health},
-        on_hosts::OnHosts as _,
+        lifecycle::on_hosts::OnHosts as _,
     };
 
     fn conflict(held_address: Option<&str>) -> Vec<PortConflict> {

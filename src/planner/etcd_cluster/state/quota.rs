@@ -1,6 +1,6 @@
 //! The size of the database, and what it may have.
 
-use crate::{etcd_cluster::change::Desired, observed::Observed, problem::Problems};
+use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
 
 /// From here on a person should know: writes stop at the quota, with an alarm that stays.
 const FULL_PERCENT: u64 = 80;

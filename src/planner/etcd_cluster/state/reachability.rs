@@ -3,8 +3,11 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use crate::{
-    address::host_port, etcd_cluster::change::Desired, name::NodeKey, node::Node,
-    observed::Observed, problem::Problems,
+    config::{address::host_port, node::Node},
+    etcd_cluster::change::Desired,
+    name::NodeKey,
+    observation::observed::Observed,
+    problem::Problems,
 };
 
 /// Peer ports of the other nodes, as the host of `key` is to call them. What a name means is known to
@@ -147,7 +150,7 @@ mod tests {
             fixture::{bare, config, desired, host_mut, key, lose, observed, planned, read},
             preflight::admission::admit,
         },
-        on_hosts::OnHosts as _,
+        lifecycle::on_hosts::OnHosts as _,
     };
 
     #[test]

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use crate::{
     etcd_cluster::{change::Desired, refusal::Refusal},
     name::NodeKey,
-    observed::Observed,
+    observation::observed::Observed,
     problem::Problems,
 };
 

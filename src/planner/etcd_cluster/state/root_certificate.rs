@@ -1,11 +1,10 @@
 //! The root certificate on a host: its file is named after the CA, and two CAs may have one name.
 
 use crate::{
+    config::node::Node,
     etcd_cluster::{change::Desired, names},
-    facts::HostFacts,
     name::NodeKey,
-    node::Node,
-    observed::Observed,
+    observation::{facts::HostFacts, observed::Observed},
     problem::Problems,
 };
 

@@ -15,9 +15,8 @@ use crate::{
             voters::healthy_ids,
         },
     },
-    facts::EtcdFact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::EtcdFact, observed::Observed},
 };
 
 /// Whether no member is known to serve.

@@ -8,9 +8,8 @@ use crate::{
         names,
         state::membership::{called, is_of_node},
     },
-    facts::EtcdFact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::EtcdFact, observed::Observed},
 };
 
 /// Members that each see a quorum, and not the same one: one of them was restored alone, say. Both sides acknowledge
@@ -88,8 +87,8 @@ mod tests {
     use crate::{
         etcd_cluster::fixture::{desired, etcd_mut, lose, observed, planned, without_quorum},
         etcd_status::{Cluster, Health},
-        facts::MemberFact,
-        on_hosts::OnHosts as _,
+        lifecycle::on_hosts::OnHosts as _,
+        observation::facts::MemberFact,
     };
 
     #[test]

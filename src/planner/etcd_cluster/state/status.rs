@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    drop_in,
     etcd_cluster::{
         change::Desired,
         names,
         state::{membership, port_conflict, split_brain::split_brain},
     },
-    facts::Fact,
+    host::drop_in,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::Fact, observed::Observed},
 };
 
 /// `ready`, or how many members are healthy and what is wrong.

@@ -5,9 +5,8 @@ use crate::{
         blocker::{Blocker, Location},
         change::Desired,
     },
-    facts::Fact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::Fact, observed::Observed},
 };
 
 /// Hosts that were not seen.

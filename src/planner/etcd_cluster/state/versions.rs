@@ -5,8 +5,8 @@ use semver::Version;
 use crate::{
     etcd_cluster::{change::Desired, names},
     name::NodeKey,
-    observed::Observed,
-    version,
+    observation::observed::Observed,
+    release::version,
 };
 
 /// What the member of a node runs, or what its unit starts if it does not answer.

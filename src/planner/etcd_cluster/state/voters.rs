@@ -10,9 +10,8 @@ use crate::{
         state::membership::{Standing, listed_former, standing, unknown_members},
         step::Step,
     },
-    facts::Fact,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::Fact, observed::Observed},
 };
 
 /// The voters at one point of a plan, each with whether it is known to be healthy.

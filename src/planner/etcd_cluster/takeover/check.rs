@@ -23,11 +23,13 @@ use crate::{
             report::report,
         },
     },
-    facts::{EtcdFact, HostFacts},
     name::NodeKey,
-    observed::Observed,
+    observation::{
+        facts::{EtcdFact, HostFacts},
+        observed::Observed,
+    },
     problem::Problems,
-    version,
+    release::version,
 };
 
 const DAY_MS: i64 = 24 * 3_600_000;

@@ -4,8 +4,8 @@ use formats::role::Role;
 
 use crate::{
     etcd_cluster::{change::Desired, names},
-    facts::Process,
     name::NodeKey,
+    observation::facts::Process,
     problem::Problems,
 };
 

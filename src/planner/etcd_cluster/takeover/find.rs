@@ -8,14 +8,14 @@ use std::{
 use formats::member::parse;
 
 use crate::{
+    config::node::Node,
     etcd_cluster::{
         change::Desired,
         refusal::Refusal,
         state::origin::{Origin, Pair},
     },
-    facts::{HostFacts, Process},
     name::NodeKey,
-    node::Node,
+    observation::facts::{HostFacts, Process},
 };
 
 /// The way to take data over that cannot stay where it is.

@@ -8,8 +8,8 @@ use crate::{
         render::files::effective,
         takeover::find::{options_of, urls},
     },
-    facts::{HostFacts, Process},
     name::NodeKey,
+    observation::facts::{HostFacts, Process},
     problem::Problems,
 };
 

@@ -15,9 +15,8 @@ use crate::{
             losses::{self, Losses},
         },
     },
-    facts::Process,
     name::NodeKey,
-    observed::Observed,
+    observation::{facts::Process, observed::Observed},
     options::found::{is_switched_off, with_defaults},
     problem::Problems,
 };

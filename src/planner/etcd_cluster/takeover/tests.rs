@@ -16,10 +16,12 @@ use crate::{
         state::{origin::Origin, status::status},
         takeover::{check::check, check_change, options_of, refuse, warn},
     },
-    facts::{CertificateFact, Fact, HostFacts, OwnerFact, Process, UnitFact},
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    observation::{
+        facts::{CertificateFact, Fact, HostFacts, OwnerFact, Process, UnitFact},
+        observed::Observed,
+    },
     problem::Problems,
 };
 
@@ -644,8 +646,8 @@ fn two_members_and_files_under_our_names_are_refused_at_plan() {
 fn a_version_that_no_new_cluster_gets_is_a_warning() {
     let mut old = wanted(3);
     old.version.patch = 9;
-    let view = crate::on_hosts::View::of(old, Observed::default());
-    let problems = Desired::check(crate::check::Stage::PlanCreation, &view);
+    let view = crate::lifecycle::on_hosts::View::of(old, Observed::default());
+    let problems = Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view);
     assert!(
         !problems.has_errors() && !problems.0.is_empty(),
         "{problems:?}"
@@ -732,6 +734,6 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
     assert_eq!(planned(&unset, &without), "");
     assert!(planned(&on, &without).contains("restart 1"));
     assert!(planned(&off, &with).contains("restart 1"));
-    let view = crate::on_hosts::View::of(on, Observed::default());
-    assert!(!Desired::check(crate::check::Stage::PlanCreation, &view).has_errors());
+    let view = crate::lifecycle::on_hosts::View::of(on, Observed::default());
+    assert!(!Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view).has_errors());
 }

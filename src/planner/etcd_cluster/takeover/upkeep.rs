@@ -11,7 +11,7 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 /// Steps for it. None stops a member.

@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
     etcd_step_ca::fixture::{bare, config, host, key, lost, read, seen},
-    facts::{CertificateFact, FileFact, FileKind, HostFacts, PortFact},
+    observation::facts::{CertificateFact, FileFact, FileKind, HostFacts, PortFact},
     problem::Problem,
 };
 

@@ -7,7 +7,7 @@ use super::super::{
 use super::*;
 use crate::{
     etcd_step_ca::fixture::{describe_plan, key, read},
-    facts::Fact,
+    observation::facts::Fact,
 };
 
 fn second() -> NodeKey {

@@ -1,12 +1,12 @@
 use expect_test::{Expect, expect};
 
 use crate::{
-    archives::Archives,
     etcd_step_ca::{
         Config, Observed, announce_creation,
         fixture::{bare, config, describe_plan, host, lose_keys, lost, manifest, read, seen, stop},
     },
-    facts::{FileFact, HostFacts, JournalFact},
+    observation::facts::{FileFact, HostFacts, JournalFact},
+    release::checksums::Archives,
 };
 
 /// Checks the drift and the plan after `change` has edited the facts.

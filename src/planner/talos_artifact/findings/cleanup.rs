@@ -2,7 +2,7 @@
 
 use super::{Finding, problem};
 use crate::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{desired::Desired, observed::Observed, recorded::RecordedFile, step::Step},
 };
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Finding, other_build, problem};
 use crate::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{
         desired::{Desired, Target, Transfer},
         observed::{Absent, Bytes, Observed, ObservedStorage},

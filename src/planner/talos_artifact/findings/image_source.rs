@@ -2,7 +2,7 @@
 
 use super::{Finding, Wait};
 use crate::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{
         desired::{Desired, Source},
         imager::ImagerOutput,

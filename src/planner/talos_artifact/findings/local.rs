@@ -2,7 +2,7 @@
 
 use super::{Finding, other_build, problem};
 use crate::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{
         desired::{Desired, Source},
         observed::{Observed, ObservedLocalFile},

@@ -14,7 +14,7 @@ use super::{
     step::Step,
 };
 use crate::{
-    facts::Fact,
+    observation::facts::Fact,
     problem::{Place, Problem},
 };
 

@@ -2,7 +2,7 @@
 
 use super::Finding;
 use crate::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{
         desired::{Desired, Installer, Source, Tagged},
         imager::ImagerOutput,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    near::nearest,
+    config::suggestion::nearest,
     problem::Problems,
     talos_artifact::{
         config::{InstallerConfig, ProxmoxConfig},

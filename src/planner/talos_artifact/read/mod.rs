@@ -6,7 +6,7 @@ mod destinations;
 mod imager;
 
 use crate::{
-    near::nearest,
+    config::suggestion::nearest,
     problem::Problems,
     talos_artifact::{
         config::Config,

@@ -13,7 +13,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::rendered::sha256;
+use crate::host::rendered_file::sha256;
 use write::Tree;
 
 /// The customisations of an image.

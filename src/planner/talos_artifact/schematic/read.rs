@@ -5,7 +5,7 @@ use super::{
     node::{self, Kind, Node},
     plain::{self, Plain},
 };
-use crate::near::nearest;
+use crate::config::suggestion::nearest;
 
 /// Parses a schematic and collects all errors.
 pub(super) fn read(text: &str) -> Result<Schematic, InvalidSchematic> {

@@ -15,7 +15,11 @@ use tokio::sync::OnceCell;
 pub(super) use backup::Backup;
 use backup::{Key, Place};
 
-use crate::{attributes::AWS_CREDENTIALS, bucket, common::text, local_directory};
+use crate::{
+    backup::{bucket, local_directory},
+    common::text,
+    config::attributes::AWS_CREDENTIALS,
+};
 
 /// What backups of etcd-ansible end with.
 const ENVELOPE: &str = ".kms";

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use planner::{
     etcd_cluster::{self as cluster, InitialState, Note, names},
-    item::Item,
+    host::item::Item,
     name::NodeKey,
 };
 
 use super::ClusterWork;
-use crate::{
+use crate::lifecycle::{
+    diagnostics::HostError,
     executor::{Ensure, Retry, Work as _},
-    report::HostError,
 };
 
 /// Between two questions whether it serves.

@@ -8,7 +8,12 @@ use planner::{
 };
 
 use super::{ClusterWork, held};
-use crate::{common::control, download::Program, executor::Ensure, programs, report::HostError};
+use crate::{
+    common::control,
+    download::Program,
+    lifecycle::{diagnostics::HostError, executor::Ensure},
+    remote::binaries,
+};
 
 impl ClusterWork<'_> {
     pub(super) async fn prepare(&self, key: &NodeKey) -> Result<Ensure, HostError> {
@@ -34,7 +39,7 @@ impl ClusterWork<'_> {
             .host(key)
             .map(|host| host.architecture.clone());
         let machine = machine.unwrap_or_default();
-        let installation = programs::Installation {
+        let installation = binaries::Installation {
             owner: &self.owner(),
             id: &self.desired.id,
             program: Program::Etcd,
@@ -43,7 +48,7 @@ impl ClusterWork<'_> {
             address: self.desired.nodes.get(key).map(|node| node.address),
             archives: &self.desired.archives,
         };
-        let installed = programs::install(self.hosts, key, &installation).await?;
+        let installed = binaries::install(self.hosts, key, &installation).await?;
         held(&self.archives).extend([installed.archive]);
         Ok(installed.ensure)
     }

@@ -4,7 +4,11 @@ use host::proto::{CompactRequest, EtcdQuery, MaintainRequest, maintain_request::
 use planner::{etcd_cluster::absent, name::NodeKey};
 
 use super::{ClusterWork, held};
-use crate::{common::ensured, etcd_cluster::observe, executor::Ensure, report::HostError};
+use crate::{
+    common::ensured,
+    etcd_cluster::observe,
+    lifecycle::{diagnostics::HostError, executor::Ensure},
+};
 
 /// Limit for one piece of it, in milliseconds: a large database takes minutes.
 const LIMIT_MS: u32 = 10 * 60 * 1000;

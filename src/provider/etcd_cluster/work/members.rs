@@ -9,17 +9,19 @@ use host::proto::{
 };
 use planner::{
     etcd_cluster::{self as cluster, Note, Observed, names},
-    facts::Fact,
+    lifecycle::on_hosts::OnHosts as _,
     name::NodeKey,
-    on_hosts::OnHosts as _,
+    observation::facts::Fact,
 };
 
 use super::{ClusterWork, LOOK, Waiting, held};
 use crate::{
     common::{self, control, control_within, ensured},
     etcd_cluster::observe,
-    executor::{Ensure, Retry},
-    report::{HostError, sentence},
+    lifecycle::{
+        diagnostics::{HostError, sentence},
+        executor::{Ensure, Retry},
+    },
 };
 
 /// How long members may take until they vote and see a quorum. Elections take seconds; a large
@@ -102,7 +104,7 @@ impl ClusterWork<'_> {
         for (key, response) in queries.await {
             let response = response?;
             down.extend(response.units.iter().any(is_down).then_some(key));
-            let facts = crate::facts::from_response(response, &self.owner());
+            let facts = crate::remote::facts::from_response(response, &self.owner());
             if let Some(Fact::Known(host)) = observed.hosts.get_mut(key) {
                 host.etcd = facts.etcd;
             }
@@ -470,7 +472,7 @@ impl ClusterWork<'_> {
         };
         let response = self.hosts.observe(key, request).await?;
         let runs = !response.units.iter().any(is_down);
-        let facts = crate::facts::from_response(response, &self.owner());
+        let facts = crate::remote::facts::from_response(response, &self.owner());
         Ok((desired.paths(key).missing(&facts).is_none(), runs))
     }
 }

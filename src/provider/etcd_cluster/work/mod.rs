@@ -21,7 +21,7 @@ use async_trait::async_trait;
 use host::proto::{EnsureRequest, control_unit_request::Verb, maintain_request::Work as Care};
 use planner::{
     etcd_cluster::{Desired, InitialState, Note, Notes, Observed, Run, Step, Trust, names},
-    item::Item,
+    host::item::Item,
     name::NodeKey,
 };
 use semver::Version;
@@ -33,11 +33,15 @@ pub(super) use rollout::run;
 use crate::{
     common::{self, control, held},
     etcd_cluster::observe,
-    executor::{Ensure, Next, Retry, Work},
-    hosts::Hosts,
+    lifecycle::{
+        diagnostics::HostError,
+        executor::{Ensure, Next, Retry, Work},
+    },
     on_hosts::Job,
-    report::HostError,
-    session::{self, Locked},
+    remote::{
+        hosts::Hosts,
+        session::{self, Locked},
+    },
 };
 
 /// Limit for observing a host.

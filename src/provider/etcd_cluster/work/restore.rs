@@ -4,7 +4,7 @@ use futures::future::try_join_all;
 use host::proto::{RestoreDataRequest, StageHeader, control_unit_request::Verb};
 use planner::{
     etcd_cluster::{self as cluster, InitialState, Note, Restoration, Restored, Spec, names},
-    item::Item,
+    host::item::Item,
     name::NodeKey,
 };
 
@@ -12,8 +12,7 @@ use super::{ClusterWork, held};
 use crate::{
     common::control,
     etcd_cluster::restore::{self, Backup},
-    executor::Ensure,
-    report::HostError,
+    lifecycle::{diagnostics::HostError, executor::Ensure},
 };
 
 impl ClusterWork<'_> {

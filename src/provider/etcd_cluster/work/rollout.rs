@@ -12,9 +12,11 @@ use super::{ClusterWork, LOOK, roots, signing};
 use crate::{
     common::held,
     etcd_cluster::observe,
-    executor::{self, Limits},
+    lifecycle::{
+        diagnostics::{HostError, chain},
+        executor::{self, Limits},
+    },
     on_hosts::{self, Job, Ran},
-    report::{HostError, chain},
 };
 
 type Error = executor::Error<String, HostError>;

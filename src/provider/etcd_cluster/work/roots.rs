@@ -3,11 +3,11 @@
 use futures::future::try_join_all;
 use planner::{
     etcd_cluster::{self as cluster, Desired, Observed, Overlap},
-    item::Item,
+    host::item::Item,
     name::NodeKey,
 };
 
-use crate::{certify, common, on_hosts::Job, report::HostError};
+use crate::{common, lifecycle::diagnostics::HostError, on_hosts::Job, pki::issuance};
 
 /// Nodes whose hosts answer.
 fn answering<'a>(
@@ -27,7 +27,7 @@ pub(super) async fn install_both(
     let hosts = &job.target.hosts;
     let mut former = None;
     for key in answering(job, seen) {
-        former = certify::known_root(hosts, &overlap.former, key).await;
+        former = issuance::known_root(hosts, &overlap.former, key).await;
         if former.is_some() {
             break;
         }
@@ -42,7 +42,7 @@ pub(super) async fn install_both(
             overlap.former.root_path()
         ),
     })?;
-    let next = certify::root(hosts, &job.target.ca, &overlap.next).await?;
+    let next = issuance::root(hosts, &job.target.ca, &overlap.next).await?;
     let items = [overlap.file(&former, &next)];
     let written = answering(job, seen).map(|key| ensure(job, key, items.to_vec()));
     try_join_all(written).await.map(|_| ())

@@ -9,12 +9,11 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    certify::{self, Order, issue},
     common::{self, text},
     etcd_cluster::certify::order,
-    executor::Ensure,
-    hosts::Hosts,
-    report::HostError,
+    lifecycle::{diagnostics::HostError, executor::Ensure},
+    pki::issuance::{self, Order, issue},
+    remote::hosts::Hosts,
 };
 
 /// Proves that members show the certificates in their files, and none that was replaced: etcd reads the files at each handshake.
@@ -115,10 +114,10 @@ impl ClusterWork<'_> {
             host.is_some_and(|host| host.files.contains_key(&path))
         };
         for key in self.desired.nodes.keys().filter(has_root) {
-            if let Some(root) = certify::known_root(self.hosts, &self.desired.issuer, key).await {
+            if let Some(root) = issuance::known_root(self.hosts, &self.desired.issuer, key).await {
                 return Ok(root);
             }
         }
-        certify::root(self.hosts, self.ca, &self.desired.issuer).await
+        issuance::root(self.hosts, self.ca, &self.desired.issuer).await
     }
 }

@@ -3,13 +3,15 @@
 use host::proto::{CopiedFile, RetireJobRequest, TakeOverRequest};
 use planner::{
     etcd_cluster::{self as cluster, InitialState, Note, Origin, names},
-    item::Item,
+    host::item::Item,
     name::NodeKey,
 };
 
 use super::{ClusterWork, held};
 use crate::{
-    common::ensured, etcd_cluster::takeover::read_roots, executor::Ensure, report::HostError,
+    common::ensured,
+    etcd_cluster::takeover::read_roots,
+    lifecycle::{diagnostics::HostError, executor::Ensure},
 };
 
 impl ClusterWork<'_> {

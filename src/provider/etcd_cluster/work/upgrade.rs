@@ -11,8 +11,10 @@ use planner::{
 
 use super::{ClusterWork, held};
 use crate::{
-    common::ensured, etcd_cluster::observe, executor::Ensure, facts::from_response,
-    report::HostError,
+    common::ensured,
+    etcd_cluster::observe,
+    lifecycle::{diagnostics::HostError, executor::Ensure},
+    remote::facts::from_response,
 };
 
 impl ClusterWork<'_> {

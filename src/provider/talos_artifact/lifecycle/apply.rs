@@ -17,13 +17,18 @@ use super::{
     server_id, stored, target,
 };
 use crate::{
-    change_plan::{self, CHANGE_PLAN},
     common::text,
+    config::{
+        change_plan::{self, CHANGE_PLAN},
+        timeouts::limits,
+    },
     context::{Context, Setup, ready},
-    executor,
-    outcome::with_settings,
-    report::{self, ToDiagnostic},
-    session,
+    lifecycle::{
+        diagnostics::{self, ToDiagnostic},
+        executor,
+        outcome::with_settings,
+    },
+    remote::session,
     talos_artifact::{
         build::Builder,
         error::ArtifactError,
@@ -32,7 +37,6 @@ use crate::{
         state,
         work::ArtifactWork,
     },
-    timeouts::limits,
 };
 
 pub(in crate::talos_artifact) async fn create(
@@ -130,7 +134,7 @@ async fn run(
     }
     let refusals = planner_artifact::plan(&desired, &actual).refusals;
     if !refusals.is_empty() {
-        return Err(report::problems(Problems(refusals)));
+        return Err(diagnostics::problems(Problems(refusals)));
     }
     let owner = if change.prior.is_null() {
         creation_owner(&desired)
@@ -148,7 +152,7 @@ async fn run(
     let (observed, warnings) = work.end(result.is_ok()).await;
     let failed = result.err().map(|error| {
         let next = "Completed steps are kept, and the next apply continues from there.";
-        let diagnostic = report::run(&what, &error, next);
+        let diagnostic = diagnostics::run(&what, &error, next);
         at_attribute(diagnostic, &desired, &observed, &error)
     });
     Ok((observed, warnings, desired, failed))

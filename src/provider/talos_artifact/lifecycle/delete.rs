@@ -1,7 +1,7 @@
 //! Destroy, which removes only the files that the resource wrote.
 
 use planner::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{self as planner_artifact, Observed, Recorded},
 };
 use tf_plugin::{
@@ -12,16 +12,18 @@ use tf_plugin::{
 use super::{Kind, Target, at_attribute, cluster_error, display_name, server_id, stored, target};
 use crate::{
     common::text,
+    config::timeouts::limits,
     context::{Context, Setup, ready},
-    executor,
-    report::{self, sentence},
+    lifecycle::{
+        diagnostics::{self, sentence},
+        executor,
+    },
     talos_artifact::{
         claims::Place,
         error,
         observe::{self, Depth},
         work::ArtifactWork,
     },
-    timeouts::limits,
 };
 
 /// Releases the resource's claims on adopted files.
@@ -186,7 +188,7 @@ async fn try_delete(
     diagnostics.extend(warnings);
     if let Err(error) = result {
         let next = "The remaining files stay in the state. Run destroy again.";
-        let diagnostic = report::run(&format!("Removal of {what}"), &error, next);
+        let diagnostic = diagnostics::run(&format!("Removal of {what}"), &error, next);
         diagnostics.push(at_attribute(diagnostic, &desired, &observed, &error));
     }
     Ok((observed, diagnostics))

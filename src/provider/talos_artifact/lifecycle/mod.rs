@@ -14,10 +14,12 @@ use super::{
 };
 use crate::{
     common::text,
+    config::services::Services,
     context::{Context, Setup},
-    executor,
-    report::{self, errors, sentence},
-    services::Services,
+    lifecycle::{
+        diagnostics::{self, errors, sentence},
+        executor,
+    },
 };
 
 pub(super) use apply::{create, update};
@@ -206,9 +208,9 @@ fn at_attribute(
         executor::Error::Step { step, source, .. } => source.place_in(desired, step),
         executor::Error::Blocked(_) => {
             let plan = planner_artifact::plan(desired, observed);
-            plan.blocked_at().cloned().and_then(report::path)
+            plan.blocked_at().cloned().and_then(diagnostics::path)
         }
         _ => None,
     };
-    report::at(diagnostic, place)
+    diagnostics::at(diagnostic, place)
 }

@@ -15,11 +15,10 @@ use tf_plugin::{
 
 use super::{Kind, assigns_own_ids, cluster_error, display_name, server_id, services, stored};
 use crate::{
-    change_plan,
     common::{self, text},
+    config::{change_plan, services::Services},
     context::{Context, Setup, ready},
-    report::{self, ToDiagnostic, errors, sentence},
-    services::Services,
+    lifecycle::diagnostics::{self, ToDiagnostic, errors, sentence},
     talos_artifact::{
         build::Builder,
         claims::{Place, locations},
@@ -282,11 +281,11 @@ fn report_blockers(
     }
     let plan = planner_artifact::plan(desired, actual);
     if !is_id_unknown {
-        diagnostics.extend(report::problems(Problems(plan.refusals)));
-        diagnostics.extend(report::problems(Problems(plan.warnings)));
+        diagnostics.extend(diagnostics::problems(Problems(plan.refusals)));
+        diagnostics.extend(diagnostics::problems(Problems(plan.warnings)));
     }
     for wait in plan.waits {
-        diagnostics.push(report::warned(
+        diagnostics.push(diagnostics::warned(
             format!(
                 "{}: a required service is unreachable",
                 display_name(desired)
@@ -331,5 +330,5 @@ async fn check_factory(
     };
     let mut problems = Problems::default();
     check_catalog(config, desired, &catalog, &mut problems);
-    report::problems(problems)
+    diagnostics::problems(problems)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use planner::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{Desired, Observed, listed},
 };
 use tf_plugin::{
@@ -13,16 +13,14 @@ use tf_plugin::{
 
 use super::{Kind, Target, cluster_error, display_name, outcome, server_id, stored, target};
 use crate::{
-    change_plan,
     common::text,
+    config::{change_plan, timeouts},
     context::{Setup, ready},
-    outcome::not_read,
-    report::sentence,
+    lifecycle::{diagnostics::sentence, outcome::not_read},
     talos_artifact::{
         observe::{self, Depth},
         state,
     },
-    timeouts,
 };
 
 pub(in crate::talos_artifact) async fn read(

@@ -218,7 +218,7 @@ impl ArtifactWork<'_> {
                 format!(
                     "The Proxmox user is not allowed to delete it: {}. Delete the file manually \
                      once no VM boots from it, or grant the privilege.",
-                    crate::report::chain(&error)
+                    crate::lifecycle::diagnostics::chain(&error)
                 ),
             ));
             return Ok(StepOutcome::default());

@@ -35,7 +35,7 @@ use super::{
 use crate::{
     common::held,
     context::Context,
-    executor::{Ensure, Next, Retry, Work},
+    lifecycle::executor::{Ensure, Next, Retry, Work},
 };
 
 /// One apply of an artifact or a copy.

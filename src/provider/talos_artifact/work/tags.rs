@@ -6,7 +6,7 @@ use tf_plugin::Diagnostic;
 
 use super::{ArtifactWork, listener};
 use crate::{
-    report::sentence,
+    lifecycle::diagnostics::sentence,
     talos_artifact::{
         cache::LockedImage,
         error::ArtifactError,

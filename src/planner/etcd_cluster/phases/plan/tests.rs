@@ -2,7 +2,6 @@ use expect_test::{Expect, expect};
 
 use super::*;
 use crate::{
-    archives::Archives,
     etcd_cluster::{
         fixture::{
             bare, begun, desired, edit, etcd_mut, file_mut, host_mut, id, key, lines, lose,
@@ -12,8 +11,9 @@ use crate::{
         steady::is_same,
         step::Step,
     },
-    facts::Fact,
     name::NodeKey,
+    observation::facts::Fact,
+    release::checksums::Archives,
 };
 
 const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-2-conf.yaml";

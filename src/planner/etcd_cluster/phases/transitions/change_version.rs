@@ -17,9 +17,8 @@ use crate::{
             voters::later_restart,
         },
     },
-    facts::EtcdFact,
-    observed::Observed,
-    version::{self, Line},
+    observation::{facts::EtcdFact, observed::Observed},
+    release::version::{self, Line},
 };
 
 /// One stage for each version hop. A hop begins when the cluster has settled on the version before it.

@@ -17,10 +17,10 @@ use crate::{
         spec::trust::{self, Trust},
         state::voters::later_restart,
     },
-    item::Item,
+    host::item::Item,
+    lifecycle::on_hosts::View,
     name::NodeKey,
-    observed::Observed,
-    on_hosts::View,
+    observation::observed::Observed,
 };
 
 pub(crate) const TRANSITION: Transition = Transition {

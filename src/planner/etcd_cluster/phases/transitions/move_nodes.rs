@@ -4,9 +4,9 @@
 
 use crate::{
     etcd_cluster::change::{Desired, nodes::moved},
+    lifecycle::on_hosts::{OnHosts as _, View},
     name::NodeKey,
-    observed::Observed,
-    on_hosts::{OnHosts as _, View},
+    observation::observed::Observed,
 };
 
 /// A way to divide a change into several updates.

@@ -17,9 +17,11 @@ use crate::{
         },
         refusal::Refusal,
     },
-    facts::{Fact, HostFacts},
-    observed::Observed,
-    on_hosts::{OnHosts as _, View},
+    lifecycle::on_hosts::{OnHosts as _, View},
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
 };
 
 pub(crate) const TRANSITION: Transition = Transition {

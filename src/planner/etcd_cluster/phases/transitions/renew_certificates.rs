@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    address::host_port, etcd_cluster::change::Desired, facts::Fact, name::NodeKey,
-    observed::Observed,
+    config::address::host_port,
+    etcd_cluster::change::Desired,
+    name::NodeKey,
+    observation::{facts::Fact, observed::Observed},
 };
 
 /// What an apply proves at its end.
@@ -55,7 +57,7 @@ mod tests {
             fixture::{desired, host_mut, observed, planned},
             preflight::View,
         },
-        on_hosts::OnHosts as _,
+        lifecycle::on_hosts::OnHosts as _,
     };
 
     #[test]

@@ -25,7 +25,7 @@ use crate::{
         step::Step,
     },
     name::NodeKey,
-    observed::Observed,
+    observation::observed::Observed,
 };
 
 /// Removes the learner of a new node, after a step failed or the time ran out.

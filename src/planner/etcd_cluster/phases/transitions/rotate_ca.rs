@@ -33,12 +33,14 @@ use crate::{
             voters::later_restart,
         },
     },
-    facts::{Fact, HostFacts},
-    item::Item,
+    host::item::Item,
+    lifecycle::on_hosts::View,
     name::NodeKey,
-    observed::Observed,
-    on_hosts::View,
-    roots,
+    observation::{
+        facts::{Fact, HostFacts},
+        observed::Observed,
+    },
+    pki::trusted_roots,
 };
 
 pub(crate) const TRANSITION: Transition = Transition {
@@ -259,7 +261,7 @@ fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
         if has_expired(desired, key, host) {
             continue;
         }
-        if text.contains(BOTH) && !text.contains(roots::FILE_END) {
+        if text.contains(BOTH) && !text.contains(trusted_roots::FILE_END) {
             of_former += 1;
             of_next += 1;
         } else if !text.contains(&next) {

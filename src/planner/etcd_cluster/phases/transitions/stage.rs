@@ -12,10 +12,10 @@ use crate::{
         refusal::Refusal,
         step::Step,
     },
-    item::Item,
+    host::item::Item,
+    lifecycle::on_hosts::{Outlook, View},
     name::NodeKey,
-    observed::Observed,
-    on_hosts::{Outlook, View},
+    observation::observed::Observed,
 };
 
 /// A kind of change, with its preview and its apply.

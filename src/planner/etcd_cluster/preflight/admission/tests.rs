@@ -1,10 +1,10 @@
 use super::*;
 use crate::{
-    admission::OLDEST_SYSTEMD,
     etcd_cluster::fixture::{bare, desired, host_mut, key, lose, observed},
-    facts::{CertificateFact, PortFact},
+    host::rendered_file::sha256,
+    lifecycle::admission::OLDEST_SYSTEMD,
+    observation::facts::{CertificateFact, PortFact},
     problem::Problem,
-    rendered::sha256,
 };
 
 fn admitted(observed: &Observed, id: Option<&str>) -> Vec<String> {
@@ -170,8 +170,10 @@ fn a_member_without_its_ledger_is_nobodys_left_over() {
     let mut observed = bare_hosts();
     let host = host_mut(&mut observed, "2");
     let unit = "etcd-k8s-2.service";
-    host.units
-        .insert(unit.to_owned(), crate::facts::UnitFact::default());
+    host.units.insert(
+        unit.to_owned(),
+        crate::observation::facts::UnitFact::default(),
+    );
     let path = "/etc/etcd/etcd-k8s-2-conf.yaml".to_owned();
     host.files.insert(path, FileFact::default());
     let listening = PortFact {

@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
+    config::node::Node,
     etcd_cluster::fixture::{desired, key},
-    node::Node,
     problem::Problem,
 };
 

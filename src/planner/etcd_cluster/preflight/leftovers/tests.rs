@@ -1,7 +1,7 @@
 use super::*;
 use crate::{
     etcd_cluster::fixture::{begun, config, desired, host, host_mut, key, read},
-    facts::{EtcdFact, FileFact, JournalFact},
+    observation::facts::{EtcdFact, FileFact, JournalFact},
 };
 
 /// Three hosts with what a creation on other ports left there; those of `finished` wrote down that it

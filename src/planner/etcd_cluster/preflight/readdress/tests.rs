@@ -2,7 +2,6 @@ use expect_test::{Expect, expect};
 
 use super::*;
 use crate::{
-    check::Stage,
     etcd_cluster::{
         fixture::{
             bare, desired, etcd_mut, file_mut, host, host_mut, id, key, lose_data, observed,
@@ -15,7 +14,8 @@ use crate::{
             peer_urls::update,
         },
     },
-    facts::PortFact,
+    lifecycle::check::Stage,
+    observation::facts::PortFact,
 };
 
 const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-1-conf.yaml";

@@ -1,5 +1,4 @@
 use crate::{
-    check::Stage,
     etcd_cluster::{
         apply::run::Run,
         change::Desired,
@@ -11,8 +10,8 @@ use crate::{
         spec::restore::Restore,
         step::Step,
     },
-    observed::Observed,
-    on_hosts::OnHosts as _,
+    lifecycle::{check::Stage, on_hosts::OnHosts as _},
+    observation::observed::Observed,
 };
 
 /// A change of the configuration of a cluster, after `fault` has happened to it.

@@ -5,11 +5,11 @@ use formats::member::parse;
 
 use super::*;
 use crate::{
+    config::node::NodeConfig,
     etcd_cluster::{
         fixture::{config, desired, key, observed, read, unlist},
         spec::config::Config,
     },
-    node::NodeConfig,
 };
 
 /// All files of node 1, as one text.

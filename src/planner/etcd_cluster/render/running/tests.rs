@@ -11,7 +11,7 @@ use crate::{
         phases::plan::plan,
         preflight::user::check_user,
     },
-    facts::AccountFact,
+    observation::facts::AccountFact,
     problem::Problems,
     system_user,
 };

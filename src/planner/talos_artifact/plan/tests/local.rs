@@ -4,7 +4,7 @@ use expect_test::expect;
 
 use super::applied;
 use crate::{
-    facts::Fact,
+    observation::facts::Fact,
     problem::Problems,
     talos_artifact::{
         Config, Desired, ObservedLocalFile, Recorded,

@@ -4,7 +4,7 @@ use expect_test::expect;
 
 use super::{applied, check};
 use crate::{
-    facts::Fact,
+    observation::facts::Fact,
     talos_artifact::{
         Absent, Config, ObservedStorage, Step,
         fixture::{World, config, imager_config, proxmox, read},

@@ -1,0 +1,50 @@
+//! The desired contents of a host. The helper applies the items in order.
+
+use crate::host::rendered_file::RenderedFile;
+
+/// One managed object on a host. Paths are absolute.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "some names need no explanation")]
+pub enum Item {
+    /// A system user.
+    User {
+        name: String,
+        /// The home directory, which is not created.
+        home: &'static str,
+        /// The primary group, which is created if it does not exist.
+        group: &'static str,
+    },
+    /// A directory that is owned by root and shared by several resources.
+    SharedDirectory {
+        path: String,
+        mode: u32,
+    },
+    /// A data directory. The ownership applies recursively.
+    Data {
+        path: String,
+        user: String,
+        group: &'static str,
+    },
+    File(RenderedFile),
+    /// A symbolic link.
+    Link {
+        path: String,
+        target: String,
+        /// Whether it is a convenience link that several resources share. An unmanaged link at that
+        /// path is left alone.
+        is_courtesy: bool,
+    },
+    /// Sets the ownership and mode of a managed file without changing its content.
+    Owned {
+        path: String,
+        user: String,
+        group: &'static str,
+        mode: u32,
+    },
+    /// A file that must not exist.
+    Absent(String),
+    /// The copy of the helper that timers run.
+    TimerHelper,
+    /// Reloads systemd if a unit file has changed.
+    Reload,
+}

@@ -1,0 +1,8 @@
+//! Files, units, permissions and disk space on a host.
+
+pub mod disk_space;
+pub(crate) mod drop_in;
+pub mod item;
+pub(crate) mod paths;
+pub(crate) mod permissions;
+pub mod rendered_file;

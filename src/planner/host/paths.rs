@@ -1,0 +1,76 @@
+//! Validates host paths that the user chooses for files that root writes.
+
+use crate::{observation::facts::HostFacts, problem::Problems};
+
+/// Directories that the provider's sandboxed services cannot access, or that do not survive a
+/// reboot.
+const UNUSABLE: [&str; 7] = [
+    "/home", "/root", "/run", "/tmp", "/var/tmp", "/dev", "/proc",
+];
+
+/// Rejects paths that are not absolute and normalized, or that `who` cannot access. Returns whether
+/// the path is valid.
+pub(crate) fn check(
+    attribute: &str,
+    path: &str,
+    who: &str,
+    near: &str,
+    problems: &mut Problems,
+) -> bool {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte);
+    let is_path = path.starts_with('/')
+        && path.bytes().all(plain)
+        && path[1..]
+            .split('/')
+            .all(|part| !matches!(part, "" | "." | ".."));
+    if !is_path {
+        let detail = format!(
+            "\"{path}\" must be a normalized absolute path of letters, digits, dots, hyphens and \
+             underscores."
+        );
+        problems.error(&[attribute], "Invalid path", detail);
+        return false;
+    }
+    let is_below = |directory: &&&str| {
+        let rest = path.strip_prefix(**directory);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    };
+    if let Some(place) = UNUSABLE.iter().find(is_below) {
+        let detail = format!("{who} cannot use {place}. Choose a path such as {near}.");
+        problems.error(&[attribute], "Unusable directory", detail);
+        return false;
+    }
+    true
+}
+
+/// Rejects a path with a parent directory that other users can write to, because root writes to it
+/// by name.
+pub(crate) fn is_roots(
+    attribute: &str,
+    path: &str,
+    name: &str,
+    host: &HostFacts,
+    problems: &mut Problems,
+) {
+    let open = parents(path).find(|directory| {
+        let fact = host.files.get(*directory);
+        fact.is_some_and(|fact| fact.user != "root" || fact.mode & 0o022 != 0)
+    });
+    if let Some(directory) = open {
+        problems.error(
+            &[attribute],
+            format!("{directory} on {name} is writable by users other than root"),
+            format!(
+                "Any user with write access to it could replace {path}. Choose a path whose \
+                 parent directories only root can write to. Nothing was changed."
+            ),
+        );
+    }
+}
+
+/// The parent directories of a path, nearest first.
+pub(crate) fn parents(path: &str) -> impl Iterator<Item = &str> {
+    let mut ends: Vec<usize> = path.match_indices('/').map(|(index, _)| index).collect();
+    ends.retain(|end| *end > 0);
+    ends.into_iter().rev().map(|end| &path[..end])
+}

@@ -1,0 +1,177 @@
+//! Rights to read, write and pass a path on a host.
+
+use std::path::{Component, Path, PathBuf};
+
+use crate::{
+    observation::facts::{FileFact, FileKind, HostFacts},
+    problem::Problems,
+};
+
+/// Directories above binaries. Each may be a symlink, for which the helper reports the target's owner and mode if root
+/// owns the link.
+const ABOVE_BINARIES: [&str; 5] = ["/opt", "/opt/bin", "/opt/etcd", "/opt/step", "/opt/step-ca"];
+
+/// Directories that `ProtectHome` and `PrivateTmp` hide from our units (systemd.exec(5)).
+const HIDDEN_FROM_UNITS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
+
+/// Mode of programs, and of directories that services pass.
+pub(crate) const PUBLIC: u32 = 0o755;
+
+/// What is wrong with owner and mode of a path that is ours. An older build did not tell the group.
+pub(crate) fn exposed(
+    path: &str,
+    fact: &FileFact,
+    mode: u32,
+    user: &str,
+    group: &str,
+) -> Option<String> {
+    if fact.mode != mode || fact.user != user {
+        return Some(format!(
+            "{path} has mode {:04o} and owner {}, wanted {mode:04o} and {user}",
+            fact.mode, fact.user
+        ));
+    }
+    (!fact.group.is_empty() && fact.group != group)
+        .then(|| format!("{path} has group {}, wanted {group}", fact.group))
+}
+
+/// The same of root's directory that services pass. One that was there before us keeps its group, and the mode that
+/// others gave it, as long as every service can pass and only root can replace its contents.
+pub(crate) fn shut(path: &str, fact: &FileFact, mode: u32) -> Option<String> {
+    if fact.made {
+        return exposed(path, fact, mode, "root", "root");
+    }
+    let is_open_to_group = fact.mode & 0o020 != 0 && fact.group != "root";
+    if fact.user != "root" || is_open_to_group || fact.mode & 0o002 != 0 {
+        return Some(format!(
+            "{path} has mode {:04o} and owner {}:{}: not only root can replace its contents",
+            fact.mode, fact.user, fact.group
+        ));
+    }
+    (fact.mode & 0o001 == 0).then(|| {
+        let mode = fact.mode;
+        format!("{path} has mode {mode:04o}: services cannot pass it")
+    })
+}
+
+/// Refuses symlinks above binaries through which a service could not be started.
+pub(crate) fn check_symlinks(
+    name: &str,
+    host: &HostFacts,
+    place: &[&str],
+    problems: &mut Problems,
+) {
+    for path in ABOVE_BINARIES {
+        let link = host
+            .files
+            .get(path)
+            .filter(|fact| fact.kind == FileKind::Link);
+        if let Some(detail) = link.and_then(|link| unusable_symlink(path, link)) {
+            problems.error(
+                place,
+                format!("Cannot install binaries in {path} on {name}"),
+                detail,
+            );
+        }
+    }
+}
+
+fn unusable_symlink(path: &str, link: &FileFact) -> Option<String> {
+    let mut target = PathBuf::new();
+    for part in Path::new(path)
+        .with_file_name(&link.link_target)
+        .components()
+    {
+        if part == Component::ParentDir {
+            target.pop();
+        } else {
+            target.push(part);
+        }
+    }
+    let hidden = HIDDEN_FROM_UNITS
+        .into_iter()
+        .find(|hidden| target.starts_with(hidden));
+    let target = target.display();
+    if let Some(hidden) = hidden {
+        return Some(format!(
+            "{path} is a symlink to {target}, and systemd hides {hidden} from the services that this provider installs. \
+             Replace the link with a bind mount of {target}, or move the directory. Nothing was changed."
+        ));
+    }
+    (link.mode == 0o777 && link.user != "root").then(|| {
+        format!(
+            "{path} is a symlink to {target} that the user {} controls. If the target is right, run \
+             `chown -h root {path} {target}`. Nothing was changed.",
+            link.user
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refuses_symlinks_that_units_cannot_follow_or_that_root_does_not_own() {
+        let problem = |path, target: &str, mode, user: &str| {
+            let link = FileFact {
+                kind: FileKind::Link,
+                link_target: target.to_owned(),
+                mode,
+                user: user.to_owned(),
+                ..FileFact::default()
+            };
+            unusable_symlink(path, &link).unwrap_or_default()
+        };
+        assert_eq!(problem("/opt", "var/opt", 0o755, "root"), "");
+        assert_eq!(problem("/opt", "/homes/opt", 0o755, "root"), "");
+        assert!(problem("/opt", "home/opt", 0o755, "root").contains("hides /home"));
+        assert!(problem("/opt/bin", "../root/bin", 0o755, "root").contains("hides /root"));
+        assert!(problem("/opt/bin", "/srv/bin", 0o777, "eve").contains("user eve controls"));
+    }
+
+    #[test]
+    fn an_unmanaged_directory_must_be_root_owned_and_traversable() {
+        let said = |mode, owner: &str, is_ours| {
+            let (user, group) = owner.split_once(':').expect("user and group");
+            let fact = FileFact {
+                mode,
+                user: user.to_owned(),
+                group: group.to_owned(),
+                made: is_ours,
+                ..FileFact::default()
+            };
+            shut("/etc/etcd", &fact, PUBLIC)
+        };
+        assert_eq!(said(0o755, "root:root", true), None);
+        for (mode, owner) in [
+            (0o700, "root:root"),
+            (0o777, "root:root"),
+            (0o755, "eve:eve"),
+        ] {
+            let sentence = said(mode, owner, true).expect("ours is as we made it");
+            assert!(sentence.contains("wanted 0755 and root"), "{sentence}");
+        }
+        for (mode, owner) in [
+            (0o755, "root:staff"),
+            (0o775, "root:root"),
+            (0o711, "root:root"),
+        ] {
+            assert_eq!(said(mode, owner, false), None);
+        }
+        for (mode, owner) in [
+            (0o755, "etcd:etcd"),
+            (0o700, "997:root"),
+            (0o775, "root:etcd"),
+            (0o777, "root:root"),
+        ] {
+            let sentence = said(mode, owner, false).expect("others can write it");
+            assert!(sentence.contains("not only root"), "{sentence}");
+        }
+        // step-ca is in no group of etcd's.
+        assert_eq!(
+            said(0o750, "root:etcd", false).as_deref(),
+            Some("/etc/etcd has mode 0750: services cannot pass it")
+        );
+    }
+}

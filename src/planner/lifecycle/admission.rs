@@ -1,0 +1,94 @@
+//! Checks that apply to the creation of any resource on hosts.
+
+use crate::{
+    host::permissions,
+    lifecycle::on_hosts::{OnHosts, View},
+    observation::facts::{Fact, HostFacts},
+    problem::Problems,
+};
+
+/// The oldest supported systemd version.
+pub(crate) const OLDEST_SYSTEMD: u32 = 239;
+
+/// Collects the problems that prevent a creation. An unreachable host is only a warning.
+pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    let desired = &view.wanted;
+    for (key, node) in desired.nodes() {
+        let place = ["nodes", key.as_str(), "host"];
+        let host = match view.seen.hosts.get(key) {
+            None => continue,
+            Some(Fact::Known(host)) => host,
+            Some(Fact::Unknown(_)) => {
+                problems.warning(
+                    &place,
+                    format!("Host {} cannot be checked yet", node.host),
+                    "This is expected if the same apply creates the host.",
+                );
+                continue;
+            }
+        };
+        check_host(&node.host, host, &place, problems);
+        let is_other = |id: &str| Some(id) != view.own_id();
+        if host.owner.as_ref().is_some_and(|owner| is_other(&owner.id)) {
+            let (name, what) = (desired.name(), capitalize(D::WHAT));
+            problems.error(
+                &["name"],
+                format!("{what} {name} already exists on {}", node.host),
+                format!(
+                    "This provider created it, but it is not in this state. Nothing was \
+                     changed.\nHint: Import it with the ID {name}@{}.",
+                    node.host
+                ),
+            );
+        }
+    }
+}
+
+/// Refuses unsupported hosts among those that a change adds.
+pub(crate) fn admit_joining<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    for key in &view.joining {
+        if let Some(host) = view.seen.host(key) {
+            let place = ["nodes", key.as_str(), "host"];
+            check_host(&view.wanted.nodes()[key].host, host, &place, problems);
+        }
+    }
+}
+
+fn capitalize(what: &str) -> String {
+    let (first, rest) = what.split_at(1);
+    format!("{}{rest}", first.to_uppercase())
+}
+
+/// Rejects hosts that the provider does not support.
+pub(crate) fn check_host(name: &str, host: &HostFacts, place: &[&str], problems: &mut Problems) {
+    if host.init != "systemd" {
+        problems.error(
+            place,
+            format!("Host {name} does not run systemd"),
+            format!(
+                "Process 1 is \"{}\". The provider runs its services as systemd units.",
+                host.init
+            ),
+        );
+    } else if host.systemd_version != 0 && host.systemd_version < OLDEST_SYSTEMD {
+        problems.error(
+            place,
+            format!("systemd on {name} is too old"),
+            format!(
+                "The host has systemd {}, but {OLDEST_SYSTEMD} or later is required.",
+                host.systemd_version
+            ),
+        );
+    }
+    permissions::check_symlinks(name, host, place, problems);
+    if !matches!(host.architecture.as_str(), "x86_64" | "aarch64") {
+        problems.error(
+            place,
+            format!("Host {name} has an unsupported architecture"),
+            format!(
+                "Its architecture is {}. Only x86_64 and aarch64 are supported.",
+                host.architecture
+            ),
+        );
+    }
+}

@@ -1,0 +1,121 @@
+//! Unfinished creations, as recorded in the hosts' journals.
+
+use std::{collections::BTreeMap, fmt::Display};
+
+use crate::{
+    name::NodeKey,
+    observation::facts::{Fact, HostFacts, JournalFact},
+    problem::Problems,
+};
+
+type Hosts = BTreeMap<NodeKey, Fact<HostFacts>>;
+
+/// The journal entry of a creation with this name that never reached a state, whatever its
+/// configuration. The entry is written on all hosts before anything else, and is deleted by the
+/// first refresh. So a host that has the resource but no entry proves that a state has it.
+pub fn unfinished(hosts: &Hosts) -> Option<&JournalFact> {
+    let hosts = || hosts.values().filter_map(Fact::known);
+    let journal = hosts().find_map(|host| host.journal.as_ref())?;
+    let is_in_state = hosts().any(|host| {
+        let owner = host.owner.as_ref();
+        host.journal.is_none() && owner.is_some_and(|owner| owner.id == journal.id)
+    });
+    (!is_in_state).then_some(journal)
+}
+
+/// Warns that an unfinished creation with the same configuration will be resumed.
+pub(crate) fn goes_on(
+    what: &str,
+    name: impl Display,
+    hosts: &Hosts,
+    fingerprint: &str,
+    problems: &mut Problems,
+) {
+    let journal = unfinished(hosts).filter(|journal| journal.fingerprint == fingerprint);
+    if let Some(journal) = journal {
+        problems.warning(
+            &["name"],
+            format!("Resuming an unfinished creation of {what} {name}"),
+            format!(
+                "An apply by {} started to create it but never recorded it in a state. This apply \
+                 will complete it and add it to this state. If it belongs to someone else, choose \
+                 a different name.",
+                journal.by
+            ),
+        );
+    }
+}
+
+/// Refuses to change files that are missing from the host's ledger. `fallback` is appended to the
+/// hint, and says how to recreate them if there is no backup.
+pub(crate) fn forgotten(what: &str, host: &str, fallback: &str, problems: &mut Problems) {
+    problems.error(
+        &[],
+        format!("{what} is missing from the ledger on {host}"),
+        format!(
+            "Its files are on the host, but without a ledger entry the provider does not treat \
+             them as its own. Nothing was changed.\nHint: Restore /var/lib/etcd-node/ledger.json \
+             on {host} from a backup (its second copy is /etc/etcd-node/ledger.json), and plan \
+             again.{fallback}"
+        ),
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observation::facts::OwnerFact;
+
+    fn host(owner: Option<&str>, journal: Option<&str>) -> Fact<HostFacts> {
+        Fact::Known(HostFacts {
+            owner: owner.map(|id| OwnerFact {
+                id: id.to_owned(),
+                ..OwnerFact::default()
+            }),
+            journal: journal.map(|id| JournalFact {
+                id: id.to_owned(),
+                fingerprint: "w".to_owned(),
+                by: "ops".to_owned(),
+                ..JournalFact::default()
+            }),
+            ..HostFacts::default()
+        })
+    }
+
+    fn hosts(hosts: [Fact<HostFacts>; 3]) -> Hosts {
+        let key = |index: usize| NodeKey::parse(&index.to_string()).expect("a key");
+        let hosts = hosts.into_iter().enumerate();
+        hosts.map(|(index, host)| (key(index), host)).collect()
+    }
+
+    #[test]
+    fn a_creation_is_unfinished_until_a_state_has_it() {
+        let id = |observed| unfinished(&hosts(observed)).map(|journal| journal.id.clone());
+        let bare = || host(None, None);
+        let started = || host(Some("1"), Some("1"));
+        assert_eq!(id([bare(), bare(), bare()]), None);
+        assert_eq!(id([started(), started(), started()]).as_deref(), Some("1"));
+        // Interrupted while writing the entries, or a host has been reinstalled since.
+        assert_eq!(id([started(), bare(), bare()]).as_deref(), Some("1"));
+        let unreachable = Fact::Unknown("it is off".to_owned());
+        assert_eq!(
+            id([started(), unreachable, started()]).as_deref(),
+            Some("1")
+        );
+        // A leftover entry of a cluster that is in a state.
+        let in_state = host(Some("1"), None);
+        assert_eq!(id([started(), in_state, bare()]), None);
+    }
+
+    #[test]
+    fn resumes_only_with_the_same_configuration() {
+        let started = || host(Some("1"), Some("1"));
+        let hosts = hosts([started(), started(), started()]);
+        let warnings = |fingerprint: &str| {
+            let mut problems = Problems::default();
+            goes_on("cluster", "k8s", &hosts, fingerprint, &mut problems);
+            problems.0.len()
+        };
+        assert_eq!((warnings("w"), warnings("other")), (1, 0));
+    }
+}

@@ -1,0 +1,142 @@
+//! Differences between hosts and the configuration, each with the step that repairs it. Both the
+//! drift and the plan are derived from one list, so every drift sentence has a step.
+
+use crate::{
+    host::{
+        permissions::{PUBLIC, shut},
+        rendered_file::{RenderedFile, sha256},
+    },
+    lifecycle::on_hosts::{OnHosts, View},
+    name::NodeKey,
+    observation::{
+        facts::{Fact, HostFacts, UnitFact},
+        observed::Observed,
+    },
+};
+
+/// One difference on a host.
+pub(crate) struct Finding<S> {
+    /// The drift sentence, without the node prefix. Empty for a configured change.
+    pub(crate) sentence: String,
+    pub(crate) step: S,
+}
+
+/// The ordered steps from the observed state to the configuration, and the blockers.
+pub(crate) fn plan<D: OnHosts, S: PartialEq>(
+    desired: &D,
+    observed: &Observed,
+    find: impl Fn(&NodeKey, &HostFacts) -> Vec<Finding<S>>,
+) -> (Vec<S>, Vec<String>) {
+    let (mut steps, mut blocked) = (Vec::new(), Vec::new());
+    for key in desired.nodes().keys() {
+        match observed.hosts.get(key) {
+            Some(Fact::Known(host)) => {
+                for finding in find(key, host) {
+                    if !steps.contains(&finding.step) {
+                        steps.push(finding.step);
+                    }
+                }
+            }
+            Some(Fact::Unknown(why)) => {
+                blocked.push(format!("{} is unreachable: {why}", desired.called(key)));
+            }
+            None => blocked.push(format!("{} was not observed", desired.called(key))),
+        }
+    }
+    (steps, blocked)
+}
+
+/// The facts that a plan assumes: the host of a new node has not been refreshed, and counts as
+/// empty.
+pub(crate) fn with_new_hosts<D: OnHosts>(view: &View<D>) -> Observed {
+    let mut observed = view.seen.clone();
+    for key in view
+        .before
+        .iter()
+        .flat_map(|before| view.wanted.joining(before))
+    {
+        let bare = || Fact::Known(HostFacts::default());
+        observed.hosts.entry(key).or_insert_with(bare);
+    }
+    observed
+}
+
+/// The sorted differences on the observed hosts, one sentence each.
+pub(crate) fn drift<D: OnHosts, S>(
+    desired: &D,
+    observed: &Observed,
+    find: impl Fn(&NodeKey, &HostFacts) -> Vec<Finding<S>>,
+) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for key in desired.nodes().keys() {
+        let found = observed.host(key).map(|host| find(key, host));
+        let found = found.into_iter().flatten().map(|finding| finding.sentence);
+        let found = found.filter(|sentence| !sentence.is_empty());
+        sentences.extend(found.map(|sentence| format!("{}: {sentence}", desired.called(key))));
+    }
+    sentences.sort();
+    sentences.dedup();
+    sentences
+}
+
+/// The drift sentences for managed directories, files and timers. A sentence is empty if only the
+/// configuration has changed.
+pub(crate) fn of_files(
+    host: &HostFacts,
+    directories: &[&str],
+    files: &[RenderedFile],
+    units: &[String],
+) -> Vec<String> {
+    let mut found = Vec::new();
+    for path in directories {
+        let fact = host.files.get(*path);
+        found.extend(fact.and_then(|fact| shut(path, fact, PUBLIC)));
+    }
+    if host.timer_helper == Some(false) {
+        found.push("the helper that the timers run is missing or does not start".to_owned());
+    }
+    for file in files {
+        match host.files.get(&file.path) {
+            None => found.push(format!("{} is missing", file.path)),
+            Some(fact) if fact.sha256 == sha256(file.content.as_bytes()) => {}
+            Some(fact) if fact.is_edited() => found.push(format!("{} was edited", file.path)),
+            Some(_) => found.push(String::new()),
+        }
+    }
+    for unit in units {
+        let fact = host.units.get(unit);
+        if let Some(fault) = fact.and_then(UnitFact::timer_fault) {
+            found.push(format!("{unit} {fault}"));
+        } else if !fact.is_some_and(|fact| fact.is_enabled() && fact.is_up()) {
+            let state = fact.map_or("missing", |fact| &fact.active_state);
+            found.push(format!("{unit} is {state}, or is not enabled"));
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{bare, running};
+
+    #[test]
+    fn an_active_timer_that_cannot_fire_is_drift() {
+        let drift = |load_state: &str, is_elapsed| {
+            let timer = UnitFact {
+                load_state: load_state.to_owned(),
+                is_elapsed,
+                ..running()
+            };
+            let mut host = bare();
+            host.units.insert("a.timer".to_owned(), timer);
+            of_files(&host, &[], &[], &["a.timer".to_owned()]).concat()
+        };
+        assert_eq!(drift("loaded", false), "");
+        assert_eq!(drift("loaded", true), "a.timer has no next run");
+        assert_eq!(
+            drift("bad-setting", false),
+            "a.timer is not loaded (bad-setting)"
+        );
+    }
+}

@@ -1,0 +1,9 @@
+//! The checks, findings and steps that all resources on hosts share.
+
+pub(crate) mod admission;
+pub mod check;
+pub mod creation;
+pub(crate) mod finding;
+pub mod on_hosts;
+pub(crate) mod step;
+pub(crate) mod volatile_facts;

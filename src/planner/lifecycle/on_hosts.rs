@@ -1,0 +1,330 @@
+//! The interface that every resource on hosts implements, and the planning that they share.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Debug,
+};
+
+use crate::{
+    config::node::Node,
+    consent::Consent,
+    lifecycle::{
+        check::Stage,
+        creation::{forgotten, goes_on, unfinished},
+    },
+    name::{Name, NodeKey},
+    observation::{facts::Fact, observed::Observed},
+    problem::Problems,
+};
+
+/// The desired state of a resource on hosts, and the decisions that are derived from it.
+pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
+    /// The resource type, which is also the kind of its owner in the hosts' ledgers.
+    const KIND: &'static str;
+    /// Its name in messages.
+    const WHAT: &'static str;
+    /// Whether removing or moving a node uninstalls the resource from the node's previous host.
+    const MAY_LEAVE: bool = false;
+    /// Whether that happens last, because the other nodes need the previous host until then.
+    const LEAVES_LAST: bool = false;
+    /// Whether a node can be removed while its host is unreachable, without `forget_unreachable`.
+    const LEAVES_DEAD_HOSTS: bool = true;
+    /// Additional observations that only this resource needs.
+    type Answers: Clone + Debug + Default + Send + Sync + 'static;
+
+    /// Its name, which is unique on its hosts.
+    fn name(&self) -> &Name;
+
+    /// Its nodes.
+    fn nodes(&self) -> &BTreeMap<NodeKey, Node>;
+
+    /// Its unique ID; empty while the creation is being planned.
+    fn id(&self) -> &str;
+
+    /// A copy with the ID that the creation generated.
+    #[must_use]
+    fn identified(&self, seen: &Observed, id: String) -> Self;
+
+    /// Adds what a change needs to know about the previous configuration.
+    #[must_use]
+    fn succeeding(self, _before: &Self) -> Self {
+        self
+    }
+
+    /// Nodes that this change can do without. If their hosts are unreachable, it does not wait for
+    /// their locks.
+    fn lost(&self, _before: &Self, _seen: &Observed) -> Vec<NodeKey> {
+        Vec::new()
+    }
+
+    /// If it would not survive the additional loss of these hosts, the number of hosts that it can
+    /// lose.
+    fn dies_without(&self, _gone: &[String], _known: &Observed) -> Option<usize> {
+        None
+    }
+
+    /// The nodes that a change moves to other machines, one at a time.
+    fn moves(&self, _wanted: &Self) -> Vec<NodeKey> {
+        Vec::new()
+    }
+
+    /// The configurations that a change of several such nodes passes through, each applied as an update of its own.
+    fn intermediate(&self, _wanted: &Self, _seen: &Observed, _known: &Observed) -> Vec<Self> {
+        Vec::new()
+    }
+
+    /// Whether a node stays on the same machine.
+    fn stays(was: &Node, now: &Node) -> bool {
+        was.address == now.address
+    }
+
+    /// Whether it works without this node, so that a host that does not respond quickly can be
+    /// skipped.
+    fn can_spare(&self, _key: &NodeKey) -> bool {
+        false
+    }
+
+    /// SHA-256 of the settings that identify a creation.
+    fn creation_fingerprint(&self) -> String;
+
+    /// The ports that it uses on each host, with the attribute that sets each.
+    fn wanted_ports(&self) -> Vec<(&'static str, u16)> {
+        Vec::new()
+    }
+
+    /// A copy without the values that a creation generates.
+    #[must_use]
+    fn settings(&self) -> Self;
+
+    /// Whether the other configuration changes anything on the hosts.
+    fn is_other(&self, wanted: &Self) -> bool {
+        self.settings() != wanted.settings()
+    }
+
+    /// The announced steps of a creation, before any host has been observed.
+    fn announce_creation(&self) -> Vec<String>;
+
+    /// The errors and warnings at this stage.
+    fn check(stage: Stage, view: &View<Self>) -> Problems;
+
+    /// What an apply would do.
+    fn outlook(view: &View<Self>) -> Outlook;
+
+    /// The parts of a change that cannot be applied because hosts could not be observed.
+    fn not_applied(&self, _wanted: &Self, _seen: &Observed) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Whether it has disappeared from all hosts.
+    fn is_gone(_seen: &Observed) -> bool {
+        false
+    }
+
+    /// The sorted differences on the observed hosts, one sentence each.
+    fn drift(&self, seen: &Observed) -> Vec<String>;
+
+    /// `ready`, or what is wrong.
+    fn status(&self, seen: &Observed) -> String;
+
+    /// Whether the observations differ in nothing that a plan or a user would notice.
+    fn is_same(&self, now: &Observed, before: &Observed) -> bool;
+
+    /// A node's name in messages: `node 1 (10.0.1.10)`.
+    fn called(&self, key: &NodeKey) -> String {
+        let node = self.nodes().get(key);
+        node.map_or_else(
+            || format!("node {key}"),
+            |node| format!("node {key} ({})", node.host),
+        )
+    }
+
+    /// The nodes that the other configuration removes or moves to another host.
+    fn leaving(&self, wanted: &Self) -> Vec<NodeKey> {
+        let stays = |(key, node): &(&NodeKey, &Node)| {
+            let now = wanted.nodes().get(*key);
+            now.is_some_and(|now| Self::stays(node, now))
+        };
+        let leaving = self
+            .nodes()
+            .iter()
+            .filter(|node| Self::MAY_LEAVE && !stays(node));
+        leaving.map(|(key, _)| key.clone()).collect()
+    }
+
+    /// The nodes that are new, or on another host, compared with `before`.
+    fn joining(&self, before: &Self) -> BTreeSet<NodeKey> {
+        let was_there = |(key, node): &(&NodeKey, &Node)| {
+            let was = before.nodes().get(*key);
+            was.is_some_and(|was| Self::stays(was, node))
+        };
+        let joining = self.nodes().iter().filter(|node| !was_there(node));
+        joining.map(|(key, _)| key.clone()).collect()
+    }
+
+    /// Its owner name in the hosts' ledgers.
+    fn owner(&self) -> String {
+        owner::<Self>(self.name())
+    }
+}
+
+/// The owner name of a resource in the hosts' ledgers.
+pub fn owner<D: OnHosts>(name: &Name) -> String {
+    format!("{}/{name}", D::KIND)
+}
+
+/// The input of every decision about a resource.
+#[derive(Clone, Debug)]
+pub struct View<D: OnHosts> {
+    /// The configuration of the last apply; `None` before the first.
+    pub before: Option<D>,
+    /// The current configuration.
+    pub wanted: D,
+    /// The current facts, or those of the last refresh.
+    pub seen: Observed,
+    /// The previously stored facts.
+    pub known: Observed,
+    /// The nodes that were observed on a new host.
+    pub joining: BTreeSet<NodeKey>,
+    /// Whether the connection settings of any host have changed.
+    pub is_rerouted: bool,
+    /// Whether the change stores settings that a deletion needs, which must succeed even if hosts
+    /// are unreachable.
+    pub is_forgiving: bool,
+    /// The ID of the resource that this creation replaces.
+    pub replaced: Option<String>,
+    /// Additional observations that only this resource needs.
+    pub answers: D::Answers,
+}
+
+impl<D: OnHosts> View<D> {
+    /// A view with only a configuration and facts.
+    pub fn of(wanted: D, seen: Observed) -> Self {
+        Self {
+            before: None,
+            wanted,
+            seen,
+            known: Observed::default(),
+            joining: BTreeSet::new(),
+            is_rerouted: false,
+            is_forgiving: false,
+            replaced: None,
+            answers: D::Answers::default(),
+        }
+    }
+
+    /// The ID of the resource that a creation replaces or resumes. That resource's files and ports
+    /// are not conflicts.
+    pub(crate) fn own_id(&self) -> Option<&str> {
+        let begun = || unfinished(&self.seen.hosts).map(|journal| journal.id.as_str());
+        self.replaced.as_deref().or_else(begun)
+    }
+}
+
+/// Warns that an unfinished creation with the same configuration will be resumed.
+pub(crate) fn warn_resumed<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    let (name, config) = (view.wanted.name(), view.wanted.creation_fingerprint());
+    goes_on(D::WHAT, name, &view.seen.hosts, &config, problems);
+}
+
+/// Rejects hosts on which a different resource has the same name.
+pub(crate) fn refuse_another<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    let desired = &view.wanted;
+    for (key, node) in desired.nodes() {
+        let owner = view.seen.host(key).and_then(|host| host.owner.as_ref());
+        let Some(other) = owner.filter(|owner| owner.id != desired.id()) else {
+            continue;
+        };
+        problems.error(
+            &[],
+            format!(
+                "A different {} named {} is on {}",
+                D::WHAT,
+                desired.name(),
+                node.host
+            ),
+            format!(
+                "Its ID is {}, but the ID in this state is {}. Nothing was changed.\nHint: Remove \
+                 this resource from the state, and import the one on the host.",
+                other.id,
+                desired.id()
+            ),
+        );
+    }
+}
+
+/// Refuses to remove a host while a new one is unreachable, so that a mistyped address cannot cost
+/// a working node.
+pub(crate) fn refuse_unseen_successors<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    let Some(before) = &view.before else { return };
+    let leaving = before.leaving(&view.wanted);
+    let Some(leaving) = leaving.first() else {
+        return;
+    };
+    for key in &view.joining {
+        if let Some(Fact::Unknown(why)) = view.seen.hosts.get(key) {
+            problems.error(
+                &["nodes", key.as_str(), "host"],
+                format!("The new host of {} is unreachable", view.wanted.called(key)),
+                format!(
+                    "The connection failed: {why}. Nothing was changed, and {} stays in \
+                     place.\nHint: Check the address and the host key, or wait until the machine \
+                     has booted. Then apply again.",
+                    before.called(leaving)
+                ),
+            );
+        }
+    }
+}
+
+/// Refuses to work on a host that has the resource's file at `path` but no ledger entry for it.
+pub(crate) fn refuse_forgotten<D: OnHosts>(
+    view: &View<D>,
+    what: &str,
+    path: &str,
+    problems: &mut Problems,
+) {
+    for (key, node) in view.wanted.nodes() {
+        let is_forgotten = view.seen.host(key).is_some_and(|host| {
+            host.owner.is_none() && host.journal.is_none() && host.files.contains_key(path)
+        });
+        if is_forgotten {
+            forgotten(what, &node.host, "", problems);
+        }
+    }
+}
+
+/// The announced steps that remove the resource from hosts.
+pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
+    let Some(before) = &view.before else {
+        return Vec::new();
+    };
+    let leaving = before.leaving(&view.wanted).into_iter();
+    leaving
+        .map(|key| format!("remove the {} from {}", D::WHAT, before.called(&key)))
+        .collect()
+}
+
+/// The preview of an apply.
+#[derive(Clone, Debug, Default)]
+pub struct Outlook {
+    /// The steps, one sentence each.
+    pub steps: Vec<String>,
+    /// The disruptive ones among them, as the apply checks them.
+    pub consent: Consent,
+    /// What cannot be done now, and why.
+    pub blocked: Vec<String>,
+    /// The attribute, summary and detail of the error with which the apply will fail. The plan only
+    /// warns, because a destroy also starts with a plan.
+    pub refusal: Option<(&'static str, String, String)>,
+}
+
+impl Outlook {
+    /// A preview without a refusal.
+    pub(crate) fn of(steps: &[impl ToString], blocked: Vec<String>) -> Self {
+        Self {
+            steps: steps.iter().map(ToString::to_string).collect(),
+            blocked,
+            ..Self::default()
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! Compares facts while ignoring values that change on an untouched host.
+//!
+//! Core also compares private state. If it differs, `plan -refresh-only -detailed-exitcode` exits
+//! with code 2 although it shows no change. So equivalent facts are not stored again.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    lifecycle::admission::OLDEST_SYSTEMD,
+    name::NodeKey,
+    observation::facts::{Fact, HostFacts, UnitFact},
+};
+
+/// Whether the facts differ only in volatile values: clocks, timestamps, the leader and renewed
+/// certificates.
+pub(crate) fn is_same(
+    now: &BTreeMap<NodeKey, Fact<HostFacts>>,
+    before: &BTreeMap<NodeKey, Fact<HostFacts>>,
+) -> bool {
+    now.len() == before.len()
+        && now.iter().zip(before).all(|((key, now), (other, before))| {
+            key == other
+                && match (now, before) {
+                    (Fact::Known(now), Fact::Known(before)) => steady(now) == steady(before),
+                    (now, before) => now == before,
+                }
+        })
+}
+
+fn steady(host: &HostFacts) -> HostFacts {
+    let mut host = host.clone();
+    host.now_ms = 0;
+    // The version of the operating system matters only if it is too old.
+    host.os.clear();
+    host.systemd_version = host.systemd_version.min(OLDEST_SYSTEMD);
+    // A missing node address, or one that a certificate lacks, shows in the plan.
+    host.addresses.clear();
+    host.sources.clear();
+    host.loopback_names.clear();
+    host.cut_off.clear();
+    host.space.clear();
+    host.accounts.clear();
+    host.processes.clear();
+    host.ca_error.clear();
+    for file in host.files.values_mut() {
+        file.modified_ms = 0;
+        // Renewal changes the bytes of certificates and keys. Their relevant properties are
+        // separate facts.
+        if file.recorded_sha256.is_empty() {
+            file.sha256.clear();
+        }
+    }
+    let timers = host
+        .units
+        .keys()
+        .filter_map(|name| name.strip_suffix(".timer"));
+    let triggered: Vec<String> = timers.map(|stem| format!("{stem}.service")).collect();
+    for (name, unit) in &mut host.units {
+        if triggered.contains(name) {
+            forget_run(unit);
+        }
+        unit.active_since_ms = unit.active_since_ms.min(1);
+        unit.reason.clear();
+    }
+    for certificate in host.certificates.values_mut() {
+        certificate.fingerprint.clear();
+        certificate.not_before_ms = 0;
+        certificate.not_after_ms = 0;
+        certificate.chain_not_after_ms = 0;
+        // A renewal test that fails for long enough shows in the drift.
+        certificate.renewal_error.clear();
+        certificate.renewal_fails_since_ms = 0;
+    }
+    if let Some(etcd) = &mut host.etcd {
+        etcd.leader_id = etcd.leader_id.min(1);
+        etcd.database_size_bytes = 0;
+        etcd.database_used_bytes = 0;
+        etcd.revision = 0;
+        etcd.cluster_version.clear();
+        etcd.storage_version.clear();
+    }
+    host
+}
+
+/// Resets a service that a timer starts to its state between two runs. Each refresh warns about a failed run from fresh
+/// facts.
+fn forget_run(service: &mut UnitFact) {
+    "inactive".clone_into(&mut service.active_state);
+    service.active_since_ms = 0;
+    service.executable_sha256.clear();
+    service.runs_as.clear();
+}

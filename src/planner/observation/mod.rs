@@ -1,0 +1,5 @@
+//! Facts observed on hosts, and their encoding in the private state.
+
+pub mod facts;
+pub mod observed;
+pub(crate) mod private_state;

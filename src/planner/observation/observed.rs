@@ -1,0 +1,95 @@
+//! The observed state of a resource's hosts.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    consent::Consent,
+    name::NodeKey,
+    observation::{
+        facts::{Fact, HostFacts},
+        private_state::{self, TooNew},
+    },
+};
+
+/// The facts of all nodes. `Unknown` says why a host could not be observed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Observed {
+    /// Facts by node key.
+    pub hosts: BTreeMap<NodeKey, Fact<HostFacts>>,
+    /// The last known machine IDs of nodes that could not be observed this time.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    machines: BTreeMap<NodeKey, String>,
+}
+
+impl Observed {
+    /// A fresh observation.
+    pub fn of(hosts: BTreeMap<NodeKey, Fact<HostFacts>>) -> Self {
+        Self {
+            hosts,
+            machines: BTreeMap::new(),
+        }
+    }
+
+    /// Adds the last known machine IDs of unobserved hosts, so that a refresh during an outage does
+    /// not forget which machine a member is on.
+    #[must_use]
+    pub fn remembering(mut self, before: &Self) -> Self {
+        let unobserved = self.hosts.keys().filter(|key| self.machine(key).is_none());
+        let known =
+            unobserved.filter_map(|key| Some((key.clone(), before.machine(key)?.to_owned())));
+        let known: Vec<_> = known.collect();
+        self.machines.extend(known);
+        self
+    }
+
+    /// The current or last known machine ID of a node's host.
+    pub fn machine(&self, key: &NodeKey) -> Option<&str> {
+        let observed = self.host(key).map(|host| host.machine_id.as_str());
+        observed
+            .filter(|id| !id.is_empty())
+            .or_else(|| self.machines.get(key).map(String::as_str))
+    }
+
+    /// The facts of a node, if it was observed.
+    pub fn host(&self, key: &NodeKey) -> Option<&HostFacts> {
+        self.hosts.get(key).and_then(Fact::known)
+    }
+
+    /// Whether all hosts were observed and none has the resource.
+    pub fn is_gone(&self) -> bool {
+        let mut hosts = self.hosts.values();
+        hosts.all(|fact| fact.known().is_some_and(|host| host.owner.is_none()))
+    }
+
+    /// Whether both remember the same machine IDs for unobserved nodes.
+    pub(crate) fn on_same_machines(&self, other: &Self) -> bool {
+        self.machines == other.machines
+    }
+
+    /// Encodes the facts as private state.
+    pub fn store(&self) -> Vec<u8> {
+        private_state::store(self)
+    }
+
+    /// The planned private state: `private`, which holds these facts, with the consent of this plan and of no earlier one.
+    pub fn store_planned(&self, private: &[u8], consent: &Consent) -> Vec<u8> {
+        if Self::load_consent(private) == *consent {
+            private.to_vec()
+        } else {
+            private_state::store_with(self, consent)
+        }
+    }
+
+    /// The consent in planned private state.
+    pub fn load_consent(private: &[u8]) -> Consent {
+        private_state::load_consent(private)
+    }
+
+    /// Decodes private state. Returns `None` if it is empty or unreadable, and [`TooNew`] if a
+    /// newer provider wrote it.
+    pub fn load(bytes: &[u8]) -> Result<Option<Self>, TooNew> {
+        private_state::load(bytes)
+    }
+}

@@ -1,0 +1,182 @@
+//! Certificate renewal by systemd timers: their units, their interval, and when a renewal is
+//! overdue.
+
+use crate::{
+    config::duration, host::rendered_file::RenderedFile, observation::facts::CertificateFact,
+    problem::Problems, timestamp::rfc3339,
+};
+
+/// Path of the helper that timers run.
+pub const TIMER_HELPER: &str = "/opt/etcd-node/current/etcd-node";
+
+/// A certificate that a timer renews.
+pub(crate) struct Renewal<'a> {
+    /// Its name in the units' descriptions: `peer certificate of etcd cluster k8s`.
+    pub(crate) what: String,
+    pub(crate) certificate: &'a str,
+    pub(crate) key: &'a str,
+    /// Path of the issuer file, which has the CA's URLs.
+    pub(crate) issuer: &'a str,
+    pub(crate) lifetime_s: u32,
+}
+
+/// Sandbox settings for a service that runs as root, to contain a vulnerability in its parsers. The
+/// service can write only to the `writable` paths. It may open only IP sockets, because over D-Bus
+/// or systemd's own socket it could start anything.
+pub(crate) fn sandbox(capabilities: &str, writable: &str) -> String {
+    format!(
+        "NoNewPrivileges=yes\n\
+         CapabilityBoundingSet={capabilities}\n\
+         ProtectSystem=strict\n\
+         ReadWritePaths={writable}\n\
+         RuntimeDirectory=etcd-node\n\
+         RuntimeDirectoryMode=0700\n\
+         RuntimeDirectoryPreserve=yes\n\
+         ProtectHome=yes\n\
+         PrivateTmp=yes\n\
+         PrivateDevices=yes\n\
+         ProtectKernelTunables=yes\n\
+         ProtectKernelModules=yes\n\
+         ProtectControlGroups=yes\n\
+         RestrictAddressFamilies=AF_INET AF_INET6\n\
+         RestrictNamespaces=yes\n\
+         RestrictRealtime=yes\n\
+         SystemCallArchitectures=native\n\
+         LockPersonality=yes\n\
+         MemoryDenyWriteExecute=yes\n"
+    )
+}
+
+impl Renewal<'_> {
+    /// The service and the timer with this name.
+    pub(crate) fn files(&self, stem: &str) -> [RenderedFile; 2] {
+        [
+            RenderedFile::unit(&format!("{stem}.service"), self.service()),
+            RenderedFile::unit(&format!("{stem}.timer"), self.timer()),
+        ]
+    }
+
+    /// Renewal runs as root in order to read the key of the service's user and to give that user
+    /// the new certificate.
+    fn service(&self) -> String {
+        let Self {
+            what,
+            certificate,
+            key,
+            issuer,
+            ..
+        } = self;
+        let directory = certificate
+            .rsplit_once('/')
+            .map_or("/", |(directory, _)| directory);
+        format!(
+            "# Written by terraform-provider-etcd.\n\
+             [Unit]\n\
+             Description=Renew the {what} when two thirds of its life are over\n\
+             After=network-online.target\n\
+             Wants=network-online.target\n\
+             \n\
+             [Service]\n\
+             Type=oneshot\n\
+             ExecStart={TIMER_HELPER} renew --certificate {certificate} --key {key} --issuer {issuer}\n\
+             TimeoutStartSec=10min\n\
+             {}",
+            sandbox(
+                "CAP_CHOWN CAP_DAC_READ_SEARCH CAP_FOWNER",
+                &format!("{directory} -/var/lib/etcd-node")
+            ),
+        )
+    }
+
+    fn timer(&self) -> String {
+        let minutes = minutes_between_looks(self.lifetime_s);
+        let spread = if minutes < 15 {
+            "RandomizedDelaySec=30s\nAccuracySec=10s\n"
+        } else {
+            "RandomizedDelaySec=5min\n"
+        };
+        format!(
+            "# Written by terraform-provider-etcd.\n\
+             [Unit]\n\
+             Description=Check the {what}\n\
+             \n\
+             [Timer]\n\
+             OnCalendar=*:0/{minutes}\n\
+             {spread}\
+             Persistent=true\n\
+             \n\
+             [Install]\n\
+             WantedBy=timers.target\n",
+            what = self.what,
+        )
+    }
+}
+
+/// The lifetime from which a 15-minute check interval is negligible.
+const LONG_LIFETIME_S: u32 = 6 * 3600;
+
+/// How often timers check a certificate. The last third of its lifetime must leave room for retries
+/// during a CA outage.
+pub(crate) fn minutes_between_looks(lifetime_s: u32) -> u32 {
+    if lifetime_s < LONG_LIFETIME_S { 2 } else { 15 }
+}
+
+/// How far a certificate's lifetime may differ from the configuration. step-ca backdates
+/// certificates by a minute (`authority.backdate`) to allow for clock skew.
+const LIFETIME_SLACK_MS: i64 = 5 * 60_000;
+
+/// Whether the certificate was issued with a different lifetime. Renewal preserves the lifetime, so
+/// the certificate must be reissued.
+pub(crate) fn lives_otherwise(certificate: &CertificateFact, lifetime_s: u32) -> bool {
+    let lifetime = certificate.not_after_ms - certificate.not_before_ms;
+    (lifetime - i64::from(lifetime_s) * 1000).abs() > LIFETIME_SLACK_MS
+}
+
+/// Whether a renewal is overdue. It is due after two thirds of the lifetime, and overdue at most a
+/// day later.
+pub(crate) fn is_late(certificate: &CertificateFact, now_ms: i64) -> bool {
+    let lifetime = certificate.ends_ms() - certificate.not_before_ms;
+    let due = certificate.not_before_ms + lifetime / 3 * 2;
+    let grace = (lifetime / 10).min(24 * 3_600_000);
+    now_ms > due + grace
+}
+
+/// How long renewal tests may fail before that is drift. A CA or a host may be down briefly.
+const FAILURE_GRACE_MS: i64 = 3_600_000;
+
+/// The drift sentence for a certificate that fails its renewal test. No apply repairs this, but
+/// every plan reports it, so an operator learns of a closed port long before the certificate
+/// expires.
+pub(crate) fn unrenewable(
+    what: &str,
+    certificate: &CertificateFact,
+    now_ms: i64,
+) -> Option<String> {
+    let since_ms = certificate.renewal_fails_since_ms;
+    let is_failing = !certificate.renewal_error.is_empty() && now_ms - since_ms > FAILURE_GRACE_MS;
+    is_failing.then(|| {
+        format!(
+            "{what} could not be renewed since {}: {}",
+            rfc3339(since_ms),
+            certificate.renewal_error
+        )
+    })
+}
+
+/// The default lifetime limits in the CA's claims, in seconds.
+const LIFETIMES: (u64, u64) = (3_600, 26_280 * 3_600);
+
+/// Parses `certificate_lifetime` into seconds.
+pub(crate) fn read_lifetime(text: Option<&str>, problems: &mut Problems) -> Option<u32> {
+    let text = text.unwrap_or("17520h");
+    let seconds = duration::milliseconds(text).map(|milliseconds| milliseconds / 1000);
+    let allowed = seconds.filter(|seconds| (LIFETIMES.0..=LIFETIMES.1).contains(seconds));
+    if allowed.is_none() {
+        problems.error(
+            &["certificate_lifetime"],
+            "Invalid lifetime",
+            format!("\"{text}\" is not a duration between \"1h\" and \"26280h\"."),
+        );
+    }
+    u32::try_from(allowed?).ok()
+}

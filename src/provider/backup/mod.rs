@@ -1,0 +1,5 @@
+//! Takes snapshots, and stores them in buckets and local directories.
+
+pub(crate) mod bucket;
+pub(crate) mod local_directory;
+pub(crate) mod snapshot;

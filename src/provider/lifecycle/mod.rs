@@ -1,0 +1,9 @@
+//! The parts of create, read, update, delete and import that resources share.
+
+pub(crate) mod creation;
+pub(crate) mod diagnostics;
+pub(crate) mod executor;
+pub(crate) mod import;
+pub(crate) mod outcome;
+pub(crate) mod recorded;
+pub(crate) mod state_index;

@@ -1,0 +1,4 @@
+//! Issues certificates and reads root certificates.
+
+pub(crate) mod issuance;
+pub(crate) mod root_certificate;

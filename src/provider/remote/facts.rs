@@ -1,0 +1,316 @@
+//! Converts the helper's observations to the planner's facts.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    path::Path,
+};
+
+use host::proto::{self, ObserveResponse, file_fact::Kind};
+use planner::observation::facts::{
+    AccountFact, CaFact, CertificateFact, EtcdFact, FileFact, FileKind, HostFacts, JournalFact,
+    MemberFact, OwnerFact, PortConflict, PortFact, Process, SpaceFact, UnitFact,
+};
+
+use crate::{pki::root_certificate, remote::session};
+
+/// The facts of one host that concern `owner`.
+pub(crate) fn from_response(response: ObserveResponse, owner: &str) -> HostFacts {
+    let host = response.host.unwrap_or_default();
+    let users = || response.users.iter().filter(|user| user.present);
+    HostFacts {
+        architecture: host.architecture,
+        init: host.init,
+        systemd_version: host.systemd_version,
+        os: format!("{} {}", host.os_id, host.os_version)
+            .trim()
+            .to_owned(),
+        machine_id: host.machine_id,
+        now_ms: host.now_ms,
+        addresses: host.addresses,
+        sources: addresses(response.sources),
+        cut_off: response.cut_off.into_iter().collect(),
+        accepted: response.accepted,
+        refused: response.refused,
+        unresolved: response.unresolved,
+        loopback_names: host.loopback_names.into_iter().collect(),
+        files: response.files.into_iter().filter_map(file).collect(),
+        units: response
+            .units
+            .into_iter()
+            .filter(|unit| unit.load_state != "not-found")
+            .map(unit)
+            .collect(),
+        certificates: response.certificates.into_iter().map(certificate).collect(),
+        heard: heard(&response.etcd),
+        etcd: response.etcd.into_iter().next().map(etcd),
+        ca: response.cas.into_iter().next().map(ca),
+        ports: response.ports.into_iter().filter_map(port).collect(),
+        owner: response
+            .owners
+            .into_iter()
+            .find(|fact| fact.owner == owner)
+            .map(|fact| OwnerFact {
+                id: fact.id,
+                manifest: fact.manifest,
+            }),
+        journal: response
+            .journal
+            .into_iter()
+            .find(|entry| entry.owner == owner)
+            .map(|entry| JournalFact {
+                id: entry.id,
+                fingerprint: entry.fingerprint,
+                by: entry.by,
+                is_made: entry.phase == session::MADE,
+                since_ms: entry.started_ms,
+            }),
+        timer_helper: Some(!response.timer_helper_version.is_empty()),
+        space: response
+            .space
+            .into_iter()
+            .map(|fact| {
+                let space = SpaceFact {
+                    free_bytes: fact.free_bytes,
+                    noexec: fact.noexec,
+                    read_only: fact.read_only,
+                };
+                (fact.path, space)
+            })
+            .collect(),
+        ca_error: response
+            .issuers
+            .into_iter()
+            .next()
+            .map(|issuer| issuer.error)
+            .unwrap_or_default(),
+        users: users().map(|user| user.name.clone()).collect(),
+        accounts: users().map(account).collect(),
+        processes: response.processes.into_iter().map(process).collect(),
+        jobs: response.jobs,
+        port_conflicts: response
+            .port_conflicts
+            .into_iter()
+            .filter(|conflict| conflict.owner == owner)
+            .map(|conflict| PortConflict {
+                service: conflict.service,
+                held_address: Some(conflict.held_address).filter(|address| !address.is_empty()),
+            })
+            .collect(),
+    }
+}
+
+pub(crate) fn process(process: proto::EtcdProcess) -> Process {
+    Process {
+        unit: process.unit,
+        executable: process.executable,
+        arguments: process.arguments,
+        environment: process.environment.into_iter().collect(),
+        configuration: process.configuration,
+        is_contained: process.is_contained,
+        environment_files: process.environment_files,
+        is_enabled: process.is_enabled,
+        dependents: process.dependents.into_iter().collect(),
+    }
+}
+
+/// Keeps only IP addresses. The values go into the host's certificate, so a DNS name chosen by a
+/// compromised host would let it impersonate another.
+fn addresses(reported: Vec<String>) -> Vec<String> {
+    let is_address = |text: &String| text.parse::<IpAddr>().is_ok();
+    reported.into_iter().filter(is_address).collect()
+}
+
+fn account(fact: &proto::UserFact) -> (String, AccountFact) {
+    let account = AccountFact {
+        uid: fact.uid,
+        owners: fact.owners.clone(),
+    };
+    (fact.name.clone(), account)
+}
+
+fn file(fact: proto::FileFact) -> Option<(String, FileFact)> {
+    let kind = match fact.kind() {
+        Kind::Absent => return None,
+        Kind::File => FileKind::File,
+        Kind::Directory => FileKind::Directory,
+        Kind::Link => FileKind::Link,
+        Kind::Other => FileKind::Other,
+    };
+    let file = FileFact {
+        kind,
+        sha256: fact.sha256,
+        mode: fact.mode,
+        user: fact.user,
+        group: fact.group,
+        modified_ms: fact.modified_ms,
+        content: fact.content,
+        recorded_sha256: fact.recorded_sha256,
+        owner: fact.owner,
+        populated: fact.populated,
+        made: fact.made,
+        stranger: fact.stranger,
+        link_target: fact.link_target,
+    };
+    Some((fact.path, file))
+}
+
+fn unit(fact: proto::UnitFact) -> (String, UnitFact) {
+    let unit = UnitFact {
+        load_state: fact.load_state,
+        active_state: fact.active_state,
+        unit_file_state: fact.unit_file_state,
+        active_since_ms: fact.active_since_ms,
+        executable_sha256: fact.executable_sha256,
+        drop_ins: fact.drop_ins,
+        exec_start: fact.exec_start,
+        user: fact.user,
+        runs_as: fact.runs_as,
+        reason: fact.reason,
+        setup_error: fact.setup_error,
+        is_elapsed: fact.sub_state == "elapsed",
+    };
+    (fact.name, unit)
+}
+
+fn certificate(fact: proto::CertificateFact) -> (String, CertificateFact) {
+    let certificate = CertificateFact {
+        present: fact.present,
+        error: fact.error,
+        fingerprint: fact.fingerprint,
+        common_name: fact.common_name,
+        dns_names: fact.dns_names,
+        ip_addresses: fact.ip_addresses,
+        not_before_ms: fact.not_before_ms,
+        not_after_ms: fact.not_after_ms,
+        key_matches: fact.key_matches,
+        key_mode: fact.key_mode,
+        key_user: fact.key_user,
+        chain_error: fact.chain_error,
+        mode: fact.mode,
+        user: fact.user,
+        renewal_error: fact.renewal_error,
+        renewal_fails_since_ms: fact.renewal_fails_since_ms,
+        chain_not_after_ms: fact.chain_not_after_ms,
+    };
+    (fact.path, certificate)
+}
+
+fn etcd(fact: proto::EtcdFact) -> EtcdFact {
+    EtcdFact {
+        reachable: fact.reachable,
+        error: fact.error,
+        cluster_id: fact.cluster_id,
+        member_id: fact.member_id,
+        leader_id: fact.leader_id,
+        version: fact.version,
+        is_learner: fact.is_learner,
+        members: fact
+            .members
+            .into_iter()
+            .map(|member| MemberFact {
+                id: member.id,
+                name: member.name,
+                peer_urls: member.peer_urls,
+                is_learner: member.is_learner,
+            })
+            .collect(),
+        database_size_bytes: u64::try_from(fact.database_size_bytes).unwrap_or_default(),
+        database_used_bytes: u64::try_from(fact.database_size_in_use_bytes).unwrap_or_default(),
+        disk_ms: fact.disk_ms,
+        revision: fact.revision,
+        cluster_version: fact.cluster_version,
+        storage_version: fact.storage_version,
+        downgrade_target: fact.downgrade_target,
+        data_hash: fact.data_hash,
+        has_history: fact.has_history,
+        alarms: fact
+            .alarms
+            .into_iter()
+            .map(|alarm| (alarm.member_id, alarm.kind))
+            .collect(),
+        linearizable: fact.linearizable,
+        denied: fact.denied,
+    }
+}
+
+/// The healthy voters among the remote members. The local member is queried first.
+fn heard(etcd: &[proto::EtcdFact]) -> BTreeSet<u64> {
+    let others = etcd.iter().skip(1);
+    let healthy = others.filter(|etcd| etcd.reachable && etcd.linearizable && !etcd.is_learner);
+    healthy.map(|etcd| etcd.member_id).collect()
+}
+
+fn ca(fact: proto::CaFact) -> CaFact {
+    CaFact {
+        present: fact.present,
+        root_pem: root_certificate::find(&fact.root_pem, &fact.root_fingerprint)
+            .unwrap_or_default(),
+        root_fingerprint: fact.root_fingerprint,
+        root_not_after_ms: fact.root_not_after_ms,
+        intermediate_not_after_ms: fact.intermediate_not_after_ms,
+        healthy: fact.healthy,
+        error: fact.error,
+        consumers: fact
+            .consumers
+            .into_iter()
+            .map(|consumer| consumer.name)
+            .collect(),
+        exposed: fact.exposed,
+        lost: fact.lost,
+        lacks_provisioner_key: fact.lacks_provisioner_key,
+        lacks_name: fact.lacks_name,
+        closed: fact.closed,
+        parts: fact.parts.into_iter().collect(),
+        trial_error: fact.trial_error,
+    }
+}
+
+fn port(fact: proto::PortFact) -> Option<(u16, PortFact)> {
+    let port = PortFact {
+        claimed_by: fact.claimed_by,
+        listening: fact.listening,
+        process: fact.process,
+        unit: fact.unit,
+    };
+    Some((u16::try_from(fact.port).ok()?, port))
+}
+
+/// Facts by node key.
+pub(crate) type Facts =
+    BTreeMap<planner::name::NodeKey, planner::observation::facts::Fact<HostFacts>>;
+
+/// A request to observe one file, optionally with its content.
+pub(crate) fn file_request(path: &str, content: bool) -> proto::ObserveRequest {
+    let path = path.to_owned();
+    proto::ObserveRequest {
+        files: vec![proto::FileQuery { path, content }],
+        ..proto::ObserveRequest::default()
+    }
+}
+
+/// The destination of `path` if `file` is a symbolic link. The helper does not follow links, and
+/// etcd-ansible uses one for its CA file.
+pub(crate) fn link_destination(path: &str, file: &proto::FileFact) -> Option<String> {
+    let destination = Path::new(path).with_file_name(&file.link_target);
+    (!file.link_target.is_empty()).then(|| destination.display().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_cannot_add_dns_names_to_its_certificate() {
+        let reported =
+            ["10.0.1.11", "*.example", "etcd.kube-system.svc", "fd00::1"].map(str::to_owned);
+        let response = ObserveResponse {
+            sources: reported.to_vec(),
+            ..ObserveResponse::default()
+        };
+        assert_eq!(
+            from_response(response, "").sources,
+            ["10.0.1.11", "fd00::1"]
+        );
+    }
+}

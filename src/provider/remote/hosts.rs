@@ -1,0 +1,259 @@
+//! The hosts of one resource: their targets, calls to them, and concurrent observation.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use futures::{
+    StreamExt as _,
+    future::{BoxFuture, join_all},
+    stream::FuturesUnordered,
+};
+use host::{
+    Client, Node, Target,
+    proto::{Failure, ObserveRequest, ObserveResponse, failure::Kind},
+};
+use planner::{config::node::NodeConfig, name::NodeKey, observation::facts::Fact};
+use tf_plugin::{Diagnostic, Diagnostics, Path};
+use tokio::time::{Instant, timeout_at};
+
+use crate::{
+    context::Context,
+    lifecycle::{diagnostics::HostError, executor::Retry},
+    remote::facts::{self, Facts},
+};
+
+/// The connect timeout for a host that a resource can do without. It allows for two lost packets.
+const SPARED: Duration = Duration::from_secs(3);
+
+/// How long a host may be unreachable during a change before the change fails.
+const PATIENCE: Duration = Duration::from_mins(1);
+
+/// How long to wait for another run's lock.
+const LOCK_PATIENCE: Duration = Duration::from_mins(2);
+
+/// How long a call may take that only notes something or takes a lock; locks of a host are waited for up to
+/// a minute.
+const NOTE_LIMIT: Duration = Duration::from_mins(2);
+
+/// How long any other call may take. The longest removes the data of a large member.
+const CALL_LIMIT: Duration = Duration::from_mins(15);
+
+/// Longest wait for the answer to a call: an unresponsive host must not block a run forever.
+/// Builds and snapshots have their own idle timeouts.
+fn limit(call: &str) -> Duration {
+    match call {
+        "BuildImage" | "ReadSnapshot" | "KeepSnapshot" | "BackUp" => Duration::from_hours(24),
+        "Lock" | "Unlock" | "WriteJournal" | "ClearJournal" => NOTE_LIMIT,
+        _ => CALL_LIMIT,
+    }
+}
+
+/// The hosts of one resource by node key.
+pub(crate) struct Hosts {
+    context: Arc<Context>,
+    targets: BTreeMap<NodeKey, Target>,
+    /// Nodes with `machine`, whose hosts may have been created seconds ago.
+    managed: BTreeSet<NodeKey>,
+    /// When each host's transient errors began.
+    failing: Mutex<BTreeMap<NodeKey, Instant>>,
+}
+
+impl Hosts {
+    /// Resolves the target of each node; errors are attached to the node.
+    pub(crate) fn new(
+        context: &Arc<Context>,
+        nodes: &BTreeMap<String, NodeConfig>,
+    ) -> Result<Self, Diagnostics> {
+        let mut diagnostics = Diagnostics::new();
+        let (mut targets, mut managed) = (BTreeMap::new(), BTreeSet::new());
+        for (key, config) in nodes {
+            let Ok(parsed) = NodeKey::parse(key) else {
+                continue;
+            };
+            if config.machine.is_some() {
+                managed.insert(parsed.clone());
+            }
+            match context.target(config) {
+                Ok(target) => {
+                    targets.insert(parsed, target);
+                }
+                Err(bad) => diagnostics.push(
+                    Diagnostic::error(
+                        format!("{} of node \"{key}\" cannot be used", bad.member),
+                        bad.why,
+                    )
+                    .at(Path::attribute("nodes").key(key)),
+                ),
+            }
+        }
+        if diagnostics.has_errors() {
+            return Err(diagnostics);
+        }
+        Ok(Self {
+            context: Arc::clone(context),
+            targets,
+            managed,
+            failing: Mutex::default(),
+        })
+    }
+
+    /// Shortens the connect timeout of nodes that a resource can do without.
+    pub(crate) fn hurry(&mut self, can_spare: impl Fn(&NodeKey) -> bool) {
+        let spared = self.targets.iter_mut().filter(|(key, _)| can_spare(key));
+        for (_, target) in spared {
+            *target = target.answering_within(SPARED);
+        }
+    }
+
+    /// Whether a plan must tolerate this error because the apply waits for the host. Core plans again right after it has
+    /// created a machine, and does not tell that plan from the first one.
+    pub(crate) fn may_be_booting(&self, error: &HostError) -> bool {
+        error.is_unreachable()
+            || matches!(error, HostError::Connect { key, source } if self.managed.contains(key) && source.may_be_booting())
+    }
+
+    pub(crate) fn context(&self) -> &Arc<Context> {
+        &self.context
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &NodeKey> {
+        self.targets.keys()
+    }
+
+    pub(crate) fn target(&self, key: &NodeKey) -> &Target {
+        &self.targets[key]
+    }
+
+    /// The helper on the host of a node.
+    pub(crate) async fn node(&self, key: &NodeKey) -> Result<Node, HostError> {
+        let node = self.context.pool.node(&self.targets[key]).await;
+        node.map_err(|source| HostError::Connect {
+            key: key.clone(),
+            source: Box::new(source),
+        })
+    }
+
+    /// One call to the helper on the host of a node. Boxed, because the compiler looks through the futures of all that
+    /// await it, each time anew.
+    pub(crate) fn call<'a, T, C, F>(
+        &'a self,
+        key: &'a NodeKey,
+        name: &'static str,
+        call: C,
+    ) -> BoxFuture<'a, Result<T, HostError>>
+    where
+        T: Send + 'a,
+        C: FnOnce(Client) -> F + Send + 'a,
+        F: Future<Output = Result<tonic::Response<T>, tonic::Status>> + Send + 'a,
+    {
+        Box::pin(async move {
+            let node = self.node(key).await?;
+            tracing::debug!(node = %key, host = self.targets[key].host, call = name, "calling");
+            let answer = node.call_within(limit(name), name, call).await;
+            if answer.is_ok() {
+                self.failing
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .remove(key);
+            }
+            answer.map_err(|source| HostError::Call {
+                key: key.clone(),
+                source: Box::new(source),
+            })
+        })
+    }
+
+    /// Observes one host.
+    pub(crate) async fn observe(
+        &self,
+        key: &NodeKey,
+        request: ObserveRequest,
+    ) -> Result<ObserveResponse, HostError> {
+        self.call(key, "Observe", |mut client| async move {
+            client.observe(request).await
+        })
+        .await
+    }
+
+    /// Observes all hosts concurrently. Each failure is both an unknown fact and an entry in the returned errors.
+    pub(crate) async fn observe_all(
+        &self,
+        owner: &str,
+        limit: Duration,
+        request: impl Fn(&NodeKey) -> ObserveRequest,
+    ) -> (Facts, Vec<HostError>) {
+        let queries = self.keys().map(|key| {
+            let request = request(key);
+            async move {
+                let result = tokio::time::timeout(limit, self.observe(key, request)).await;
+                (key.clone(), result)
+            }
+        });
+        let (mut facts, mut errors) = (Facts::new(), Vec::new());
+        for (key, result) in join_all(queries).await {
+            let fact = match result {
+                Ok(Ok(response)) => Fact::Known(facts::from_response(response, owner)),
+                Ok(Err(error)) => {
+                    let fact = Fact::Unknown(error.line());
+                    errors.push(error);
+                    fact
+                }
+                Err(_) => Fact::Unknown(format!("it did not answer within {} s", limit.as_secs())),
+            };
+            facts.insert(key, fact);
+        }
+        (facts, errors)
+    }
+
+    /// Whether the same call can succeed soon. An unreachable host is waited for, but not forever.
+    pub(crate) fn retry(&self, error: &HostError) -> Retry {
+        let (key, patience, kind) = match error {
+            HostError::NotYet(_) => return Retry::NotYet,
+            HostError::Ca { retry, .. } => return *retry,
+            HostError::Download(_) | HostError::Refused { .. } => return Retry::Permanent,
+            HostError::Connect { source, .. } if !source.is_transient() => return Retry::Permanent,
+            HostError::Connect { key, .. } => (key, PATIENCE, Retry::Transient),
+            HostError::Call { key, source } if source.is_lost() => {
+                (key, PATIENCE, Retry::Transient)
+            }
+            HostError::Call { key, source } => match source.failure().map(Failure::kind) {
+                Some(Kind::Locked) => (key, LOCK_PATIENCE, Retry::Transient),
+                Some(Kind::NotYet) => (key, LOCK_PATIENCE, Retry::NotYet),
+                Some(Kind::CaUnavailable) => (key, PATIENCE, Retry::Transient),
+                _ => return Retry::Permanent,
+            },
+        };
+        let mut failing = self.failing.lock().unwrap_or_else(PoisonError::into_inner);
+        let since = failing.entry(key.clone()).or_insert_with(Instant::now);
+        if since.elapsed() < patience {
+            kind
+        } else {
+            Retry::Permanent
+        }
+    }
+}
+
+/// Runs queries concurrently, and drops those that finish more than `grace` after the first result that matters.
+pub(crate) async fn soon<T>(
+    asked: impl Iterator<Item = impl Future<Output = T>>,
+    matters: impl Fn(&T) -> bool,
+    grace: Duration,
+) -> Vec<T> {
+    let mut asked: FuturesUnordered<_> = asked.collect();
+    let (mut answers, mut deadline) = (Vec::new(), None);
+    loop {
+        let next = asked.next();
+        let next = match deadline {
+            None => next.await,
+            Some(deadline) => timeout_at(deadline, next).await.unwrap_or_default(),
+        };
+        let Some(answer) = next else { return answers };
+        if matters(&answer) {
+            deadline.get_or_insert_with(|| Instant::now() + grace);
+        }
+        answers.push(answer);
+    }
+}
