@@ -83,7 +83,7 @@ fn while_the_host_of_the_ca_is_off_only_what_needs_a_signature_waits() -> Outcom
     third.root_text(&["rm", "/etc/etcd/ssl/etcd-demo-3-client.crt"])?;
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("could not issue the client certificate of 3");
+    apply.expect_says("could not issue the client certificate of node 3");
     apply.expect_says("CA main on");
     let mode = second.root_text(&["stat", "-c", "%a", "/var/lib/etcd/etcd-demo-2"])?;
     assert_eq!(mode.trim(), "700");

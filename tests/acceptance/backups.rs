@@ -431,7 +431,7 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
     // In place: the plan says what it costs, and nothing is done before all hosts have the snapshot.
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("stop all members and give 1, 2, 3 the data of backup 20");
+    plan.expect_says("stop all members and restore backup 20");
     plan.expect_says("Cluster demo gets the data of 20");
     let events = Member {
         cluster: "events",

@@ -30,7 +30,7 @@ fn rebuild(name: &str, version: &str) -> Outcome {
     })?;
     let rebuilt = site.apply()?;
     rebuilt.expect_ok();
-    rebuilt.expect_says("of 2, whose data is corrupt");
+    rebuilt.expect_says("of node 2, whose data is corrupt");
     assert!(second.etcdctl(&["get", "color"])?.ends_with("evergreen"));
     second.etcdctl(&["put", "color", "red"])?;
     site.expect_no_change()?;
@@ -75,7 +75,8 @@ mod soak {
         while_writing(&members, || {
             let moved = site.apply()?;
             moved.expect_ok();
-            moved.expect_says("take 2 out of the cluster to move its data; 0 further failures");
+            moved
+                .expect_says("remove node 2 from the cluster to move its data; 0 further failures");
             Ok(())
         })?;
         let is_there = "ls /srv/etcd/etcd-demo-$0/member/snap/db /srv/etcd-wal/etcd-demo-$0.wal/wal/*.wal; \
@@ -90,7 +91,7 @@ mod soak {
         members[2].host.root_text(&["sh", "-ec", lost])?;
         let mended = site.apply()?;
         mended.expect_ok();
-        mended.expect_says("of 3, whose data is lost");
+        mended.expect_says("of node 3, whose data is lost");
 
         members[0].etcdctl(&["put", "color", "red"])?;
         fs::copy(

@@ -22,7 +22,7 @@ const CASES: [Case; 22] = [
     Case {
         script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' /etc/etcd/etcd-demo-2-conf.yaml \
                  && systemctl restart etcd-demo-2",
-        says: &["heartbeat-interval is 300, wanted 250", "restart 2; "],
+        says: &["heartbeat-interval is 300, wanted 250", "restart node 2; "],
     },
     Case {
         script: "echo '# mine' >> /etc/systemd/system/etcd-demo-2.service && systemctl daemon-reload",
@@ -30,7 +30,7 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "systemctl stop etcd-demo-2",
-        says: &["unit etcd-demo-2.service is stopped", "start 2"],
+        says: &["unit etcd-demo-2.service is stopped", "start node 2"],
     },
     Case {
         script: "systemctl disable --now etcd-demo-2",
@@ -52,7 +52,7 @@ const CASES: [Case; 22] = [
         says: &[
             "/opt/etcd/3.5.35/etcd is another program than the one installed",
             "etcd-demo-2.service runs another program than the one installed",
-            "restart 2; ",
+            "restart node 2; ",
         ],
     },
     Case {
@@ -75,7 +75,7 @@ const CASES: [Case; 22] = [
         says: &[
             "etcd-demo-2-server.crt was not issued by main",
             "etcd-demo-2-peer.crt was not issued by main",
-            "issue the server certificate of 2",
+            "issue the server certificate of node 2",
         ],
     },
     Case {
@@ -97,7 +97,7 @@ const CASES: [Case; 22] = [
         script: "rm -rf /opt/etcd-node",
         says: &[
             "which renews certificates, is missing",
-            "prepare the host of 2",
+            "prepare the host of node 2",
         ],
     },
     Case {
@@ -113,7 +113,7 @@ const CASES: [Case; 22] = [
         script: "systemctl stop etcd-demo-2 && chown -R root:root /var/lib/etcd/etcd-demo-2",
         says: &[
             "/var/lib/etcd/etcd-demo-2 has mode 0700 and owner root, wanted 0700 and etcd",
-            "start 2",
+            "start node 2",
         ],
     },
     Case {
@@ -375,7 +375,7 @@ fn a_certificate_that_is_late_is_said_and_issued_anew() -> Outcome {
         plan.expect_says(&format!(
             "1 ({address}): renewal of the {role} certificate is overdue"
         ));
-        plan.expect_says(&format!("issue the {role} certificate of 1"));
+        plan.expect_says(&format!("issue the {role} certificate of node 1"));
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready");
         site.expect_no_change()?;
@@ -439,7 +439,7 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     for key in ["1", "2", "3"] {
-        plan.expect_says(&format!("restart {key}; "));
+        plan.expect_says(&format!("restart node {key}; "));
     }
     site.apply()?.expect_ok();
     site.expect_no_change()?;

@@ -213,7 +213,7 @@ fn a_host_that_goes_away_and_comes_back_is_waited_for() -> Outcome {
     let end = Instant::now() + Duration::from_mins(2);
     while !fs::read_to_string(&log)
         .unwrap_or_default()
-        .contains("prepare the host of 3")
+        .contains("prepare the host of node 3")
     {
         assert!(
             Instant::now() < end && child.try_wait()?.is_none(),

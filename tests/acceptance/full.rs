@@ -17,7 +17,7 @@ fn a_cluster_whose_database_was_full_takes_writes_again() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("compact the history to the current revision");
-    plan.expect_says("defragment the database of");
+    plan.expect_says("defragment the database of node");
     site.apply()?.expect_ok();
     member.etcdctl(&["put", "color", "green"])?;
     site.expect_no_change()?;

@@ -87,7 +87,7 @@ mod soak {
         let change = newcomer.follow("tofu plan")?;
         change.expect_ok();
         for key in ["1", "2", "3"] {
-            change.expect_says(&format!("restart {key} "));
+            change.expect_says(&format!("restart node {key} "));
         }
         write(&wanted.replace("\n  name ", "\n  deletion_protection = false\n  name "))?;
         newcomer

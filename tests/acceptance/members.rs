@@ -23,7 +23,7 @@ fn a_member_that_is_down_or_crashes_is_started_however_often() -> Outcome {
         host.root_text(&["systemctl", "stop", "etcd-demo-2"])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_says("start 2");
+        plan.expect_says("start node 2");
         site.apply()?.expect_ok();
         site.expect_no_change()?;
     }

@@ -213,9 +213,9 @@ resource "etcd_cluster" "demo" {{
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("issue the server certificate of 1");
-    plan.expect_says("issue the server certificate of 3");
-    assert!(!plan.text.contains("restart 1"), "{plan}");
+    plan.expect_says("issue the server certificate of node 1");
+    plan.expect_says("issue the server certificate of node 3");
+    assert!(!plan.text.contains("restart node 1"), "{plan}");
     site.apply()?.expect_ok();
     until("the new name is served", || shows("other.example"))?;
     site.expect_no_change()?;
@@ -224,7 +224,7 @@ resource "etcd_cluster" "demo" {{
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     for role in ["peer", "server", "client"] {
-        plan.expect_says(&format!("issue the {role} certificate of 2"));
+        plan.expect_says(&format!("issue the {role} certificate of node 2"));
     }
     site.apply()?.expect_ok();
     for path in &certificates {

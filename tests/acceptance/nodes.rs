@@ -58,8 +58,8 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("from the cluster, which has 2 members then and tolerates no failure");
-    plan.expect_says("add 2 as a learner");
+    plan.expect_says("from the cluster, which then has 2 members and tolerates no failure");
+    plan.expect_says("add node 2 as a learner");
     while_writing(&first, || {
         let replaced = site.apply()?;
         replaced.expect_ok();
@@ -94,7 +94,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     site.hosts()[3].root_text(&deaf)?;
     let failed = site.apply()?;
     assert!(!failed.is_ok());
-    failed.expect_says("promote 2 when it has caught up");
+    failed.expect_says("promote node 2 when it has caught up");
     assert_eq!(first[0].etcdctl(&["member", "list"])?.lines().count(), 1);
     site.hosts()[3].root_text(&["ip", "rule", "del", "prohibit"])?;
 
@@ -170,7 +170,7 @@ mod soak {
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
         for key in ["1", "2"] {
-            plan.expect_says(&format!("add {key} as a learner"));
+            plan.expect_says(&format!("add node {key} as a learner"));
         }
         // Cut off when one has moved, it goes on with the other.
         let kills = apply_with_kills(&site, Kill::Steps)?;
@@ -186,7 +186,7 @@ mod soak {
         site.run(&machines)?.expect_ok();
         let all = site.apply()?;
         all.expect_ok();
-        all.expect_says("which has 3 members then and tolerates 1 failure");
+        all.expect_says("which then has 3 members and tolerates 1 failure");
         let moved = site.member(1);
         assert!(moved.etcdctl(&["get", "color"])?.ends_with("green"));
         let list = moved.etcdctl(&["member", "list"])?;

@@ -269,7 +269,7 @@ fn a_host_that_is_reached_by_another_name_is_looked_at() -> Outcome {
     with_nodes(&site, &nodes)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("start 3");
+    plan.expect_says("start node 3");
     site.apply()?.expect_ok();
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     site.expect_no_change()?;

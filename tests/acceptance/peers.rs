@@ -73,7 +73,7 @@ fn what_keeps_members_apart_is_told_soon() -> Outcome {
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("Members will not reach each other");
     let apply = soon(&site)?;
-    apply.expect_says("could not wait until 1, 2, 3 are healthy");
+    apply.expect_says("could not wait until nodes 1, 2, 3 are healthy");
     apply.expect_says("Open TCP port 2380 between all hosts");
     between(&site, "del")?;
     site.apply()?.expect_ok();

@@ -28,7 +28,8 @@ fn shows_every_step(name: &str, cli: Cli) -> Outcome {
         site.write("main.tf", &text)?;
         site.write("main.tf", &site.with(line)?)?;
         let plan = site.plan()?;
-        let step = format!("\"change {number}: restart 1; the cluster stops meanwhile\"");
+        let step =
+            format!("\"change {number}: restart node 1; the cluster is unavailable meanwhile\"");
         assert!(plan.text.contains(&step), "{plan}");
         site.apply()?.expect_ok();
         site.expect_no_change()?;

@@ -72,7 +72,7 @@ fn members_that_were_removed_join_again() -> Outcome {
         for key in gone {
             plan.expect_says(&format!("etcd-demo-{key} is not in the member list"));
         }
-        plan.expect_says(&format!("add {} as a learner", gone[0]));
+        plan.expect_says(&format!("add node {} as a learner", gone[0]));
         let made = calls(&site)?;
         site.expect_no_change()?;
         // What lets a member start without data is gone before it votes.
@@ -113,7 +113,7 @@ fn a_cluster_is_saved_from_its_last_member() -> Outcome {
     }
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("see \"A majority is lost\" in the guide \"When hosts die\"");
+    apply.expect_says("see \"Quorum is lost\" in the guide \"Disaster recovery\"");
     let restore = code(
         "docs/guides/when-hosts-die.md",
         "## Quorum is lost",
@@ -123,8 +123,8 @@ fn a_cluster_is_saved_from_its_last_member() -> Outcome {
     site.write("main.tf", &site.with(&restore)?)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("let 1 go on alone with its data");
-    plan.expect_says("add 3 as a learner");
+    plan.expect_says("force a new cluster from the data of node 1");
+    plan.expect_says("add node 3 as a learner");
     site.apply()?.expect_ok();
     assert_eq!(site.state(CLUSTER)?["status"], "ready");
     for number in [2, 3] {
@@ -157,7 +157,7 @@ mod soak {
         third.root_text(&["mv", data, &format!("{data}.before")])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_says("prepare the host of 3");
+        plan.expect_says("prepare the host of node 3");
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready");
         let value = site

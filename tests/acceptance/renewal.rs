@@ -313,7 +313,7 @@ mod soak {
         under_load(&members, || {
             let apply = site.apply()?;
             apply.expect_ok();
-            apply.expect_says("see that every member shows its new certificates");
+            apply.expect_says("verify that every member presents its new certificates");
             Ok(())
         })?;
         let now = of_all()?;

@@ -438,7 +438,7 @@ fn a_cluster_of_other_tools_is_taken_over_while_clients_write() -> Outcome {
         );
         fs::write(tls.join("ca.crt"), format!("{}{added}", older.ca.pem))?;
         configure(&code(GUIDE, "### Converge", "hcl")?[0])?;
-        apply("take 2 over from etcd.service with one restart")?;
+        apply("take over node 2 from etcd.service with one restart")?;
         assert!(fs::read_to_string(tls.join("demo-kept-roots.crt"))?.contains(&added));
         Ok(())
     })?;

@@ -50,10 +50,10 @@ fn a_cluster_goes_over_two_minor_versions_in_one_apply() -> Outcome {
 
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("take a snapshot of the data before etcd 3.5.35, and keep it on 1");
-    plan.expect_says("restart 2 as etcd 3.5.35; 0 further failures tolerated meanwhile");
-    plan.expect_says("go on to etcd 3.6.16 in the same way");
-    plan.expect_says("restart 2 as etcd 3.7.3");
+    plan.expect_says("take a snapshot before changing to etcd 3.5.35, and store it on node 1");
+    plan.expect_says("restart node 2 as etcd 3.5.35; 0 further failures tolerated meanwhile");
+    plan.expect_says("continue to etcd 3.6.16 in the same way");
+    plan.expect_says("restart node 2 as etcd 3.7.3");
     let members = [1, 2, 3].map(|number| site.member(number));
     while_writing(&members, || {
         site.apply()?.expect_ok();
@@ -70,8 +70,8 @@ fn a_cluster_goes_over_two_minor_versions_in_one_apply() -> Outcome {
     // And back, when somebody needs that.
     at("3.6.16")?;
     let plan = site.plan()?;
-    plan.expect_says("take a snapshot of the data before etcd 3.6.16");
-    plan.expect_says("let all members write data that etcd 3.6 reads");
+    plan.expect_says("take a snapshot before changing to etcd 3.6.16");
+    plan.expect_says("enable the downgrade to etcd 3.6");
     while_writing(&members, || {
         site.apply()?.expect_ok();
         Ok(())

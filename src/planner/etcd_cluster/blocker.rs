@@ -39,7 +39,7 @@ impl Location {
 
 impl fmt::Display for Location {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{} ({})", self.key, self.host)
+        write!(formatter, "node {} ({})", self.key, self.host)
     }
 }
 
@@ -49,9 +49,9 @@ impl fmt::Display for Location {
 pub enum Blocker {
     #[error("{node} is unreachable: {why}")]
     Unreachable { node: Location, why: String },
-    #[error("{node} was not looked at")]
+    #[error("{node} was not observed")]
     NotObserved { node: Location },
-    #[error("{node}: not the machine of this node: {why}")]
+    #[error("{node} is on the wrong machine: {why}")]
     WrongMachine { node: Location, why: String },
     #[error("{diagnosis}")]
     PortConflict { diagnosis: String },
@@ -62,8 +62,8 @@ pub enum Blocker {
     #[error("{diagnosis}")]
     PeerPortRejected { diagnosis: String },
     #[error(
-        "{node} cannot reach the CA {ca}, and could never renew a certificate: {why}. Open that port to it, and \
-             apply again"
+        "{node} cannot reach the CA {ca}, so it could not renew its certificates: {why}. Allow it \
+         to connect to that port, and apply again"
     )]
     CaUnreachable {
         node: Location,
@@ -77,35 +77,34 @@ pub enum Blocker {
     UnsafeTakeover { node: Location, reason: Unsafe },
 
     #[error(
-        "a restore of {backup} is unfinished, so members may have data from different times. Give the \
-             cluster the block restore with trigger = \"{trigger}\" again, or a backup with a new trigger, and apply"
+        "the restore of {backup} is unfinished, so members may have data from different points in \
+         time. Add the `restore` block with trigger = \"{trigger}\" again, or choose a backup and \
+         a new trigger, then apply"
     )]
     UnfinishedRestore { backup: String, trigger: String },
     #[error(
-        "{removal}. The backup waits for that, or that member would keep its old data. Give nodes as \
-             they were, restore, and change them by another apply"
+        "{removal}. The restore waits for this removal, because that member would keep its old \
+         data. Revert the change to `nodes`, restore, and then change `nodes` in a separate apply"
     )]
     RestoreAwaitsRemoval { removal: Box<Self> },
     #[error(
-        "without {} there is no quorum, whatever data the others have. Make a new cluster from the backup on hosts \
-             that work",
+        "without {}, the restored members would have no quorum. Create a new cluster from the \
+         backup on working hosts",
         list(gone)
     )]
     RestoreWithoutQuorum { gone: Vec<Location> },
     #[error(
-        "{host}; all members must be stopped before one gets other data, or two clusters could serve. A host that is lost \
-             for good is named in restore.gone_nodes"
+        "{host}; all members must be stopped before a restore, or two clusters could serve \
+         clients. If a host is permanently lost, list its node in `restore.gone_nodes`"
     )]
     RestoreAwaitsHost { host: Box<Self> },
-    #[error("member {member} was not seen with data, and cannot go on alone")]
+    #[error("cannot force a new cluster from node {member}: it is not known to have data")]
     SurvivorWithoutData { member: String },
-    #[error(
-        "the cluster has a quorum, so no member needs to go on alone: take the block restore away"
-    )]
+    #[error("refusing to force a new cluster: the cluster has quorum. Remove the `restore` block")]
     ForceNewClusterWithQuorum,
     #[error(
-        "{} may come back with data, and would be a quorum with {survivor}: bring them back, or name those whose hosts are \
-             lost for good in restore.gone_nodes",
+        "{} may come back with data and form a quorum with {survivor}. Bring them back, or list \
+         the nodes whose hosts are permanently lost in `restore.gone_nodes`",
         list(returning)
     )]
     MembersMayReturn {
@@ -113,13 +112,14 @@ pub enum Blocker {
         returning: Vec<Location>,
     },
 
-    #[error("{node} cannot leave: {reason}")]
+    #[error("{node} cannot be removed: {reason}")]
     UnsafeRemoval { node: Location, reason: Unsafe },
     #[error("{node} stays until {successor} has joined")]
     RemovalAwaitsJoin { node: Location, successor: Location },
-    #[error("{node} cannot be at another address: {why}")]
+    #[error("the address of {node} cannot be changed: {why}")]
     CannotUpdatePeerUrl { node: Location, why: String },
-    #[error("{} cannot answer yet: {with_data} of {} members were seen with their data, and a quorum is {}", list(nodes), quorum.voters(), quorum.size())]
+    #[error("{} cannot become healthy yet: {with_data} of {} members are known to have their data, and \
+         quorum requires {}", list(nodes), quorum.voters(), quorum.size())]
     TooFewWithData {
         nodes: Vec<Location>,
         with_data: usize,
@@ -128,37 +128,44 @@ pub enum Blocker {
     #[error("{node} cannot join: {why}")]
     CannotJoin { node: Location, why: String },
     #[error(
-        "{node} has no data, and no member that sees a quorum can say whether it may join anew; if a removal was cut \
-             off, see \"A removal was cut off\" in the guide \"On call\""
+        "{node} has no data, and no member with quorum can confirm that it may rejoin; if a \
+         destroy was interrupted, see \"A destroy was interrupted\" in the guide \"On-call \
+         runbook\""
     )]
     EmptyHostWithoutQuorum { node: Location },
     #[error(
-        "{node} has no data, and no member that sees a quorum can say whether it may join anew; if most of the others \
-             are lost for good, see \"A majority is lost\" in the guide \"When hosts die\""
+        "{node} has no data, and no member with quorum can confirm that it may rejoin; if most of \
+         the other members are permanently lost, see \"Quorum is lost\" in the guide \"Disaster \
+         recovery\""
     )]
     DataLostWithoutQuorum { node: Location },
     #[error("the data of {node} is lost, but {reason}")]
     UnsafeReplacement { node: Location, reason: Unsafe },
     #[error(
-        "the files of {node} are gone, and no other member has its data: take a snapshot while it \
-             still runs, and restore it"
+        "the data files of {node} are lost, and no other member has its data: take a snapshot \
+         while the member is still running, and restore it"
     )]
     LastCopyInMemory { node: Location },
 
     #[error("{node} needs a restart, but {reason}")]
     UnsafeRestart { node: Location, reason: Unsafe },
-    #[error("{node} needs to give free space back, but {reason}")]
+    #[error("{node} needs defragmentation, but {reason}")]
     UnsafeDefragmentation { node: Location, reason: Unsafe },
-    #[error("the data of {node} cannot move: {why}")]
+    #[error("the data of {node} cannot be moved: {why}")]
     CannotMoveData { node: Location, why: String },
 
-    #[error("not all members were seen to trust both CAs, and none gets a new certificate before")]
+    #[error(
+        "not all members are known to trust both CAs, which is required before certificates are reissued"
+    )]
     BothRootsNotTrusted,
-    #[error("not all members were seen to show new certificates, and the former are refused next")]
+    #[error(
+        "not all members are known to present new certificates, which is required before the old \
+         ones are rejected"
+    )]
     CertificatesNotMigrated,
     #[error(
-        "the facts changed since the plan: it announced \"{announced}\", but the cluster now tolerates fewer failures \
-             ({status}). Repair the cluster, or run plan again and apply that"
+        "the cluster changed since the plan, which announced \"{announced}\": it now tolerates \
+         fewer failures ({status}). Repair the cluster, or plan and apply again"
     )]
     LessToleranceThanAnnounced {
         announced: Box<Step>,
@@ -181,7 +188,7 @@ pub enum Unsafe {
     /// Without it there would be no quorum.
     #[error(
         "{healthy} of the other {others} members are known to be healthy, and {needed} must be, or \
-         the cluster stops while {node} is away ({reasons})"
+         the cluster loses quorum while {node} is down ({reasons})"
     )]
     NoQuorum {
         /// The member that would be disrupted.
@@ -196,7 +203,7 @@ pub enum Unsafe {
         reasons: String,
     },
     /// Two members need each other.
-    #[error("two members cannot spare one: the cluster stops while {node} is away")]
+    #[error("a two-member cluster loses quorum while {node} is down")]
     Pair {
         /// The member that would be disrupted.
         node: String,
@@ -205,12 +212,14 @@ pub enum Unsafe {
     #[error("the members do not agree on one cluster and one leader")]
     Split,
     /// Members that see a quorum did not tell their list or the alarms.
-    #[error("no member that sees a quorum returned the member list and the alarms ({why})")]
+    #[error("no member with quorum returned the member list and the alarms ({why})")]
     Unanswered {
         /// What they said instead.
         why: String,
     },
     /// A member raised an alarm about its data.
-    #[error("a member reports corrupt data: no other may be touched before that is settled")]
+    #[error(
+        "a member reports corrupt data, and no other member may be disrupted until that is resolved"
+    )]
     Corrupt,
 }

@@ -39,7 +39,7 @@ pub(crate) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<V
         let is_new = !observed.bootstrapped() && !matches!(step, Step::TakeOver { .. });
         if is_new && step.disrupts() {
             violations.push(Violation(format!(
-                "{step}: the cluster has had no quorum yet"
+                "{step}: the cluster has never had quorum"
             )));
         }
         if let Some(why) = broken(&state, step) {
@@ -64,9 +64,8 @@ fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
         | Step::TakeOver { node, .. } => may_disrupt(state, node)
             .err()
             .map(|reason| reason.to_string()),
-        Step::RestartTogether { .. } => {
-            (!is_unavailable(state.desired, &state.observed)).then(|| "a member serves".to_owned())
-        }
+        Step::RestartTogether { .. } => (!is_unavailable(state.desired, &state.observed))
+            .then(|| "a member is serving clients".to_owned()),
         Step::RemoveMember {
             why: Removal::Corrupt,
             ..
@@ -74,7 +73,7 @@ fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
         | Step::DisarmCorrupt { .. } => {
             let next = verdict(state).map(|verdict| verdict.steps(&state.observed).swap_remove(0));
             (next.as_ref() != Some(step))
-                .then(|| "the hashes of the members do not ask for it".to_owned())
+                .then(|| "the members' hashes do not justify it".to_owned())
         }
         Step::RemoveMember {
             node, member_id, ..
@@ -86,10 +85,10 @@ fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
             Ok(()) => (!listed(*member_id)).then(|| "its member is not in the list".to_owned()),
         },
         Step::UpdateMember { node, .. } => {
-            (!votes(node)).then(|| "its member does not vote".to_owned())
+            (!votes(node)).then(|| "its member is not a voter".to_owned())
         }
         Step::MoveLeader { to, .. } => {
-            (!state.is_healthy(to)).then(|| format!("{to} is not known to be healthy"))
+            (!state.is_healthy(to)).then(|| format!("node {to} is not known to be healthy"))
         }
         // No member may vote if its data goes or its state is unknown.
         Step::StopMember { node }
@@ -99,7 +98,7 @@ fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
         }
         Step::AddLearner { node } => add_learner(state, node).map(str::to_owned),
         Step::PromoteLearner { node, member_id } => {
-            (!listed(*member_id)).then(|| format!("{node} is not in the list"))
+            (!listed(*member_id)).then(|| format!("node {node} is not in the list"))
         }
         Step::StartMembers { nodes } => start(state, nodes),
         Step::RestoreMembers {
@@ -116,7 +115,7 @@ fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
             force_new_cluster(state.desired, &state.observed, node).map(str::to_owned)
         }
         Step::KeepSnapshot { node, .. } | Step::ChangeFormat { node, .. } => {
-            (!state.is_healthy(node)).then(|| format!("{node} is not known to be healthy"))
+            (!state.is_healthy(node)).then(|| format!("node {node} is not known to be healthy"))
         }
         Step::Compact { node } => {
             let alarms = state.observed.member(node).map(|etcd| &etcd.alarms);
@@ -128,7 +127,7 @@ fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
         }
         Step::Disarm { node } => {
             let is_silent = state.observed.member(node).is_none();
-            is_silent.then(|| format!("{node} does not answer"))
+            is_silent.then(|| format!("node {node} does not respond"))
         }
         // These stop no member and change neither data nor membership.
         Step::PrepareHost { .. }
@@ -167,7 +166,7 @@ fn start(state: &ClusterState<'_>, nodes: &[NodeKey]) -> Option<String> {
     nodes
         .iter()
         .find(is_empty_voter)
-        .map(|node| format!("{node} votes and has no data"))
+        .map(|node| format!("node {node} is a voter and has no data"))
 }
 
 /// What the hosts have recorded of restores.
@@ -209,7 +208,7 @@ fn restore_in_place(
     } else if !unreachable.iter().all(|key| restore.is_gone(key)) {
         Some("a member that cannot be stopped may keep serving its old data")
     } else if reachable.len() < Quorum::of(desired.nodes.len()).size() {
-        Some("the restored members would be no quorum")
+        Some("the restored members would have no quorum")
     } else if !reachable
         .iter()
         .all(|key| nodes.contains(key) || is_restored(key))
@@ -253,7 +252,7 @@ fn force_new_cluster(
     } else if has_quorum {
         Some("the cluster has quorum")
     } else if !is_resumed && others > 0 && others + 1 >= Quorum::of(largest).size() {
-        Some("members that may still have their data would be a quorum")
+        Some("members that may still have their data could form a quorum")
     } else {
         None
     }
@@ -267,8 +266,8 @@ pub(crate) fn check_safety(
 ) -> Result<(), Refusal> {
     match lint(desired, observed, plan).into_iter().next() {
         Some(violation) => Err(Refusal {
-            why: format!("the plan breaks a rule of safety: {}", violation.0),
-            hint: "this is a defect of the provider; please report it. Nothing was changed."
+            why: format!("the plan violates a safety rule: {}", violation.0),
+            hint: "this is a bug in the provider; please report it. Nothing was changed."
                 .to_owned(),
         }),
         None => Ok(()),

@@ -38,7 +38,7 @@ impl Plan {
         let restarted: Vec<&str> = restarted.collect();
         let rule = (restarted.len() > 1).then(|| {
             format!(
-                "restart {} one at a time, the leader last",
+                "restart nodes {} one at a time, the leader last",
                 restarted.join(", ")
             )
         });

@@ -65,9 +65,9 @@ resource "etcd_cluster" "neighbour" {
     )?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("restart 1, 2, 3 one at a time");
+    plan.expect_says("restart nodes 1, 2, 3 one at a time");
     plan.expect_says(
-        "restart 3 as user etcd-demo, which gets its data and keys; 0 further failures",
+        "restart node 3 as user etcd-demo, which takes ownership of its data and keys; 0 further failures",
     );
     site.apply()?.expect_ok();
     site.expect_no_change()?;

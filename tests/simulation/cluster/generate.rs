@@ -14,7 +14,7 @@ use super::{
 };
 
 /// The error of an apply that stops before a disruptive step that its plan did not announce.
-const FACTS_CHANGED: &str = "facts changed since the plan";
+const FACTS_CHANGED: &str = "cluster changed since the plan";
 
 /// The hint of an apply that has no quorum without a broken member whose node was removed.
 const REVERT_NODES_HINT: &str = "give nodes as they were and apply first";
@@ -352,8 +352,7 @@ pub(super) async fn repair(terraform: &mut Terraform) -> Result<bool, String> {
     // A cluster of two cannot restart a member without an outage. The provider refuses, and the user has to decide.
     let members = with(terraform, |world| world.desired.nodes.len());
     let is_two_member_refusal = |reason: &ApplyError| {
-        let is_reported =
-            matches!(reason, ApplyError::Refused(reason) if reason.contains("cannot spare one"));
+        let is_reported = matches!(reason, ApplyError::Refused(reason) if reason.contains("a two-member cluster loses quorum"));
         is_reported && members == 2
     };
     let mut result = apply(terraform).await;

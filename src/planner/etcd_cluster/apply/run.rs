@@ -68,15 +68,15 @@ impl Run {
         if let (Some(key), true) = (forgotten.first(), self.announced.is_some()) {
             let host = &desired.nodes[*key].host;
             return refuse(
-                format!("the ledger on {host} does not know this cluster any more"),
-                "run plan again: it says what to do.",
+                format!("the ledger on {host} no longer lists this cluster"),
+                "run `tofu plan` again for recovery instructions.",
             );
         }
         let wrong = wrong_machine(desired, observed, &self.machines);
         if !wrong.is_empty() {
             return refuse(
                 sentences(&wrong).join("; "),
-                "give each node the host that it had, and run plan again.",
+                "set each node's `host` to its previous value, and run `tofu plan` again.",
             );
         }
         let mut hosts = observed.hosts.values().filter_map(Fact::known);
@@ -86,8 +86,9 @@ impl Run {
         });
         if self.announced.is_some() && !is_known {
             return refuse(
-                "no host that answers knows this cluster any more".to_owned(),
-                "see that the right hosts answer and that their disks are mounted, then run plan again.",
+                "no reachable host has a record of this cluster".to_owned(),
+                "check that the correct hosts are reachable and that their disks are mounted, then \
+                 run `tofu plan` again.",
             );
         }
         Ok(())
@@ -110,8 +111,10 @@ impl Run {
                 .and_then(|needed| announced.grant(&needed.disruption));
             let Some(promised) = grant.map(|grant| grant.tolerance) else {
                 return Err(Refusal {
-                    why: format!("the facts changed since the plan: it did not say \"{step}\""),
-                    hint: "run plan again, read what it says now, and apply that.".to_owned(),
+                    why: format!(
+                        "the cluster changed since the plan, which did not announce \"{step}\""
+                    ),
+                    hint: "run `tofu plan` again, review the new steps, and apply.".to_owned(),
                 });
             };
             // Stopping a member that does not serve costs no fault tolerance.
@@ -222,7 +225,7 @@ mod tests {
         let refusal =
             roll_back_join(&desired, &seen, &joining).expect_err("no host knows the cluster");
         assert!(
-            refusal.why.contains("breaks a rule of safety"),
+            refusal.why.contains("violates a safety rule"),
             "{refusal:?}"
         );
     }
@@ -237,10 +240,7 @@ mod tests {
         }
         let refused = run(Some(&[])).next(&desired, &seen, false);
         let refused = refused.expect_err("it may be another disk");
-        assert!(
-            refused.why.starts_with("no host that answers"),
-            "{refused:?}"
-        );
+        assert!(refused.why.starts_with("no reachable host"), "{refused:?}");
         assert!(run(None).needs_every_host(&seen));
         assert!(!run(None).needs_every_host(&observed(&desired)));
     }

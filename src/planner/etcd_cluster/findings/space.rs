@@ -124,10 +124,7 @@ mod tests {
     #[test]
     fn the_alarm_is_taken_back_when_there_is_room() {
         let (desired, seen) = full(100, 100);
-        assert_eq!(
-            loud(&desired, &seen),
-            ["take back the alarm that a database is full"]
-        );
+        assert_eq!(loud(&desired, &seen), ["disarm the NOSPACE alarm"]);
         assert_eq!(
             drift(&desired, &seen),
             ["2 (10.0.1.12): etcd-k8s-2 refuses writes: its database was full, and has room again"]
@@ -141,10 +138,10 @@ mod tests {
         assert_eq!(
             defragments,
             [
-                "defragment the database of 2; 0 further failures tolerated meanwhile",
-                "defragment the database of 3; 0 further failures tolerated meanwhile",
-                "move leadership from 1 to 2",
-                "defragment the database of 1; 0 further failures tolerated meanwhile",
+                "defragment the database of node 2; 0 further failures tolerated meanwhile",
+                "defragment the database of node 3; 0 further failures tolerated meanwhile",
+                "move leadership from node 1 to node 2",
+                "defragment the database of node 1; 0 further failures tolerated meanwhile",
             ]
         );
         etcd_mut(&mut seen, "2").database_size_bytes = 100 << 20;
@@ -152,7 +149,7 @@ mod tests {
         assert!(
             !loud(&desired, &seen)
                 .iter()
-                .any(|step| step.starts_with("take back"))
+                .any(|step| step.starts_with("disarm"))
         );
     }
 

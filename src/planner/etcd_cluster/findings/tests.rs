@@ -242,7 +242,7 @@ fn who_uses_programs_is_written_down() {
         }
     }
     assert_eq!(sentences(&desired, &seen), [""; 0]);
-    expect!["install etcd 3.5.35 on 2\n"].assert_eq(&planned(&desired, &seen));
+    expect!["install etcd 3.5.35 on node 2\n"].assert_eq(&planned(&desired, &seen));
 }
 
 #[test]
@@ -665,7 +665,7 @@ fn renewals_of_an_older_build_get_their_sandbox_without_a_restart() {
     unit.content = Some(text[..end].to_owned());
     let plan = crate::etcd_cluster::plan(&desired, &seen);
     let steps: Vec<String> = plan.steps.iter().map(ToString::to_string).collect();
-    expect!["write configuration and units on 2"].assert_eq(&steps.join("\n"));
+    expect!["write configuration and units on node 2"].assert_eq(&steps.join("\n"));
 }
 
 #[test]
@@ -763,6 +763,6 @@ fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
     );
     assert_eq!(
         planned(&desired, &seen),
-        "install the tmpfiles.d rule on the host of 2\n"
+        "install the tmpfiles.d rule on the host of node 2\n"
     );
 }

@@ -65,7 +65,7 @@ fn nobody_is_disrupted_without_a_quorum() {
     let lost = violations(|seen| lose(seen, "3"), vec![to]);
     assert_eq!(
         lost,
-        ["move leadership from 1 to 3: 3 is not known to be healthy"]
+        ["move leadership from node 1 to node 3: node 3 is not known to be healthy"]
     );
 }
 
@@ -92,7 +92,7 @@ fn one_learner_at_a_time() {
     let add = Step::AddLearner { node: key("2") };
     assert_eq!(
         violations(second, vec![add]),
-        ["add 2 as a learner: there is a learner already"]
+        ["add node 2 as a learner: there is a learner already"]
     );
 }
 
@@ -100,12 +100,12 @@ fn one_learner_at_a_time() {
 fn members_are_named_by_an_id_of_the_list() {
     assert_eq!(
         violations(|_| {}, vec![promote(0)]),
-        ["promote 2 when it has caught up: 2 is not in the list"]
+        ["promote node 2 when it has caught up: node 2 is not in the list"]
     );
     assert_eq!(violations(|_| {}, vec![promote(id(&key("2")))]), [""; 0]);
     assert_eq!(
         violations(|_| {}, vec![remove(7)]),
-        ["remove member 7 of 2, whose data is lost: its member is not in the list"]
+        ["remove member 7 of node 2, whose data is lost: its member is not in the list"]
     );
 }
 
@@ -117,7 +117,7 @@ fn a_voter_without_data_is_not_started() {
     let lost = |seen: &mut Observed| lose_data(&desired(3), seen, "2");
     assert_eq!(
         violations(lost, vec![start]),
-        ["start 1, 2: 2 votes and has no data"]
+        ["start nodes 1, 2: node 2 is a voter and has no data"]
     );
 }
 
@@ -131,7 +131,9 @@ fn a_cluster_that_is_being_made_is_not_disrupted() {
     let found = violations(new, vec![restart()]);
     assert_eq!(
         found,
-        ["restart 1; 0 further failures tolerated meanwhile: the cluster has had no quorum yet"]
+        [
+            "restart node 1; 0 further failures tolerated meanwhile: the cluster has never had quorum"
+        ]
     );
 }
 
@@ -188,7 +190,7 @@ fn a_restore_is_requested_once_and_reaches_every_member() {
             "the configuration does not request this restore",
             "this trigger was applied already",
             "a member that cannot be stopped may keep serving its old data",
-            "the restored members would be no quorum",
+            "the restored members would have no quorum",
             "a member would keep its old data",
             "it would replace data without stopping the members",
         ]
@@ -218,7 +220,7 @@ fn a_new_cluster_is_forced_only_when_quorum_cannot_return() {
             "the configuration does not name it as the surviving member",
             "it is not known to have data",
             "the cluster has quorum",
-            "members that may still have their data would be a quorum",
+            "members that may still have their data could form a quorum",
         ]
     );
 }

@@ -67,18 +67,15 @@ pub(crate) fn announce_creation(desired: &Desired) -> Vec<String> {
     let mut steps = vec![
         format!("install etcd {} on {}", desired.version, hosts.join(", ")),
         format!(
-            "issue peer, server and client certificates from {} for each",
+            "issue peer, server and client certificates from {} for each member",
             desired.issuer.name
         ),
     ];
     if let Some(restore) = &desired.restore {
-        steps.push(format!(
-            "give all members the data of backup {}",
-            restore.from
-        ));
+        steps.push(format!("restore backup {} on all members", restore.from));
     }
     steps.push(format!(
-        "start {} member{} side by side and wait until all vote",
+        "start {} member{} and wait until the cluster is healthy",
         hosts.len(),
         if hosts.len() == 1 { "" } else { "s" }
     ));

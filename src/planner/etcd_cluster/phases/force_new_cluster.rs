@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn a_member_goes_on_alone_when_the_others_cannot_come_back() {
-        let alone = "let 1 go on alone with its data: what only other members had is lost";
+        let alone = "force a new cluster from the data of node 1: writes that only other members have are lost";
         let mut seen = observed(&desired(3));
         without_quorum(&mut seen);
         for node in ["2", "3"] {
@@ -144,7 +144,7 @@ mod tests {
         let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
         assert!(steps.contains(&alone.to_owned()), "{steps:?}");
         assert!(
-            steps.contains(&"add 3 as a learner".to_owned()),
+            steps.contains(&"add node 3 as a learner".to_owned()),
             "{steps:?}"
         );
     }
@@ -153,17 +153,17 @@ mod tests {
     fn nobody_goes_on_alone_while_a_quorum_is_there_or_may_return() {
         let mut seen = observed(&desired(3));
         let quorum = why_not(&wanted("member:1", &[]), &seen);
-        assert!(quorum.contains("has a quorum"), "{quorum}");
+        assert!(quorum.contains("has quorum"), "{quorum}");
         without_quorum(&mut seen);
         lose(&mut seen, "3");
         let returning = why_not(&wanted("member:1", &["3"]), &seen);
         assert!(
-            returning.starts_with("2 (10.0.1.12) may come back with data"),
+            returning.starts_with("node 2 (10.0.1.12) may come back with data"),
             "{returning}"
         );
         for wrong in ["member:9", "member:3"] {
             let unseen = why_not(&wanted(wrong, &[]), &seen);
-            assert!(unseen.contains("cannot go on alone"), "{unseen}");
+            assert!(unseen.contains("is not known to have data"), "{unseen}");
         }
     }
 
@@ -177,7 +177,7 @@ mod tests {
         seen.hosts.retain(|node, _| *node == key("1"));
         let returning = why_not(&wanted, &seen);
         assert!(
-            returning.starts_with("2 (10.0.1.12), 3 (10.0.1.13) may come back"),
+            returning.starts_with("node 2 (10.0.1.12), node 3 (10.0.1.13) may come back"),
             "{returning}"
         );
         let gone = ["2", "3"].map(str::to_owned).to_vec();
@@ -200,7 +200,7 @@ mod tests {
         };
         let owner = host_mut(&mut seen, "1").owner.as_mut().expect("an owner");
         owner.manifest = manifest.to_json();
-        assert!(why_not(&wanted, &seen).contains("has a quorum"));
+        assert!(why_not(&wanted, &seen).contains("has quorum"));
         // Without the block all is as it was.
         assert_eq!(plan(&desired(3), &seen).blocked, []);
         // The option that would make it do so goes, with the block or without.
@@ -216,7 +216,7 @@ mod tests {
         for wanted in [wanted, desired(3)] {
             assert_eq!(
                 plan(&wanted, &seen).steps[0].to_string(),
-                "write configuration and units on 1"
+                "write configuration and units on node 1"
             );
         }
     }
@@ -247,7 +247,7 @@ mod tests {
         }
         let returning = why_not(&wanted.succeeding(&desired(3)), &seen);
         assert!(
-            returning.starts_with("2 (10.0.1.12), 3 (10.0.1.13) may come back"),
+            returning.starts_with("node 2 (10.0.1.12), node 3 (10.0.1.13) may come back"),
             "{returning}"
         );
     }

@@ -258,8 +258,8 @@ pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
 fn obstacle(state: &ClusterState<'_>) -> Option<String> {
     if let Some(stranger) = unknown_members(state.desired, &state.observed).first() {
         return Some(format!(
-            "the member list has {}, which is no node of this cluster; if you do not need it, remove it \
-             with `etcdctl member remove {:x}`",
+            "the member list contains {}, which is not a node of this cluster; if you do not need \
+             it, remove it with `etcdctl member remove {:x}`",
             called(stranger),
             stranger.id
         ));
@@ -272,7 +272,7 @@ fn obstacle(state: &ClusterState<'_>) -> Option<String> {
     };
     let other = state.nodes().find(is_joining)?;
     Some(format!(
-        "{} is a learner on a host that was not seen, and etcd takes one learner at a time",
+        "{} is a learner on a host that was not observed, and etcd allows only one learner at a time",
         state.desired.called(other)
     ))
 }

@@ -72,7 +72,7 @@ pub(crate) fn replaces_start(state: &ClusterState<'_>, key: &NodeKey) -> bool {
 /// The id of a member that may leave . Nothing is urgent here, so all others must be healthy.
 fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, String> {
     if state.desired.nodes.len() < FEWEST {
-        return Err(format!("that takes {FEWEST} members"));
+        return Err(format!("moving data requires at least {FEWEST} members"));
     }
 
     let mut others = state.nodes().filter(|other| *other != key);
@@ -154,7 +154,10 @@ mod tests {
         unlist(&mut seen, "3");
         let plan = planned(&moved(3), &seen);
         assert!(
-            plan.find("promote 3").expect("it joins") < plan.find("take 2 out").expect("it moves"),
+            plan.find("promote node 3").expect("it joins")
+                < plan
+                    .find("remove node 2 from the cluster to move")
+                    .expect("it moves"),
             "{plan}"
         );
     }
@@ -165,7 +168,7 @@ mod tests {
         lose(&mut seen, "5");
         let plan = planned(&moved(5), &seen);
         assert!(
-            plan.contains("cannot move") && !plan.contains("out of the cluster"),
+            plan.contains("cannot be moved") && !plan.contains("from the cluster to move"),
             "{plan}"
         );
     }
@@ -177,7 +180,7 @@ mod tests {
             let mut seen = observed(&cluster);
             host_mut(&mut seen, "2").files.remove(&path);
             assert!(
-                planned(&cluster, &seen).contains("of 2, whose data is lost"),
+                planned(&cluster, &seen).contains("of node 2, whose data is lost"),
                 "{path}"
             );
         }
@@ -212,7 +215,7 @@ mod tests {
                 .expect("a step")
                 .to_owned()
         };
-        assert!(first(&seen).starts_with("take 3 out"));
+        assert!(first(&seen).starts_with("remove node 3 from the cluster to move"));
         stop(&mut seen, "2");
         assert!(first(&seen).starts_with("start"));
     }

@@ -215,9 +215,9 @@ mod tests {
         assert_eq!(
             steps(&wanted, &seen),
             [
-                "add 4 as a learner",
-                "start 4",
-                "promote 4 when it has caught up"
+                "add node 4 as a learner",
+                "start node 4",
+                "promote node 4 when it has caught up"
             ]
         );
     }
@@ -225,14 +225,14 @@ mod tests {
     #[test]
     fn a_node_less_leaves_the_list_while_the_others_are_a_quorum() {
         let (wanted, mut seen) = changed(|wanted| drop(wanted.nodes.remove(&key("3"))));
-        let leaves = "remove 3 (10.0.1.13) from the cluster, which has 2 members then and tolerates no failure";
+        let leaves = "remove node 3 (10.0.1.13) from the cluster, which then has 2 members and tolerates no failure";
         assert_eq!(steps(&wanted, &seen), [leaves]);
         silence(&mut seen, "2");
         let blocked = plan(&wanted, &seen).blocked;
         assert!(
             blocked[0]
                 .to_string()
-                .starts_with("3 (10.0.1.13) cannot leave: 1 of the other 2"),
+                .starts_with("node 3 (10.0.1.13) cannot be removed: 1 of the other 2"),
             "{blocked:?}"
         );
         // Down to one: the other that leaves must be well, or what is left has no quorum for a moment.
@@ -256,7 +256,7 @@ mod tests {
         }
         let blocked = plan(&wanted, &seen).blocked;
         let reason =
-            "3 (10.0.1.13) cannot leave: no member that sees a quorum returned the member list";
+            "node 3 (10.0.1.13) cannot be removed: no member with quorum returned the member list";
         assert!(blocked[0].to_string().starts_with(reason), "{blocked:?}");
     }
 
@@ -271,11 +271,11 @@ mod tests {
         assert_eq!(plan(&wanted, &seen).blocked, []);
         assert_eq!(
             steps(&wanted, &seen),
-            ["remove member 8e9e0033 of 3, whose data is lost"]
+            ["remove member 8e9e0033 of node 3, whose data is lost"]
         );
         unlist(&mut seen, "3");
         assert!(
-            steps(&wanted, &seen)[0].starts_with("remove 1 (10.0.1.11) from the cluster"),
+            steps(&wanted, &seen)[0].starts_with("remove node 1 (10.0.1.11) from the cluster"),
             "{:?}",
             steps(&wanted, &seen)
         );
@@ -289,15 +289,15 @@ mod tests {
         });
         let steps = steps(&wanted, &seen);
         assert!(
-            steps[0].starts_with("remove 2 (10.0.1.12) from the cluster"),
+            steps[0].starts_with("remove node 2 (10.0.1.12) from the cluster"),
             "{steps:?}"
         );
         assert_eq!(
             steps[1..],
             [
-                "add 2 as a learner",
-                "start 2",
-                "promote 2 when it has caught up"
+                "add node 2 as a learner",
+                "start node 2",
+                "promote node 2 when it has caught up"
             ]
         );
     }
@@ -394,7 +394,7 @@ mod tests {
         host_mut(&mut seen, "1").heard.insert(second);
         let steps = steps(&wanted, &seen);
         assert!(
-            steps[0].starts_with("remove 3") && steps[1].starts_with("remove 2"),
+            steps[0].starts_with("remove node 3") && steps[1].starts_with("remove node 2"),
             "{steps:?}"
         );
     }
@@ -429,10 +429,11 @@ mod tests {
         assert_eq!(
             steps(&wanted, &seen),
             [
-                "add 2 as a learner",
-                "start 2",
-                "promote 2 when it has caught up",
-                "remove 2 (10.0.1.12) from the cluster, which has 3 members then and tolerates 1 failure"
+                "add node 2 as a learner",
+                "start node 2",
+                "promote node 2 when it has caught up",
+                "remove node 2 (10.0.1.12) from the cluster, which then has 3 members and \
+                 tolerates 1 failure"
             ]
         );
         seen.hosts
@@ -441,7 +442,7 @@ mod tests {
         assert_eq!(plan.steps, []);
         assert_eq!(
             sentences(&plan.blocked),
-            ["2 (10.0.1.12) stays until 2 (10.0.1.14) has joined"]
+            ["node 2 (10.0.1.12) stays until node 2 (10.0.1.14) has joined"]
         );
     }
 
@@ -464,7 +465,10 @@ mod tests {
         });
         lose_data(&wanted, &mut seen, "3");
         let steps = steps(&wanted, &seen);
-        assert!(steps[0].ends_with("of 3, whose data is lost"), "{steps:?}");
+        assert!(
+            steps[0].ends_with("of node 3, whose data is lost"),
+            "{steps:?}"
+        );
     }
 
     #[test]

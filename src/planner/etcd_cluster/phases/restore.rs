@@ -249,10 +249,10 @@ mod tests {
         assert_eq!(
             asked,
             [
-                "stop all members and give 1, 2, 3 the data of backup latest: what was written since is lost, and no \
-                 client is served meanwhile",
-                "start 1, 2, 3",
-                "wait until 1, 2, 3 are healthy"
+                "stop all members and restore backup latest on nodes 1, 2, 3: all later writes are \
+                 lost, and the cluster is unavailable meanwhile",
+                "start nodes 1, 2, 3",
+                "wait until nodes 1, 2, 3 are healthy"
             ]
         );
     }
@@ -262,7 +262,7 @@ mod tests {
         let steps = plan(&wanted(Some("now")), &observed(&desired(3))).steps;
         assert_eq!(
             format!("{:#}", steps[0]),
-            "restore backup latest on 1, 2, 3"
+            "restore backup latest on nodes 1, 2, 3"
         );
     }
 
@@ -286,11 +286,11 @@ mod tests {
         for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
             mark(&mut seen, node, "now", is_done);
         }
-        assert!(steps(&wanted, &seen)[0].contains("give 2, 3 the data"));
+        assert!(steps(&wanted, &seen)[0].contains("restore backup latest on nodes 2, 3"));
         // It was cut off while it wrote the marks.
         let mut torn = seen.clone();
         unmark(&mut torn, "3");
-        assert!(steps(&wanted, &torn)[0].contains("give 2, 3 the data"));
+        assert!(steps(&wanted, &torn)[0].contains("restore backup latest on nodes 2, 3"));
         assert_eq!(backup_in_progress(&wanted, &seen).as_deref(), Some("a"));
         for node in ["2", "3"] {
             mark(&mut seen, node, "now", true);
@@ -339,7 +339,7 @@ mod tests {
         let mut seen = observed(&desired(3));
         host_mut(&mut seen, "2").files.clear();
         let steps = steps(&wanted(Some("now")), &seen);
-        assert_eq!(steps[0], "prepare the host of 2");
+        assert_eq!(steps[0], "prepare the host of node 2");
         assert!(
             steps
                 .iter()
@@ -372,9 +372,9 @@ mod tests {
         let mut seen = observed(&before);
         seen.hosts.remove(&key("3"));
         let leaving = steps(&wanted, &seen);
-        assert!(leaving[0].starts_with("remove 3 (10.0.1.13) from the cluster"));
+        assert!(leaving[0].starts_with("remove node 3 (10.0.1.13) from the cluster"));
         assert!(
-            !leaving.iter().any(|step| step.contains("data of")),
+            !leaving.iter().any(|step| step.contains("restore backup")),
             "{leaving:?}"
         );
         lose(&mut seen, "2");
@@ -383,19 +383,21 @@ mod tests {
         assert!(
             plan.blocked[0]
                 .to_string()
-                .contains("3 (10.0.1.13) cannot leave")
+                .contains("node 3 (10.0.1.13) cannot be removed")
         );
         assert!(
             plan.blocked[0]
                 .to_string()
-                .contains("Give nodes as they were")
+                .contains("Revert the change to `nodes`")
         );
         seen = observed(&before);
         seen.hosts.remove(&key("3"));
         unlist(&mut seen, "3");
         let steps = steps(&wanted, &seen);
         assert!(
-            steps.iter().any(|step| step.contains("give 1, 2 the data")),
+            steps
+                .iter()
+                .any(|step| step.contains("restore backup latest on nodes 1, 2")),
             "{steps:?}"
         );
     }
@@ -408,7 +410,7 @@ mod tests {
         wanted.restore.as_mut().expect("it").gone = vec!["1".to_owned(), "2".to_owned()];
         let steps = steps(&wanted, &seen);
         assert!(
-            steps[0].contains("give 1, 3 the data"),
+            steps[0].contains("restore backup latest on nodes 1, 3"),
             "1 answers: {steps:?}"
         );
         lose(&mut seen, "1");
@@ -432,8 +434,8 @@ mod tests {
         (former.cluster_id, former.linearizable) = (8, false);
         let steps = steps(&wanted, &seen);
         assert!(steps[0].starts_with("remove member"), "{steps:?}");
-        assert!(steps.contains(&"move the data directory of 3 aside".to_owned()));
-        assert!(steps.contains(&"add 3 as a learner".to_owned()));
+        assert!(steps.contains(&"move the data directory of node 3 aside".to_owned()));
+        assert!(steps.contains(&"add node 3 as a learner".to_owned()));
     }
 
     #[test]
@@ -508,7 +510,7 @@ mod tests {
         }
         let later = wanted(Some("later"));
         assert_eq!(backup_in_progress(&later, &seen), None);
-        assert!(steps(&later, &seen)[0].contains("give 1, 2, 3 the data"));
+        assert!(steps(&later, &seen)[0].contains("restore backup latest on nodes 1, 2, 3"));
         // It was done without 3, which comes back with the mark of the first: nothing is restored again, or blocked.
         for node in ["1", "2"] {
             mark(&mut seen, node, "later", true);

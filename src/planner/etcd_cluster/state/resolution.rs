@@ -110,7 +110,7 @@ mod tests {
         lose_data(&desired, &mut seen, "3");
         assert_eq!(
             planned(&desired, &seen),
-            format!("blocked: 3 (10.0.1.13) cannot join: {cause}; {HINT}\n")
+            format!("blocked: node 3 (10.0.1.13) cannot join: {cause}; {HINT}\n")
         );
         lose(&mut seen, "3");
         assert_eq!(obstacle(&desired, &seen), None);

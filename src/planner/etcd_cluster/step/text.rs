@@ -16,18 +16,18 @@ impl fmt::Display for Step {
                 format!("restore backup {from} on {}", list(nodes))
             }
             Self::ForceNewCluster { node } => {
-                format!("force a new cluster from the data of {node}")
+                format!("force a new cluster from the data of node {node}")
             }
-            Self::Defragment { node, .. } => format!("defragment the database of {node}"),
+            Self::Defragment { node, .. } => format!("defragment the database of node {node}"),
             Self::DisarmCorrupt { .. } => "disarm the CORRUPT alarm".to_owned(),
-            Self::TakeOver { node, unit, .. } => format!("take {node} over from {unit}"),
+            Self::TakeOver { node, unit, .. } => format!("take over node {node} from {unit}"),
             Self::RestartMember { node, version, .. } => match version {
-                Some(version) => format!("restart {node} as etcd {version}"),
-                None => format!("restart {node}"),
+                Some(version) => format!("restart node {node} as etcd {version}"),
+                None => format!("restart node {node}"),
             },
             Self::RestartTogether { .. } => "restart all members with new certificates".to_owned(),
             Self::RemoveMember { node, .. } | Self::RetireMember { node, .. } => {
-                format!("remove {node} from the cluster")
+                format!("remove node {node} from the cluster")
             }
             _ => sentence(self),
         };
@@ -37,14 +37,16 @@ impl fmt::Display for Step {
 
 fn sentence(step: &Step) -> String {
     match step {
-        Step::PrepareHost { node } => format!("prepare the host of {node}"),
+        Step::PrepareHost { node } => format!("prepare the host of node {node}"),
         Step::InstallTmpfilesRule { node } => {
-            format!("install the tmpfiles.d rule on the host of {node}")
+            format!("install the tmpfiles.d rule on the host of node {node}")
         }
-        Step::InstallPrograms { node, version } => format!("install etcd {version} on {node}"),
-        Step::IssueCertificate { node, role } => format!("issue the {role} certificate of {node}"),
-        Step::WriteFiles { node, .. } => format!("write configuration and units on {node}"),
-        Step::EnableUnits { node } => format!("enable unit and timers on {node}"),
+        Step::InstallPrograms { node, version } => format!("install etcd {version} on node {node}"),
+        Step::IssueCertificate { node, role } => {
+            format!("issue the {role} certificate of node {node}")
+        }
+        Step::WriteFiles { node, .. } => format!("write configuration and units on node {node}"),
+        Step::EnableUnits { node } => format!("enable the unit and timers on node {node}"),
         Step::KeepSnapshot {
             node,
             version,
@@ -52,32 +54,35 @@ fn sentence(step: &Step) -> String {
         } => snapshot(node, version, *checks_v2),
         Step::ChangeFormat { line, is_older, .. } => data_format(line, *is_older),
         Step::Defragment { node, tolerance } => format!(
-            "defragment the database of {node}; {}",
+            "defragment the database of node {node}; {}",
             meanwhile(*tolerance)
         ),
         Step::Compact { .. } => {
             "compact the history to the current revision; clients that watch or read earlier revisions must resynchronize"
                 .to_owned()
         }
-        Step::Disarm { .. } => "take back the alarm that a database is full".to_owned(),
+        Step::Disarm { .. } => "disarm the NOSPACE alarm".to_owned(),
         Step::DisarmCorrupt { .. } => {
-            "take back the alarm CORRUPT: all members have the same data".to_owned()
+            "disarm the CORRUPT alarm: all members have the same data".to_owned()
         }
         Step::RestoreMembers { nodes, from, stops } => restore(nodes, from, *stops),
         Step::ForceNewCluster { node } => {
-            format!("let {node} go on alone with its data: what only other members had is lost")
+            format!(
+                "force a new cluster from the data of node {node}: writes that only other members \
+                 have are lost"
+            )
         }
         Step::KeepCertificates { node, unit } => {
-            format!("copy the certificates of {unit} on {node}")
+            format!("copy the certificates of {unit} on node {node}")
         }
-        Step::Adopt { node } => format!("adopt {node} as it runs"),
-        Step::RetireJob { node, job } => format!("retire {job} on {node}"),
+        Step::Adopt { node } => format!("adopt the running member of node {node}"),
+        Step::RetireJob { node, job } => format!("retire {job} on node {node}"),
         Step::TakeOver {
             node,
             unit,
             tolerance,
         } => format!(
-            "take {node} over from {unit} with one restart; {}",
+            "take over node {node} from {unit} with one restart; {}",
             meanwhile(*tolerance)
         ),
         Step::StartMembers { nodes } => format!("start {}", list(nodes)),
@@ -85,10 +90,10 @@ fn sentence(step: &Step) -> String {
             let are = if nodes.len() == 1 { "is" } else { "are" };
             format!("wait until {} {are} healthy", list(nodes))
         }
-        Step::FinishBootstrap { node } => format!("record on {node} that the cluster exists"),
-        Step::MoveLeader { node, to } => format!("move leadership from {node} to {to}"),
+        Step::FinishBootstrap { node } => format!("record on node {node} that the cluster exists"),
+        Step::MoveLeader { node, to } => format!("move leadership from node {node} to node {to}"),
         Step::UpdateMember { node, peer_url, .. } => {
-            format!("enter {peer_url} as the peer URL of {node}")
+            format!("set {peer_url} as the peer URL of node {node}")
         }
         Step::RestartMember {
             node,
@@ -97,13 +102,13 @@ fn sentence(step: &Step) -> String {
             version,
         } => restart(node, *tolerance, user.as_deref(), version.as_deref()),
         Step::RestartTogether { .. } => {
-            let why = "no quorum lets each other in with the former ones";
-            format!("restart all members together with new certificates: {why}")
+            let why = "peers reject the old certificates";
+            format!("restart all members together with new certificates (outage): {why}")
         }
-        Step::StopMember { node } => format!("stop {node}, which is not in the member list"),
-        Step::SetDataAside { node } => format!("move the data directory of {node} aside"),
+        Step::StopMember { node } => format!("stop node {node}, which is not in the member list"),
+        Step::SetDataAside { node } => format!("move the data directory of node {node} aside"),
         Step::ChangeDisks { node, to } => {
-            format!("move the data of {node} aside, and give it empty directories in {to}")
+            format!("move the data of node {node} aside, and create empty directories in {to}")
         }
         Step::RemoveMember {
             node,
@@ -117,9 +122,11 @@ fn sentence(step: &Step) -> String {
             tolerance,
             ..
         } => retirement(node, host, *members, *tolerance),
-        Step::AddLearner { node } => format!("add {node} as a learner"),
-        Step::PromoteLearner { node, .. } => format!("promote {node} when it has caught up"),
-        Step::ClaimCreation { node } => format!("close the journal of the creation on {node}"),
+        Step::AddLearner { node } => format!("add node {node} as a learner"),
+        Step::PromoteLearner { node, .. } => format!("promote node {node} when it has caught up"),
+        Step::ClaimCreation { node } => {
+            format!("record on node {node} that the creation is complete")
+        }
     }
 }
 
@@ -129,24 +136,25 @@ fn snapshot(node: &NodeKey, version: &str, checks_v2: bool) -> String {
     } else {
         ""
     };
-    format!("{first}take a snapshot of the data before etcd {version}, and keep it on {node}")
+    format!("{first}take a snapshot before changing to etcd {version}, and store it on node {node}")
 }
 
 fn data_format(line: &str, is_older: bool) -> String {
     if is_older {
-        format!("let all members write data that etcd {line} reads")
+        format!("enable the downgrade to etcd {line}")
     } else {
-        format!("let all members write the data of etcd {line} again")
+        format!("cancel the downgrade and return to the storage version of etcd {line}")
     }
 }
 
 fn restore(nodes: &[NodeKey], from: &str, stops: bool) -> String {
-    let sentence = format!("give {} the data of backup {from}", list(nodes));
+    let sentence = format!("restore backup {from} on {}", list(nodes));
     if !stops {
         return sentence;
     }
     format!(
-        "stop all members and {sentence}: what was written since is lost, and no client is served meanwhile"
+        "stop all members and {sentence}: all later writes are lost, and the cluster is \
+         unavailable meanwhile"
     )
 }
 
@@ -161,13 +169,14 @@ fn retirement(node: &NodeKey, host: &str, members: usize, tolerance: usize) -> S
         tolerance => format!("{tolerance} failures"),
     };
     format!(
-        "remove {node} ({host}) from the cluster, which has {members} then and tolerates {tolerates}"
+        "remove node {node} ({host}) from the cluster, which then has {members} and tolerates {tolerates}"
     )
 }
 
 fn list(nodes: &[NodeKey]) -> String {
     let names: Vec<&str> = nodes.iter().map(NodeKey::as_str).collect();
-    names.join(", ")
+    let noun = if names.len() == 1 { "node" } else { "nodes" };
+    format!("{noun} {}", names.join(", "))
 }
 
 fn restart(
@@ -177,9 +186,10 @@ fn restart(
     version: Option<&str>,
 ) -> String {
     let version = version.map(|version| format!(" as etcd {version}"));
-    let user = user.map(|user| format!(" as user {user}, which gets its data and keys"));
+    let user =
+        user.map(|user| format!(" as user {user}, which takes ownership of its data and keys"));
     format!(
-        "restart {node}{}{}; {}",
+        "restart node {node}{}{}; {}",
         version.unwrap_or_default(),
         user.unwrap_or_default(),
         meanwhile(tolerance)
@@ -188,10 +198,12 @@ fn restart(
 
 fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
     match why {
-        Removal::Lost => format!("remove member {member_id:x} of {node}, whose data is lost"),
-        Removal::Corrupt => format!("remove member {member_id:x} of {node}, whose data is corrupt"),
+        Removal::Lost => format!("remove member {member_id:x} of node {node}, whose data is lost"),
+        Removal::Corrupt => {
+            format!("remove member {member_id:x} of node {node}, whose data is corrupt")
+        }
         Removal::Relocated(tolerance) => format!(
-            "take {node} out of the cluster to move its data; {}",
+            "remove node {node} from the cluster to move its data; {}",
             meanwhile(tolerance)
         ),
     }
@@ -200,7 +212,7 @@ fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
 /// What it costs that a member does not answer for a while.
 fn meanwhile(tolerance: Option<usize>) -> String {
     match tolerance {
-        None => "the cluster stops meanwhile".to_owned(),
+        None => "the cluster is unavailable meanwhile".to_owned(),
         Some(1) => "1 further failure tolerated meanwhile".to_owned(),
         Some(tolerance) => format!("{tolerance} further failures tolerated meanwhile"),
     }

@@ -541,7 +541,8 @@ fn adopted() -> (Desired, Observed) {
     }
     assert_eq!(
         planned(&desired, &seen),
-        "adopt 1 as it runs\nadopt 2 as it runs\nadopt 3 as it runs\n"
+        "adopt the running member of node 1\nadopt the running member of node 2\nadopt the running \
+         member of node 3\n"
     );
     for node in ["1", "2", "3"] {
         write_down(&desired, &mut seen, node, Note::Bootstrapped);
@@ -605,7 +606,7 @@ fn only_the_job_that_is_named_is_retired() {
         host_mut(&mut seen, node).jobs = vec!["a.timer".to_owned(), "b.timer".to_owned()];
     }
     desired.adoption.retired = vec![(key("2"), "a.timer".to_owned())];
-    assert_eq!(planned(&desired, &seen), "retire a.timer on 2\n");
+    assert_eq!(planned(&desired, &seen), "retire a.timer on node 2\n");
 }
 
 #[test]
@@ -624,7 +625,7 @@ fn a_lost_copy_is_drift_also_after_converging() {
     );
     assert_eq!(
         planned(&desired, &seen),
-        "copy the certificates of etcd-k8s-2.service on 2\n"
+        "copy the certificates of etcd-k8s-2.service on node 2\n"
     );
     assert!(told(&desired, &seen).contains("accept every certificate of main"));
 }
@@ -732,8 +733,8 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
     let file = with.configuration(&unset.name, &key("1")).expect("a file");
     assert!(file.contains("enable-grpc-gateway: true"), "{file}");
     assert_eq!(planned(&unset, &without), "");
-    assert!(planned(&on, &without).contains("restart 1"));
-    assert!(planned(&off, &with).contains("restart 1"));
+    assert!(planned(&on, &without).contains("restart node 1"));
+    assert!(planned(&off, &with).contains("restart node 1"));
     let view = crate::lifecycle::on_hosts::View::of(on, Observed::default());
     assert!(!Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view).has_errors());
 }

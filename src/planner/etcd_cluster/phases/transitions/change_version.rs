@@ -50,7 +50,7 @@ pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<S
 pub(crate) fn announce_hop(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
     let version = desired.version.to_string();
     forecast.note(format!(
-        "go on to etcd {version} in the same way when all members run the one before"
+        "continue to etcd {version} in the same way once all members run the previous version"
     ));
     let keys = desired.nodes.keys();
     forecast.announce(keys.map(|key| later_restart(desired, observed, key, Some(version.clone()))));
@@ -107,7 +107,7 @@ pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Versio
         if let Some(why) = keys.find_map(|key| why_unobserved(desired, observed, key)) {
             return Err(Refusal {
                 why: format!(
-                    "{why}, and no member goes to another minor version before all are ready for it"
+                    "{why}, and the minor version changes only when all members are ready"
                 ),
                 hint: "bring that host back first.".to_owned(),
             });
@@ -293,12 +293,12 @@ mod tests {
             loud.map(ToString::to_string)
         };
         tell(&mut seen, "3.7.0", "");
-        let older = "let all members write data that etcd 3.6 reads";
+        let older = "enable the downgrade to etcd 3.6";
         assert_eq!(said(&wanted, &seen).as_deref(), Some(older));
         tell(&mut seen, "3.6.0", "3.6.0");
         assert_eq!(said(&wanted, &seen), None);
         // The configuration names the newer version again in the middle.
-        let again = "let all members write the data of etcd 3.7 again";
+        let again = "cancel the downgrade and return to the storage version of etcd 3.7";
         let former = at_version(&desired(3), &version("3.7.3"));
         assert_eq!(said(&former, &seen).as_deref(), Some(again));
     }
@@ -347,7 +347,7 @@ mod tests {
         lose(&mut seen, "2");
         let away = version_path(&wanted, &seen).expect_err("it may run anything");
         assert!(
-            away.why.starts_with("2 (10.0.1.12) is unreachable"),
+            away.why.starts_with("node 2 (10.0.1.12) is unreachable"),
             "{away:?}"
         );
         assert!(version_path(&desired(3), &seen).is_ok(), "the same line");
@@ -364,22 +364,22 @@ mod tests {
         let mut seen = observed(&former);
         let all = steps(&seen);
         let (installs, rest) = all.split_at(3);
-        assert_eq!(installs[0], "install etcd 3.5.35 on 1");
+        assert_eq!(installs[0], "install etcd 3.5.35 on node 1");
         assert_eq!(
             rest[0],
-            "take a snapshot of the data before etcd 3.5.35, and keep it on 1"
+            "take a snapshot before changing to etcd 3.5.35, and store it on node 1"
         );
-        let restart = "restart 2 as etcd 3.5.35; 0 further failures tolerated meanwhile";
+        let restart = "restart node 2 as etcd 3.5.35; 0 further failures tolerated meanwhile";
         let written = rest
             .iter()
-            .position(|step| step == "write configuration and units on 2");
+            .position(|step| step == "write configuration and units on node 2");
         assert_eq!(
             rest.iter().position(|step| step == restart),
             written.map(|at| at + 1)
         );
         assert!(
             rest.last()
-                .is_some_and(|last| last == "wait until 1 is healthy"),
+                .is_some_and(|last| last == "wait until node 1 is healthy"),
             "{rest:?}"
         );
         // A member that does not answer counts by what its unit starts.

@@ -65,11 +65,13 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
     let issuer = &desired.issuer.name;
     for stage in stages_to_issuer(desired, observed) {
         if stage.trust == Trust::Both {
-            forecast.note(format!("let all members show certificates of {issuer}"));
+            forecast.note(format!(
+                "configure all members to present certificates from {issuer}"
+            ));
             forecast.phases(&stage, observed, Ca::Available);
         } else {
             forecast.note(format!(
-                "let all members accept certificates of {issuer} alone"
+                "configure all members to accept only certificates from {issuer}"
             ));
             let keys = desired.nodes.keys();
             forecast.announce(keys.map(|key| later_restart(desired, observed, key, None)));

@@ -61,8 +61,8 @@ fn preview(view: &View<Desired>, forecast: &mut Forecast) {
     let Preview { wanted, seen, path } = &match Preview::of(view) {
         Ok(preview) => preview,
         Err(Refusal { why, hint }) => {
-            let detail = format!("{why}. Nothing is changed before that.\nHint: {hint}");
-            let summary = format!("etcd {} cannot be reached now", view.wanted.version);
+            let detail = format!("{why}. Nothing is changed until then.\nHint: {hint}");
+            let summary = format!("Cannot change to etcd {} now", view.wanted.version);
             forecast
                 .outlook
                 .refusal

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// What an apply proves at its end.
-pub(crate) const PROOF: &str = "see that every member shows its new certificates";
+pub(crate) const PROOF: &str = "verify that every member presents its new certificates";
 
 /// The cluster without the certificates that it has now, if this change is to replace them.
 pub(crate) fn renewing(desired: &Desired, observed: &Observed) -> Desired {
@@ -81,9 +81,9 @@ mod tests {
         assert_eq!(
             Desired::outlook(&view).steps,
             [
-                "issue the peer certificate of 1",
-                "issue the server certificate of 1",
-                "issue the client certificate of 1",
+                "issue the peer certificate of node 1",
+                "issue the server certificate of node 1",
+                "issue the client certificate of node 1",
                 PROOF
             ]
         );

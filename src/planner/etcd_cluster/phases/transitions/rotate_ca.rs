@@ -132,22 +132,26 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
     let unreachable: Vec<&NodeKey> = unreachable_nodes(desired, observed).collect();
     for key in &unreachable {
         let called = desired.called(key);
-        forecast.note(format!("go on without {called}, which does not answer: it gets certificates from {next} when it is back"));
+        forecast.note(format!(
+            "skip {called}, which is unreachable: it gets certificates from {next} when it is back"
+        ));
     }
     for stage in &configurations(desired, observed) {
         match &stage.change.overlap {
             Some(overlap) if stage.is_leaving_its_ca() => {
                 let former = &overlap.former.name;
-                forecast.note(format!("let all members trust {next} beside {former}"));
+                forecast.note(format!(
+                    "configure all members to trust both {next} and {former}"
+                ));
                 let blockers = forecast.phases(stage, observed, Ca::Unavailable);
                 forecast.report(&blockers);
             }
             Some(_) => forecast.note(format!(
-                "issue all certificates anew from {next}, without a restart"
+                "reissue all certificates from {next}, without a restart"
             )),
             None if stage.trusted_roots.is_set() => {
                 forecast.note(format!(
-                    "issue all certificates anew from {next}, which the members trust already"
+                    "reissue all certificates from {next}, which the members already trust"
                 ));
                 let blockers = forecast.phases(stage, observed, Ca::Available);
                 forecast.report(&blockers);
@@ -160,7 +164,7 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
                 }
                 // A refresh asks members in the name of the former CA. Those that have left it may serve all the same.
                 if !is_together || trusts_only_next(desired, observed) {
-                    forecast.note(format!("let all members trust {next} alone"));
+                    forecast.note(format!("configure all members to trust only {next}"));
                     let others = stage.nodes.keys().filter(|key| !unreachable.contains(key));
                     forecast.announce(others.map(|key| later_restart(stage, observed, key, None)));
                 }
@@ -304,10 +308,13 @@ fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<R
     })?;
     Some(Refusal {
         why: format!(
-            "the member on {} serves, but its host does not answer here: the others would cut it off",
+            "the member on {} is serving, but its host is unreachable from this machine: the other \
+             members would reject it",
             desired.called(key)
         ),
-        hint: "let this machine reach that host again, or take the node out of nodes by an apply of its own.".to_owned(),
+        hint:
+            "restore SSH access to that host, or remove the node from `nodes` in a separate apply."
+                .to_owned(),
     })
 }
 

@@ -133,7 +133,7 @@ fn certificates_lose_former_names_when_the_member_has_arrived() {
     let names = &certificates["/etc/etcd/ssl/etcd-k8s-1-peer.crt"].dns_names;
     assert!(names.contains(&"db1.example".to_owned()), "{names:?}");
     let first = crate::etcd_cluster::plan(&wanted, &seen).steps.remove(0);
-    assert_eq!(first.to_string(), "issue the peer certificate of 1");
+    assert_eq!(first.to_string(), "issue the peer certificate of node 1");
 }
 
 #[test]
@@ -323,8 +323,8 @@ fn without_a_quorum_a_member_starts_where_the_list_has_it() {
         stop(&mut seen, "2");
         without_quorum(&mut seen);
         let steps = planned(&wanted, &seen);
-        let (before, _) = steps.split_once("start 2\n").expect("it is started");
-        before.contains("write configuration and units on 2")
+        let (before, _) = steps.split_once("start node 2\n").expect("it is started");
+        before.contains("write configuration and units on node 2")
     };
     assert_eq!((writes(false), writes(true)), (false, true));
 }

@@ -52,14 +52,17 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
     let degraded = view(&desired(5), tuned(5), |seen| lose(seen, "5"));
     announces(
         &degraded,
-        "restart 1; 0 further failures tolerated meanwhile",
+        "restart node 1; 0 further failures tolerated meanwhile",
     );
     assert_eq!(
         reported(&degraded),
         ["warning: Cluster k8s is degraded and tolerates no further failure during this change"]
     );
     let larger = view(&desired(7), tuned(7), |seen| lose(seen, "5"));
-    announces(&larger, "restart 1; 1 further failure tolerated meanwhile");
+    announces(
+        &larger,
+        "restart node 1; 1 further failure tolerated meanwhile",
+    );
     assert_eq!(reported(&larger), [""; 0]);
 }
 
@@ -68,7 +71,7 @@ fn a_member_that_the_apply_starts_first_counts_as_healthy() {
     let repaired = view(&desired(5), tuned(5), |seen| stop(seen, "5"));
     announces(
         &repaired,
-        "restart 1; 1 further failure tolerated meanwhile",
+        "restart node 1; 1 further failure tolerated meanwhile",
     );
     assert_eq!(reported(&repaired), [""; 0]);
     assert_eq!(reported(&view(&desired(3), tuned(3), |_| {})), [""; 0]);
@@ -78,7 +81,7 @@ fn a_member_that_the_apply_starts_first_counts_as_healthy() {
 fn membership_changes_count_an_unreachable_member() {
     announces(
         &view(&desired(5), desired(4), |seen| lose(seen, "2")),
-        "remove 5 (10.0.1.15) from the cluster, which has 4 members then and tolerates no failure",
+        "remove node 5 (10.0.1.15) from the cluster, which then has 4 members and tolerates no failure",
     );
     announces(
         &view(&desired(5), desired(7), |seen| lose(seen, "2")),
@@ -112,7 +115,7 @@ fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
     let recovered = next(0, &|_| {});
     assert_eq!(
         recovered.steps[0].to_string(),
-        "restart 2; 1 further failure tolerated meanwhile"
+        "restart node 2; 1 further failure tolerated meanwhile"
     );
     let degraded = next(1, &|seen| lose(seen, "5"));
     assert_eq!(degraded.steps, []);
@@ -152,14 +155,14 @@ fn replacing_dead_members_passes_because_they_leave_first() {
     let mut wanted = running(4, "3.5.21");
     wanted.nodes.remove(&key("3"));
     let replaced = view(&before, wanted, |seen| lose(seen, "3"));
-    announces(&replaced, "add 4 as a learner");
+    announces(&replaced, "add node 4 as a learner");
     assert_eq!(reported(&replaced), [""; 0]);
     let five = running(5, "3.5.21");
     let wiped = view(&five, five.clone(), |seen| {
         lose_data(&five, seen, "4");
         lose_data(&five, seen, "5");
     });
-    announces(&wiped, "add 5 as a learner");
+    announces(&wiped, "add node 5 as a learner");
     assert_eq!(reported(&wiped), [""; 0]);
 }
 
@@ -240,11 +243,11 @@ fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves()
     let upgraded = recover("3.5.35");
     assert_eq!(reported(&upgraded), [""; 0]);
     let steps = Desired::outlook(&upgraded).steps;
-    assert_eq!(steps[0], "install etcd 3.5.35 on 1");
+    assert_eq!(steps[0], "install etcd 3.5.35 on node 1");
     assert!(
         steps
             .last()
-            .is_some_and(|step| step.starts_with("let 1 go on alone")),
+            .is_some_and(|step| step.starts_with("force a new cluster from the data of node 1")),
         "{steps:?}"
     );
 }

@@ -163,7 +163,7 @@ fn a_lost_address_and_a_copied_machine_id_keep_nobody_from_being_mended() {
     check_machines(&desired, &seen, &seen.clone(), &mut problems);
     assert!(problems.0.is_empty(), "{problems:?}");
     let steps = plan(&desired, &seen).sentences();
-    assert!(steps.contains(&"start 2".to_owned()), "{steps:?}");
+    assert!(steps.contains(&"start node 2".to_owned()), "{steps:?}");
 }
 
 #[test]

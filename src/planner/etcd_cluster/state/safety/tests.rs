@@ -175,7 +175,7 @@ fn says_who_is_not_healthy_and_why() {
         may_disrupt(&ClusterState::new(&desired, &observed), &key("1")).expect_err("no quorum");
     assert_eq!(
         reason.to_string(),
-        "1 of the other 2 members are known to be healthy, and 2 must be, or the cluster stops while 1 \
-         (10.0.1.11) is away (3 (10.0.1.13) is unreachable: connection timed out)"
+        "1 of the other 2 members are known to be healthy, and 2 must be, or the cluster loses \
+         quorum while 1 (10.0.1.11) is down (3 (10.0.1.13) is unreachable: connection timed out)"
     );
 }

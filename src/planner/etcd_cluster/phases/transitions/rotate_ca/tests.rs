@@ -317,7 +317,7 @@ fn members_that_run_with_both_roots_go_without_a_restart() {
     assert!(!is_refused(&seen));
     let steps = announced(&wanted, &seen);
     assert!(
-        steps.contains("anew from next") && !steps.contains("restart"),
+        steps.contains("reissue all certificates from next") && !steps.contains("restart"),
         "{steps}"
     );
 
