@@ -12,7 +12,7 @@ use crate::{
     name::{Name, NodeKey},
 };
 
-/// A node with its host, as messages name it: `1 (10.0.1.10)`.
+/// A node with its host, as messages name it: `node 1 (10.0.1.10)`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Location {
     /// The node key.
@@ -182,10 +182,10 @@ pub(crate) fn sentences(items: &[impl ToString]) -> Vec<String> {
     items.iter().map(ToString::to_string).collect()
 }
 
-/// Why a member must be left alone now.
+/// Why a member must not be disrupted now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unsafe {
-    /// Without it there would be no quorum.
+    /// The other members are not a quorum.
     #[error(
         "{healthy} of the other {others} members are known to be healthy, and {needed} must be, or \
          the cluster loses quorum while {node} is down ({reasons})"
@@ -193,16 +193,16 @@ pub enum Unsafe {
     NoQuorum {
         /// The member that would be disrupted.
         node: String,
-        /// How many others are healthy.
+        /// The number of other members that are healthy.
         healthy: usize,
-        /// How many others there are.
+        /// The number of other members.
         others: usize,
-        /// How many must be.
+        /// The quorum size.
         needed: usize,
-        /// What is wrong with the rest, in words.
+        /// Why the remaining members are not healthy.
         reasons: String,
     },
-    /// Two members need each other.
+    /// A cluster of two needs both members for quorum.
     #[error("a two-member cluster loses quorum while {node} is down")]
     Pair {
         /// The member that would be disrupted.
@@ -211,13 +211,13 @@ pub enum Unsafe {
     /// The others do not agree on one cluster and one leader.
     #[error("the members do not agree on one cluster and one leader")]
     Split,
-    /// Members that see a quorum did not tell their list or the alarms.
+    /// No member with quorum returned the member list or the alarms.
     #[error("no member with quorum returned the member list and the alarms ({why})")]
     Unanswered {
-        /// What they said instead.
+        /// The errors that the members returned.
         why: String,
     },
-    /// A member raised an alarm about its data.
+    /// A member has raised the CORRUPT alarm.
     #[error(
         "a member reports corrupt data, and no other member may be disrupted until that is resolved"
     )]

@@ -1,4 +1,4 @@
-//! The plan linter: what no plan may ever say, whatever made it.
+//! The plan linter: safety rules that every plan must satisfy, checked independently of the planner.
 
 use formats::quorum::Quorum;
 
@@ -20,7 +20,7 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// A rule that a plan breaks.
+/// A rule that a plan violates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Violation(pub String);
 
@@ -35,7 +35,7 @@ pub(crate) fn lint(desired: &Desired, observed: &Observed, plan: &Plan) -> Vec<V
         ));
     }
     for step in &wave {
-        // A cluster of another tool has one, and no host has written it down.
+        // A cluster that another tool runs has had quorum, although no host has recorded that.
         let is_new = !observed.bootstrapped() && !matches!(step, Step::TakeOver { .. });
         if is_new && step.disrupts() {
             violations.push(Violation(format!(
@@ -90,7 +90,7 @@ fn broken(state: &ClusterState<'_>, step: &Step) -> Option<String> {
         Step::MoveLeader { to, .. } => {
             (!state.is_healthy(to)).then(|| format!("node {to} is not known to be healthy"))
         }
-        // No member may vote if its data goes or its state is unknown.
+        // The member must be known to be out of the member list before it is stopped or its data is moved.
         Step::StopMember { node }
         | Step::SetDataAside { node }
         | Step::ChangeDisks { node, .. } => {
@@ -169,7 +169,7 @@ fn start(state: &ClusterState<'_>, nodes: &[NodeKey]) -> Option<String> {
         .map(|node| format!("node {node} is a voter and has no data"))
 }
 
-/// What the hosts have recorded of restores.
+/// The restore marks on all hosts.
 fn marks(desired: &Desired, observed: &Observed) -> Vec<Restored> {
     let keys = desired.nodes.keys();
     keys.filter_map(|key| observed.manifest(key)?.restored)

@@ -12,8 +12,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The steps that may run before the next observation: those of one node in order, nodes side
-    /// by side. A disruptive step is alone.
+    /// The steps that may run before the next observation. Steps of one node run in order, and nodes run concurrently.
+    /// A disruptive step runs alone.
     pub fn wave(&self) -> Vec<Step> {
         let Some(first) = self.steps.first() else {
             return Vec::new();
@@ -28,8 +28,8 @@ impl Plan {
             .collect()
     }
 
-    /// The steps as `change_plan` says them. Where several members are restarted, another one may lead by
-    /// then: the rule is said, and not the order.
+    /// The lines of `change_plan`. The leader may change before the apply, so a rolling restart begins with a line that
+    /// states the rule for the order.
     pub fn sentences(&self) -> Vec<String> {
         let restarted = self.steps.iter().filter_map(|step| match step {
             Step::RestartMember { node, .. } => Some(node.as_str()),

@@ -1,4 +1,4 @@
-//! What an apply would do, from the same tables that it walks.
+//! Previews an apply, using the same tables as the apply itself.
 
 use crate::{
     etcd_cluster::{

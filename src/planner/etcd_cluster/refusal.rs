@@ -1,9 +1,9 @@
-//! What stops a change.
+//! The error that stops a change.
 
-/// Why a change must not go on.
+/// Why a change must stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// A lower-case fragment.
+    /// The cause, as a lowercase fragment.
     pub why: String,
     /// What to do next, as a sentence.
     pub hint: String,

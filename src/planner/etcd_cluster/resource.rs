@@ -1,4 +1,4 @@
-//! A cluster as one of the resources on hosts.
+//! The `OnHosts` implementation for a cluster.
 
 use std::collections::BTreeMap;
 
@@ -39,22 +39,22 @@ use crate::{
     problem::Problems,
 };
 
-/// Answers to questions that only clusters have.
+/// The results of probes that only clusters need.
 #[derive(Clone, Debug, Default)]
 pub struct Answers {
-    /// About the user of the members and the files that `auth-token` names, where one of these changes.
+    /// The members' user and the files that `auth-token` names, if either changes.
     pub access: Observed,
-    /// About the size of databases, where the quota gets smaller: no plan may depend on them.
+    /// Database sizes, if the quota shrinks. The steps of a plan must not depend on them.
     pub sizes: Observed,
-    /// About ports and addresses that members are to get.
+    /// The ports and addresses that members will use.
     pub places: Observed,
-    /// About directories that members are to get.
+    /// The directories that members will use.
     pub disks: Observed,
     /// The holder of a new cluster's name at its CA.
     pub registered: Option<Registered>,
-    /// The backup that it gets its data from, and what is known of it.
+    /// The backup to restore, and its manifest if known.
     pub backup: Option<(String, Option<backup::Manifest>)>,
-    /// Of members that an earlier creation left.
+    /// The hosts of members that an unfinished creation left behind.
     pub left: BTreeMap<NodeKey, Fact<HostFacts>>,
 }
 
@@ -100,19 +100,19 @@ impl OnHosts for Desired {
             .nodes
             .keys()
             .partition(|key| gone.iter().any(|gone| gone == key.as_str()));
-        // Without a quorum no member is healthy, and each copy of the data may be the last one.
+        // Without quorum no member is healthy, and any copy of the data may be the last one.
         let matters = |key: &&NodeKey| known.is_healthy(key) || known.has_data(self, key);
         let left = left.iter().filter(|key| known.is_healthy(key)).count();
         (lost.iter().any(matters) && !quorum.is_met_by(left)).then_some(quorum.fault_tolerance())
     }
 
-    /// One that is reached as before is on its machine, whatever address it gets there.
+    /// A node with an unchanged `host` stays on its machine, even if its address changes.
     fn stays(was: &Node, now: &Node) -> bool {
         was.address == now.address || was.host == now.host
     }
 
     fn moves(&self, wanted: &Self) -> Vec<NodeKey> {
-        // One that goes on alone takes others in, whatever machines they are on.
+        // After a forced new cluster the other nodes rejoin, whichever machines they are on.
         if forces_new_cluster(self, wanted) {
             return Vec::new();
         }
@@ -139,7 +139,7 @@ impl OnHosts for Desired {
 
     fn settings(&self) -> Self {
         self.with(|settings| {
-            // Nothing on a host knows it.
+            // This attribute is not stored on hosts.
             for node in settings.nodes.values_mut() {
                 node.machine = None;
             }

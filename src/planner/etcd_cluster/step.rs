@@ -1,4 +1,4 @@
-//! What is done to a cluster, as data.
+//! The steps of a plan, as data.
 
 mod text;
 
@@ -11,72 +11,57 @@ use crate::{
     name::NodeKey,
 };
 
-/// Why a member joins anew.
+/// Why a member is removed and must rejoin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Removal {
-    /// Its data is gone.
+    /// Its data is lost.
     Lost,
     /// Its data differs from that of a quorum.
     Corrupt,
-    /// Its data goes to other directories; with the failures that the others tolerate meanwhile.
+    /// Its data moves to other directories. Holds the further failures tolerated meanwhile.
     Relocated(Option<usize>),
 }
 
-/// One step. Each is safe to repeat and to be cut off.
+/// One step of a plan. Every step is idempotent and safe to interrupt.
+///
+/// A `tolerance` is the number of further failures that the cluster survives during the step. It is `None` if the other
+/// members are not a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(
+    missing_docs,
+    reason = "fields are documented where the name is not enough"
+)]
 pub enum Step {
-    /// User, directories, root certificate, issuer file; claims name and ports on the host.
-    PrepareHost {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// The tmpfiles.d rule alone. Preparing the host would also rewrite links that other clusters share.
-    InstallTmpfilesRule {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Programs of the wanted version, and links to them.
-    InstallPrograms {
-        /// On which node.
-        node: NodeKey,
-        /// Version.
-        version: String,
-    },
-    /// Key on the host if there is none, request, signature, certificate.
-    IssueCertificate {
-        /// On which node.
-        node: NodeKey,
-        /// Which of the three.
-        role: Role,
-    },
-    /// Configuration, unit and timers.
+    /// Creates the user, directories, root certificate and issuer file, and claims the name and ports on the host.
+    PrepareHost { node: NodeKey },
+    /// Installs only the tmpfiles.d rule. Preparing the host would also rewrite links that other clusters share.
+    InstallTmpfilesRule { node: NodeKey },
+    /// Installs the binaries of the desired version, and links to them.
+    InstallPrograms { node: NodeKey, version: String },
+    /// Generates a key on the host if there is none, and installs a newly signed certificate.
+    IssueCertificate { node: NodeKey, role: Role },
+    /// Writes the configuration, unit and timers.
     WriteFiles {
-        /// On which node.
         node: NodeKey,
-        /// The member must be restarted for it; written down before the files are touched.
+        /// The files require a restart, which is recorded before they are written.
         owes_restart: bool,
     },
-    /// Units start at boot, timers tick.
-    EnableUnits {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Takes a snapshot of the data and keeps it on a host.
+    /// Enables the unit and starts the timers.
+    EnableUnits { node: NodeKey },
+    /// Takes a snapshot and stores it on a host.
     KeepSnapshot {
-        /// On which node's.
         node: NodeKey,
-        /// The version that comes next.
+        /// The version that the cluster changes to next.
         version: String,
-        /// First the data of all members is searched for what 3.6 does not start with.
+        /// Whether all members are first checked for v2 data, with which etcd 3.6 does not start.
         checks_v2: bool,
     },
-    /// Lets all members write their data as an older minor version does, which comes next, or as their own again.
+    /// Enables a downgrade to an older minor version, or cancels one.
     ChangeFormat {
-        /// On which node.
         node: NodeKey,
         /// The minor version, such as `3.6`.
         line: String,
-        /// It is an older one.
+        /// `true` enables the downgrade, and `false` cancels it.
         is_older: bool,
     },
     /// Discards the history of all keys, up to the current revision.
@@ -84,172 +69,112 @@ pub enum Step {
         /// The node whose member receives the request.
         node: NodeKey,
     },
-    /// Gives the free space in a member's database back to the disk.
+    /// Defragments a member's database.
     Defragment {
-        /// Which.
         node: NodeKey,
-        /// Failures that the others tolerate meanwhile; `None` if they are no quorum.
         tolerance: Option<usize>,
     },
-    /// Takes back the alarm that a database is full.
-    Disarm {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Takes back the alarm that the data of members differs.
-    DisarmCorrupt {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Gives members the data of a backup.
+    /// Disarms the NOSPACE alarm.
+    Disarm { node: NodeKey },
+    /// Disarms the CORRUPT alarm.
+    DisarmCorrupt { node: NodeKey },
+    /// Restores a backup on members.
     RestoreMembers {
-        /// Which.
         nodes: Vec<NodeKey>,
-        /// `latest`, or which backup.
+        /// `latest`, or the name of a backup.
         from: String,
-        /// The cluster exists: all members are stopped for it.
+        /// Whether the cluster exists, so that all members are stopped first.
         stops: bool,
     },
-    /// Makes a member a cluster of its own, when a quorum is lost for good.
-    ForceNewCluster {
-        /// Which.
-        node: NodeKey,
-    },
+    /// Recovers from permanent quorum loss by starting one member with `force-new-cluster`.
+    ForceNewCluster { node: NodeKey },
     /// Copies the certificates of a member that another tool runs.
     KeepCertificates {
-        /// Of which node.
         node: NodeKey,
-        /// What runs it.
+        /// The unit that runs the member.
         unit: String,
     },
-    /// Writes down that the cluster is known, and leaves its member running as it is.
-    Adopt {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Switches off a job of an older tool.
+    /// Records the cluster on a host without restarting its member.
+    Adopt { node: NodeKey },
+    /// Disables a job of the previous tool.
     RetireJob {
-        /// On which node.
         node: NodeKey,
-        /// As its host calls it.
+        /// The job's name on the host.
         job: String,
     },
-    /// Stops a member that another tool runs, for good, and starts it with its data.
+    /// Disables the previous tool's unit, and starts the member with its data under the provider's unit.
     TakeOver {
-        /// Of which node.
         node: NodeKey,
-        /// What ran it.
+        /// The previous tool's unit.
         unit: String,
-        /// Failures that the others tolerate meanwhile; `None` if there are no others.
         tolerance: Option<usize>,
     },
-    /// Starts all members side by side: none becomes ready before a majority runs.
-    StartMembers {
-        /// All nodes that are down.
-        nodes: Vec<NodeKey>,
-    },
-    /// Waits until these members vote and see a quorum.
-    AwaitHealthy {
-        /// Which.
-        nodes: Vec<NodeKey>,
-    },
-    /// Writes down that the cluster had its first quorum.
-    FinishBootstrap {
-        /// On which node.
-        node: NodeKey,
-    },
-    /// Moves leadership away before its member is disrupted.
-    MoveLeader {
-        /// From which node.
-        node: NodeKey,
-        /// To the member of this one.
-        to: NodeKey,
-    },
-    /// Tells the member list where a member is from now on.
+    /// Starts stopped members concurrently, because none becomes ready until a majority runs.
+    StartMembers { nodes: Vec<NodeKey> },
+    /// Waits until these members are voters with quorum.
+    AwaitHealthy { nodes: Vec<NodeKey> },
+    /// Records that the cluster has reached quorum for the first time.
+    FinishBootstrap { node: NodeKey },
+    /// Transfers leadership before the leader is disrupted.
+    MoveLeader { node: NodeKey, to: NodeKey },
+    /// Updates a member's peer URL in the member list.
     UpdateMember {
-        /// Of which node.
         node: NodeKey,
-        /// Its id in the list.
         member_id: u64,
-        /// Its new peer URL.
         peer_url: String,
     },
     /// Restarts one member.
     RestartMember {
-        /// Which.
         node: NodeKey,
-        /// Failures that the others tolerate meanwhile; `None` if they are no quorum.
         tolerance: Option<usize>,
-        /// The user that it runs as from then on, if that is another one than before: it gets the data and the keys.
+        /// The new user, if it changes. It takes ownership of the data and keys.
         user: Option<String>,
-        /// The version that it runs from then on, if that is another one than before.
+        /// The new version, if it changes.
         version: Option<String>,
     },
-    /// Stops members that others refuse, and starts them side by side with what their files say now.
-    RestartTogether {
-        /// All that answer.
-        nodes: Vec<NodeKey>,
-    },
-    /// Stops a member that is not in the member list any more.
-    StopMember {
-        /// Which.
-        node: NodeKey,
-    },
-    /// Moves a data directory aside that belongs to no member.
-    SetDataAside {
-        /// Of which node.
-        node: NodeKey,
-    },
-    /// Takes a former member out of the member list.
+    /// Stops all reachable members and starts them concurrently, when peers reject their certificates.
+    RestartTogether { nodes: Vec<NodeKey> },
+    /// Stops a member that is no longer in the member list.
+    StopMember { node: NodeKey },
+    /// Moves aside a data directory that belongs to no member.
+    SetDataAside { node: NodeKey },
+    /// Removes a former member from the member list.
     RetireMember {
-        /// Its node, which is gone or on another host by now.
+        /// Its node, which was removed or has moved to another host.
         node: NodeKey,
-        /// The host that it is on.
         host: String,
-        /// Its id in the list.
         member_id: u64,
-        /// How many members are left.
+        /// The number of remaining members.
         members: usize,
-        /// How many failures they tolerate.
+        /// The fault tolerance of the remaining members.
         tolerance: usize,
     },
-    /// Moves the data of a member aside that is out of the list, and gives it the directories that it should have.
+    /// Moves aside the data of a removed member, and creates the configured directories.
     ChangeDisks {
-        /// Of which node.
         node: NodeKey,
-        /// The directories, in words.
+        /// A description of the new directories.
         to: String,
     },
-    /// Takes a member out of the list that joins anew afterwards.
+    /// Removes a member that rejoins afterwards.
     RemoveMember {
-        /// Of which node.
         node: NodeKey,
-        /// Its id.
         member_id: u64,
-        /// For which reason.
         why: Removal,
     },
     /// Adds the node's peer URL as a learner.
-    AddLearner {
-        /// Which.
-        node: NodeKey,
-    },
-    /// Lets a learner vote, and takes away what lets its unit start without data.
+    AddLearner { node: NodeKey },
+    /// Promotes a learner, and removes the marker file that lets its unit start without data.
     PromoteLearner {
-        /// Of which node.
         node: NodeKey,
-        /// Its id; 0 in a step that is foreseen for a member that is still to be added.
+        /// 0 in a preview, if the member has not been added yet.
         member_id: u64,
     },
-    /// The creation is complete: its journal entry goes.
-    ClaimCreation {
-        /// On which node.
-        node: NodeKey,
-    },
+    /// Removes the journal entry of a completed creation.
+    ClaimCreation { node: NodeKey },
 }
 
 impl Step {
-    /// What the step asks of the running cluster.
+    /// How the step affects the running cluster.
     fn class(&self) -> Class {
         match self {
             Self::PrepareHost { .. }
@@ -289,7 +214,7 @@ impl Step {
         }
     }
 
-    /// The node whose lane it runs in; `None` for steps about several.
+    /// The node that the step runs on, in sequence with its other steps; `None` if it involves several nodes.
     pub fn node(&self) -> Option<&NodeKey> {
         match self {
             Self::PrepareHost { node }
@@ -320,7 +245,7 @@ impl Step {
             | Self::MoveLeader { node, .. }
             | Self::UpdateMember { node, .. }
             | Self::PromoteLearner { node, .. } => Some(node),
-            // The node of a former member may have no host any more that could be asked for a log.
+            // A former member may no longer have a host to read a log from.
             Self::RetireMember { .. }
             | Self::RestoreMembers { .. }
             | Self::StartMembers { .. }
@@ -329,7 +254,7 @@ impl Step {
         }
     }
 
-    /// A node whose member it touches, if it touches one: its log says why the step does not come to its end.
+    /// A node whose member the step affects. Its log can explain why the step does not finish.
     pub fn member(&self) -> Option<&NodeKey> {
         match self {
             Self::StartMembers { nodes }
@@ -339,12 +264,12 @@ impl Step {
         }
     }
 
-    /// A voting member stops answering for a while, or membership changes.
+    /// Whether a voter is unavailable for a while, or the membership changes.
     pub fn disrupts(&self) -> bool {
         matches!(self.class(), Class::Disrupts | Class::Follows)
     }
 
-    /// What a plan that announces this step permits. Only steps that disrupt on their own need that.
+    /// What a plan permits by announcing this step. Only steps that are disruptive by themselves need a grant.
     pub(crate) fn grant(&self) -> Option<Grant> {
         let disruption = match self.clone() {
             Self::RestartMember {
@@ -400,7 +325,7 @@ impl Step {
         })
     }
 
-    /// It disrupts, and a person must have read it before.
+    /// Whether the step may run only if the plan announced it.
     pub(crate) fn needs_consent(&self) -> bool {
         self.class() == Class::Disrupts
     }
@@ -441,7 +366,7 @@ impl Step {
         step
     }
 
-    /// The next wave needs facts from after it.
+    /// Whether the cluster must be observed again after this step.
     pub(crate) fn ends_wave(&self) -> bool {
         self.class() != Class::Quiet
     }

@@ -1,4 +1,4 @@
-//! What an apply needs beside the plan: guards for each wave, and the records on hosts.
+//! What an apply needs besides the plan: guards for each wave, and the records on hosts.
 
 pub(crate) mod notes;
 pub(crate) mod rollout;

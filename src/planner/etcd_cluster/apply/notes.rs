@@ -16,33 +16,33 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// What a step lets a host write down about its member.
+/// What a step records on a host about its member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
-    /// What it knew before.
+    /// No change.
     Nothing,
-    /// The member owes a restart, whatever its files say.
+    /// The member needs a restart, regardless of its files.
     OwesRestart,
-    /// It starts with what its files say now.
+    /// The member starts with its current files.
     Started,
-    /// The cluster had its first quorum.
+    /// The cluster has reached quorum for the first time.
     Bootstrapped,
-    /// It gets the data of a backup.
+    /// The member is restored from a backup.
     Restored(Restored),
-    /// Another tool runs it until it is taken over.
+    /// The previous tool runs the member until it is taken over.
     Found(Origin),
-    /// Its data is where the configuration says from now on.
+    /// The data is now in the configured directories.
     Relocated,
-    /// That tool's unit is stopped next. From then on every apply goes on with the takeover.
+    /// The previous tool's unit is stopped next. From then on, every apply continues the takeover.
     TakenOver,
 }
 
-/// What hosts have written down last, as far as steps change it.
+/// The latest record on each host, limited to the fields that steps change.
 #[derive(Clone, Debug, Default)]
 pub struct Notes(BTreeMap<NodeKey, Noted>);
 
 impl Notes {
-    /// Takes over what hosts were seen with.
+    /// Loads the records from an observation.
     pub fn take(&mut self, observed: &Observed) {
         for key in observed.hosts.keys() {
             if let Some(manifest) = observed.manifest(key) {
@@ -51,7 +51,7 @@ impl Notes {
         }
     }
 
-    /// What the host of a node writes down next.
+    /// The manifest to write next on the host of a node.
     pub fn manifest(&self, desired: &Desired, key: &NodeKey, note: Note) -> Manifest {
         let mut noted = self.0.get(key).cloned().unwrap_or_default();
         match note {
@@ -77,11 +77,12 @@ impl Notes {
         Manifest::new(desired, key, &noted)
     }
 
-    /// The restore that the data of a member is from when it is started; `own` is what its host had written down.
+    /// The restore that a member's data comes from when it starts. `own` is the mark on its host.
     fn restored_at_start(&self, desired: &Desired, own: Option<Restored>) -> Option<Restored> {
-        // No member is started in the middle of a restore from a backup: such a mark is of one that was replaced.
+        // No member starts during a restore from a backup, so an unfinished mark is from a superseded restore.
         let own = own.filter(|mark| mark.is_done || mark.is_of_survivor());
-        // A member that joins has the data of the others. If they all go one day, it must not be replaced again.
+        // A joining member gets the restored data from the others. It needs their mark, or the restore would be
+        // repeated once they have all been replaced.
         let marks = self.0.values().filter_map(|other| other.restored.as_ref());
         let mut done = marks.filter(|mark| mark.is_done);
         let is_wanted = |mark: &&Restored| {
@@ -96,17 +97,17 @@ impl Notes {
         self.0.get(key)?.origin.as_ref()
     }
 
-    /// Remembers what a host has written down.
+    /// Remembers a manifest that was written to a host.
     pub fn wrote(&mut self, key: &NodeKey, manifest: &Manifest) {
         self.0.insert(key.clone(), manifest.noted());
     }
 
-    /// Whether the cluster had its first quorum.
+    /// Whether the cluster has ever had quorum.
     pub fn is_bootstrapped(&self) -> bool {
         self.0.values().any(|noted| noted.bootstrapped)
     }
 
-    /// What files are written for.
+    /// The `initial-cluster-state` to render files with.
     pub fn phase(&self) -> InitialState {
         if self.is_bootstrapped() {
             InitialState::Existing

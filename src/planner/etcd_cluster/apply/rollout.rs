@@ -26,7 +26,7 @@ pub struct Rollout<'a> {
     /// `None` for a creation, which needs no consent.
     consent: Option<Consent>,
     stages: VecDeque<Stage>,
-    /// The machines that the nodes were seen on.
+    /// The machines that the nodes were observed on.
     machines: Observed,
     /// The target of the current task, if it has one.
     target: Option<Box<Target>>,
@@ -46,7 +46,7 @@ impl<'a> Rollout<'a> {
         }
     }
 
-    /// The next task by the latest observation; `None` when the apply is over.
+    /// The next task, given the latest observation; `None` when the apply is finished.
     pub fn next_task(&mut self, seen: &Observed) -> Option<Result<Task, Halt>> {
         self.target = None;
         loop {

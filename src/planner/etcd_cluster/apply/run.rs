@@ -1,4 +1,4 @@
-//! What a change does next, by the current facts, and what stops it.
+//! Plans the next wave of an apply, and checks that it may run.
 
 use crate::{
     consent::Consent,
@@ -16,33 +16,33 @@ use crate::{
     observation::{facts::Fact, observed::Observed},
 };
 
-/// A change under way.
+/// A change in progress.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// The machines that it began on.
+    /// The machines that the change started on.
     pub machines: Observed,
-    /// Disruptive steps that the plan announced; `None` while the cluster is being made.
+    /// The disruptions that the plan announced; `None` while the cluster is being created.
     pub announced: Option<Consent>,
 }
 
 impl Run {
-    /// Whether it can do nothing before every host was seen: one that is missing would never get its member.
+    /// Whether every host must be observed first. During a creation, a missing host would never get its member.
     pub fn needs_every_host(&self, observed: &Observed) -> bool {
         self.announced.is_none() && !observed.bootstrapped()
     }
 
-    /// What is to be done now. `is_ca_silent` is whether the CA did not sign: then comes first what needs no signature.
+    /// Plans the remaining steps. If the CA failed to sign (`is_ca_unavailable`), steps that need no certificate come first.
     ///
     /// # Errors
-    /// Something is as it must not be, and a person has to look.
+    /// The cluster is in a state that an operator must resolve.
     pub fn next(
         &self,
         desired: &Desired,
         observed: &Observed,
-        is_ca_silent: bool,
+        is_ca_unavailable: bool,
     ) -> Result<Plan, Refusal> {
         self.check_hosts(desired, observed)?;
-        let rest = is_ca_silent.then(|| plan_without_ca(desired, observed));
+        let rest = is_ca_unavailable.then(|| plan_without_ca(desired, observed));
         let rest = rest.filter(|plan| !plan.steps.is_empty());
         let mut plan = match rest {
             Some(rest) => rest,
@@ -50,7 +50,7 @@ impl Run {
             None => plan(desired, observed),
         };
         if self.announced.is_none() {
-            // Its object stands in no state yet.
+            // The resource is not in the state yet.
             plan.steps
                 .retain(|step| !matches!(step, Step::ClaimCreation { .. }));
         }
@@ -58,7 +58,7 @@ impl Run {
         self.check_consent(desired, observed, plan)
     }
 
-    /// Whether these are the hosts that it began on, and what is on them is this cluster.
+    /// Checks that the hosts are those that the change started on, and that they still hold this cluster.
     fn check_hosts(&self, desired: &Desired, observed: &Observed) -> Result<(), Refusal> {
         let refuse = |why: String, hint: &str| {
             let hint = hint.to_owned();
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disruptive_step_waits_for_consent_and_others_do_not() {
+    fn only_disruptive_steps_need_consent() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         stop(&mut seen, "2");
@@ -171,7 +171,7 @@ mod tests {
         let plan = run(None).next(&desired, &seen, false).expect("a plan");
         let step = &plan.steps[0];
         let refused = run(Some(&[])).next(&desired, &seen, false);
-        let refused = refused.expect_err("nobody was told");
+        let refused = refused.expect_err("the step was not announced");
         assert!(refused.why.contains(&step.to_string()), "{refused:?}");
         assert!(run(Some(&[step])).next(&desired, &seen, false).is_ok());
     }
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_that_do_not_know_the_cluster_are_left_alone() {
+    fn refuses_hosts_without_a_record_of_the_cluster() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         for node in ["1", "2", "3"] {
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn the_leader_speaks_for_others_and_no_sick_member_does() {
+    fn healthy_peer_prefers_the_leader_and_skips_unhealthy_members() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         let leader = seen.hosts.keys().find(|key| seen.leads(key));
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_notes_what_its_member_was_started_with() {
+    fn records_the_configuration_that_a_member_started_with() {
         let desired = desired(3);
         let (one, mut notes) = (key("1"), Notes::default());
         assert_eq!(notes.phase(), InitialState::New);
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_has_the_restore_of_the_others_from_its_start_on() {
+    fn a_starting_member_inherits_the_restore_mark() {
         let restore = |trigger: &str| Restore {
             trigger: Some(trigger.to_owned()),
             ..Restore::default()
@@ -300,7 +300,7 @@ mod tests {
             notes.wrote(&key(node), &manifest);
         }
         let trigger = |node, note| notes.manifest(&desired, &key(node), note).restored?.trigger;
-        // A host that was wiped in the middle of the restore still has to get the backup.
+        // A host that was wiped during the restore still needs the backup.
         assert_eq!(trigger("3", Note::Nothing), None);
         for node in ["2", "3"] {
             assert_eq!(trigger(node, Note::Started).as_deref(), Some("new"));

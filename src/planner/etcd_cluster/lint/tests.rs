@@ -4,7 +4,7 @@ use crate::etcd_cluster::{
     spec::restore::Restore,
 };
 
-/// What is wrong with a plan of these steps for three healthy members after a change.
+/// The violations of a plan with these steps, for three healthy members after `change`.
 fn violations(change: impl Fn(&mut Observed), steps: Vec<Step>) -> Vec<String> {
     let desired = desired(3);
     let mut observed = observed(&desired);
@@ -47,7 +47,7 @@ fn a_healthy_cluster_may_be_restarted() {
 }
 
 #[test]
-fn nobody_is_disrupted_without_a_quorum() {
+fn no_member_is_disrupted_without_quorum() {
     for step in [restart(), remove(id(&key("2")))] {
         let unsafe_now = violations(
             |seen| {
@@ -70,7 +70,7 @@ fn nobody_is_disrupted_without_a_quorum() {
 }
 
 #[test]
-fn no_data_goes_of_whom_is_or_may_be_in_the_list() {
+fn data_of_a_possibly_listed_member_is_not_moved() {
     for step in [
         Step::StopMember { node: key("2") },
         Step::SetDataAside { node: key("2") },
@@ -97,7 +97,7 @@ fn one_learner_at_a_time() {
 }
 
 #[test]
-fn members_are_named_by_an_id_of_the_list() {
+fn member_ids_must_be_in_the_member_list() {
     assert_eq!(
         violations(|_| {}, vec![promote(0)]),
         ["promote node 2 when it has caught up: node 2 is not in the list"]
@@ -122,7 +122,7 @@ fn a_voter_without_data_is_not_started() {
 }
 
 #[test]
-fn a_cluster_that_is_being_made_is_not_disrupted() {
+fn a_cluster_is_not_disrupted_during_creation() {
     let new = |seen: &mut Observed| {
         for node in ["1", "2", "3"] {
             crate::etcd_cluster::fixture::host_mut(seen, node).owner = None;

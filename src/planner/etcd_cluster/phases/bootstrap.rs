@@ -12,8 +12,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// Why a new cluster does not start: hosts that cannot reach its CA. Later that would show when the first
-/// certificate ends, years after a person closed a port.
+/// Blocks a creation if a host cannot reach the CA. Otherwise the closed port would go unnoticed until the first
+/// certificate expires.
 pub(crate) fn require_ca(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     if plan.findings().nodes_with(Remedy::Start).next().is_none() {
         return Flow::Continue;
@@ -31,7 +31,7 @@ pub(crate) fn require_ca(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow
     )
 }
 
-/// Members of a new cluster: none becomes ready before a majority runs, so they start together.
+/// Starts the members of a new cluster together, because none becomes ready until a majority runs.
 pub(crate) fn start(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     let down: Vec<NodeKey> = findings.nodes_with(Remedy::Start).cloned().collect();
@@ -44,7 +44,7 @@ pub(crate) fn start(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// Records the first quorum on hosts that do not know of it.
+/// Records the first quorum on hosts that have not recorded it yet.
 pub(crate) fn record(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
     for key in plan.findings().nodes_with(Remedy::Finish) {
         plan.push(Step::FinishBootstrap { node: key.clone() });
@@ -57,7 +57,7 @@ pub(crate) fn close_journal(_: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// What a creation is announced as, before any fact is known.
+/// The lines of `change_plan` for a creation, before anything is observed.
 pub(crate) fn announce_creation(desired: &Desired) -> Vec<String> {
     let hosts: Vec<String> = desired
         .nodes

@@ -1,4 +1,4 @@
-//! Stops a plan where members disagree or are cut off, and only an operator can choose the way out.
+//! Stops a plan if members disagree or are partitioned, and only an operator can decide how to recover.
 
 use crate::etcd_cluster::{
     blocker::Blocker,

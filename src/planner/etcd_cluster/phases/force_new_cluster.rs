@@ -1,4 +1,4 @@
-//! The way out when a quorum is lost for good: one member goes on alone with its data, and the others join it.
+//! Recovery from permanent quorum loss: one member forces a new cluster from its data, and the others rejoin.
 
 use formats::quorum::Quorum;
 
@@ -13,10 +13,10 @@ use crate::{
     name::NodeKey,
 };
 
-/// etcd forgets all other members at a start with this option, and keeps what its log has.
+/// With this option, etcd removes all other members at startup and keeps the entries in its log.
 pub const FORGETS_OTHERS: &str = "force-new-cluster: true\n";
 
-/// The plan for that. `is_resumed` is whether it was cut off: then it is resumed, whatever the members say meanwhile.
+/// Plans the recovery. An interrupted one (`is_resumed`) continues regardless of what the members report.
 pub(crate) fn force_new_cluster(
     state: &ClusterState<'_>,
     restore: &Restore,
@@ -46,7 +46,7 @@ pub(crate) fn force_new_cluster(
         .into_iter()
         .map(|key| Location::of(state.desired, key))
         .collect();
-    // Those that the configuration has no place for any more may be back with their data too.
+    // Members whose nodes were removed from the configuration may also return with their data.
     let former = state
         .desired
         .change
@@ -57,13 +57,13 @@ pub(crate) fn force_new_cluster(
     let removed = state.desired.change.former.iter();
     let removed = removed.filter(|former| !state.desired.nodes.contains_key(&former.key));
     let voters = state.desired.nodes.len() + removed.count() - state.desired.change.new_nodes.len();
-    // Those that return know the cluster as it was, or with new nodes that an earlier apply has let join.
+    // Returning members know either the previous membership, or one with the nodes that an earlier apply added.
     let is_quorum = |others: usize, voters| others > 0 && others + 1 >= Quorum::of(voters).size();
     let may_serve =
         is_quorum(returning.len() - new, voters) || is_quorum(returning.len(), voters + new);
     if !is_resumed && state.observed.members().is_some() {
         plan.block(Blocker::ForceNewClusterWithQuorum);
-        // Left by an apply that was killed: the next start of the member would split the cluster.
+        // A killed apply can leave the option behind, and the member's next start would then split the cluster.
         let configuration = state.observed.configuration(&state.desired.name, node);
         if configuration.is_some_and(|text| text.contains(FORGETS_OTHERS)) {
             let (node, owes_restart) = (node.clone(), false);
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_goes_on_alone_when_the_others_cannot_come_back() {
+    fn forces_a_new_cluster_when_the_other_members_cannot_return() {
         let alone = "force a new cluster from the data of node 1: writes that only other members have are lost";
         let mut seen = observed(&desired(3));
         without_quorum(&mut seen);
@@ -134,7 +134,7 @@ mod tests {
         }
         let steps = plan(&wanted("member:1", &["2", "3"]), &seen).steps;
         assert_eq!(steps[0].to_string(), alone);
-        // Hosts that lost their data are there to join.
+        // Hosts that lost their data can rejoin.
         let mut seen = observed(&desired(3));
         for node in ["2", "3"] {
             lose_data(&desired(3), &mut seen, node);
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_goes_on_alone_while_a_quorum_is_there_or_may_return() {
+    fn refuses_to_force_a_new_cluster_while_quorum_exists_or_may_return() {
         let mut seen = observed(&desired(3));
         let quorum = why_not(&wanted("member:1", &[]), &seen);
         assert!(quorum.contains("has quorum"), "{quorum}");
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_were_taken_away_may_return_with_their_data() {
+    fn removed_nodes_may_return_with_their_data() {
         let mut wanted = wanted("member:1", &[]);
         wanted.change.former = former_members(&desired(3), &read(&config(1)));
         wanted.nodes.retain(|node, _| *node == key("1"));
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_never_went_on_alone_does_not_do_so_later_by_itself() {
+    fn an_abandoned_recovery_does_not_force_a_new_cluster_later() {
         let wanted = wanted("member:1", &[]);
         let mut seen = observed(&desired(3));
         let manifest = Manifest {
@@ -201,9 +201,9 @@ mod tests {
         let owner = host_mut(&mut seen, "1").owner.as_mut().expect("an owner");
         owner.manifest = manifest.to_json();
         assert!(why_not(&wanted, &seen).contains("has quorum"));
-        // Without the block all is as it was.
+        // Without the `restore` block, nothing is blocked.
         assert_eq!(plan(&desired(3), &seen).blocked, []);
-        // The option that would make it do so goes, with the block or without.
+        // The leftover option is removed, with or without the block.
         let files = &mut host_mut(&mut seen, "1").files;
         let file = files
             .get_mut("/etc/etcd/etcd-k8s-1-conf.yaml")
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn new_nodes_make_no_minority_of_those_that_may_return() {
+    fn new_nodes_do_not_turn_returning_members_into_a_minority() {
         let mut seen = observed(&desired(3));
         without_quorum(&mut seen);
         seen.hosts.retain(|node, _| *node == key("1"));
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_growth_that_was_cut_off_does_not_bar_the_way_out() {
+    fn an_interrupted_scale_up_does_not_block_recovery() {
         let mut seen = observed(&desired(5));
         without_quorum(&mut seen);
         for node in ["2", "3", "5"] {

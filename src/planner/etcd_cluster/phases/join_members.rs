@@ -1,7 +1,7 @@
-//! Nodes that are out of the member list, do not vote yet, or have lost their data.
+//! Joins nodes that are not in the member list, are still learners, or have lost their data.
 //!
-//! One at a time, and what was begun is finished first: etcd takes one learner, and lets it start only
-//! if the list and its configuration name the same members (`ValidateClusterAndAssignIDs`).
+//! Nodes join one at a time, and an unfinished join is completed first. etcd allows one learner, and starts it only if
+//! the member list and its configuration name the same members (`ValidateClusterAndAssignIDs`).
 
 use formats::member::parse;
 
@@ -30,20 +30,20 @@ use crate::{
     },
 };
 
-/// What a node needs, in the order in which nodes are worked on.
+/// What a node needs, in order of priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Need {
-    /// It votes; what let it in is still there.
-    Close(u64),
+    /// It is a voter, but the marker file that let it join is still installed.
+    FinishJoin(u64),
     /// It is a learner.
     Promote(u64),
-    /// It is a learner and its data is gone; until it is out, no other can join.
-    Relearn(u64),
-    /// It is in no list.
+    /// It is a learner that lost its data. No other node can join until it is removed.
+    ReplaceLearner(u64),
+    /// It is not in the member list.
     Add,
-    /// It votes and its data is gone.
+    /// It is a voter that lost its data.
     Replace(u64),
-    /// Not known.
+    /// Its membership is unknown.
     Unknown,
 }
 
@@ -53,58 +53,58 @@ fn need(state: &ClusterState<'_>, key: &NodeKey) -> Need {
         Standing::Unknown => Need::Unknown,
         Standing::Absent => Need::Add,
         Standing::Voter(member) if has_wal && !state.observed.is_outdated(key) => {
-            Need::Close(member.id)
+            Need::FinishJoin(member.id)
         }
         Standing::Voter(member) => Need::Replace(member.id),
-        // etcd names a member when it has started once. Started again without its data it would
-        // break the promise of what it has confirmed.
+        // A member has a name in the list once it has started. Restarting it without its data would lose entries that
+        // it has acknowledged.
         Standing::Learner(member)
-            if (!has_wal && !member.name.is_empty()) || is_elsewhere(state, key, member) =>
+            if (!has_wal && !member.name.is_empty()) || has_moved(state, key, member) =>
         {
-            Need::Relearn(member.id)
+            Need::ReplaceLearner(member.id)
         }
         Standing::Learner(member) => Need::Promote(member.id),
     }
 }
 
-/// Whether a learner began to join at another peer URL, or on other disks, than the node has now.
-fn is_elsewhere(state: &ClusterState<'_>, key: &NodeKey, member: &MemberFact) -> bool {
+/// Whether a learner started to join with a different peer URL or different disks than the node has now.
+fn has_moved(state: &ClusterState<'_>, key: &NodeKey, member: &MemberFact) -> bool {
     let url = state.desired.peer_url(&state.desired.nodes[key]);
     member.is_learner
         && (!member.peer_urls.contains(&url)
             || state.observed.is_on_other_disks(state.desired, key))
 }
 
-/// Nodes whose data seems lost. Hosts are not observed at once: a member that was starting when its host
-/// was observed may have a name in the list by the time that another member told it. Observed once more,
-/// such a node has data, or has none for good.
+/// Nodes whose data appears to be lost. Hosts are not observed atomically: a member that was starting when its host was
+/// observed may already have a name in the list that another member returns. A second observation settles whether it
+/// has data.
 pub fn without_data<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     let state = ClusterState::new(desired, observed);
     let is_lost = |key: &&NodeKey| {
         let needs = observed.host(key).map(|_| need(&state, key));
-        matches!(needs, Some(Need::Relearn(_) | Need::Replace(_)))
+        matches!(needs, Some(Need::ReplaceLearner(_) | Need::Replace(_)))
     };
     desired.nodes.keys().filter(is_lost).collect()
 }
 
-/// Whether a host has nothing of its node, and no quorum can say whether that may join: a removal that
-/// was cut off leaves such hosts, and installing there would not help.
-pub(crate) fn is_idle(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+/// Whether a host has nothing of its node, and no quorum can confirm that it may join. An interrupted destroy leaves
+/// such hosts, and installing there would not help.
+pub(crate) fn is_empty_without_quorum(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let host = state.observed.host(key).filter(|host| host.owner.is_none());
     host.is_some() && need(state, key) == Need::Unknown
 }
 
-/// Whether the member of a node would run if it was started now.
+/// Whether the member of a node would run if it were started now.
 pub(crate) fn can_run(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     let is_welcome = match state.standing(key) {
         Standing::Absent => false,
-        Standing::Learner(member) => !is_elsewhere(state, key, member),
+        Standing::Learner(member) => !has_moved(state, key, member),
         Standing::Voter(_) | Standing::Unknown => true,
     };
     state.has_data(key) && is_welcome
 }
 
-/// Brings nodes back that must join again.
+/// Plans the joins and rejoins.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let mut needs: Vec<(Need, &NodeKey, &HostFacts)> = plan
         .findings()
@@ -130,7 +130,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
     for (need, key, host) in needs {
         if let Some(denied) = &denied
-            && !matches!(need, Need::Unknown | Need::Close(_))
+            && !matches!(need, Need::Unknown | Need::FinishJoin(_))
         {
             plan.block(Blocker::CannotJoin {
                 node: Location::of(state.desired, key),
@@ -147,7 +147,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
                     Blocker::DataLostWithoutQuorum { node }
                 });
             }
-            (Need::Close(member_id), _) => plan.push(Step::PromoteLearner {
+            (Need::FinishJoin(member_id), _) => plan.push(Step::PromoteLearner {
                 node: key.clone(),
                 member_id,
             }),
@@ -162,21 +162,21 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
                     member_id,
                 });
             }
-            (Need::Relearn(_) | Need::Add | Need::Replace(_), Some(obstacle)) => {
+            (Need::ReplaceLearner(_) | Need::Add | Need::Replace(_), Some(obstacle)) => {
                 plan.block(Blocker::CannotJoin {
                     node: Location::of(state.desired, key),
                     why: obstacle.clone(),
                 });
             }
             (Need::Add, None) => add(state.desired, key, host, plan),
-            (Need::Relearn(member_id) | Need::Replace(member_id), None) => {
+            (Need::ReplaceLearner(member_id) | Need::Replace(member_id), None) => {
                 replace(state, key, host, member_id, plan);
             }
         }
     }
 }
 
-/// Removes one member whose data is lost ahead of its rejoin, because it stands in the way of another phase.
+/// Removes one member whose data is lost ahead of its rejoin, because it blocks another phase.
 pub(crate) fn remove_lost(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     plan.extend(first_lost(state, &plan.findings()));
 }
@@ -187,8 +187,8 @@ pub(crate) fn first_lost(state: &ClusterState<'_>, findings: &Findings<'_>) -> O
     remove_lost_member(state, &nodes)
 }
 
-/// Takes a member whose data is lost out of the list while a former one cannot leave for want of a quorum:
-/// what is dead is then no longer counted against live members.
+/// Removes a member whose data is lost, when a former member cannot be removed for lack of quorum. The dead member then
+/// no longer counts towards the quorum size.
 pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -> Option<Step> {
     let is_allowed = denied(state.desired, &state.observed).is_none()
         && resolution::obstacle(state.desired, &state.observed).is_none();
@@ -207,8 +207,8 @@ pub(crate) fn remove_lost_member(state: &ClusterState<'_>, nodes: &[&NodeKey]) -
     })
 }
 
-/// What takes a new node's learner out again after a change has failed. The state does not have that node: if the
-/// configuration is reverted, its learner would be an unknown member that keeps all others from joining.
+/// The steps that remove a new node's learner after a failed change. The node is not in the state, so if the
+/// configuration is reverted, its learner would be an unmanaged member that blocks all other joins.
 pub(crate) fn remove_learner(state: &ClusterState<'_>, key: &NodeKey) -> Option<[Step; 2]> {
     let Standing::Learner(member) = state.standing(key) else {
         return None;
@@ -231,8 +231,7 @@ fn is_up(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
         .is_some_and(UnitFact::is_up)
 }
 
-/// Whether a learner that has not begun waits with other members in its configuration than are listed:
-/// the list changed after it was written.
+/// Whether an unstarted learner's `initial-cluster` differs from the member list, which changed after it was written.
 fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &HostFacts) -> bool {
     let path = names::configuration(&state.desired.name, key);
     let content = host.files.get(&path).and_then(|file| file.content.clone());
@@ -248,13 +247,13 @@ fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &Hos
         && wanted.and_then(|file| initial(&file.content)) != content.and_then(|text| initial(&text))
 }
 
-/// Why a member that left now could not join again.
+/// Why a member that is removed now could not rejoin.
 pub(crate) fn join_obstacle(state: &ClusterState<'_>) -> Option<String> {
     let denied = denied(state.desired, &state.observed).map(|[why, way]| format!("{why}; {way}"));
     denied.or_else(|| obstacle(state))
 }
 
-/// What stands in the way of any joining node.
+/// What prevents any node from joining.
 fn obstacle(state: &ClusterState<'_>) -> Option<String> {
     if let Some(stranger) = unknown_members(state.desired, &state.observed).first() {
         return Some(format!(
@@ -277,7 +276,7 @@ fn obstacle(state: &ClusterState<'_>) -> Option<String> {
     ))
 }
 
-/// A learner with an empty data directory, and what is in the way of that.
+/// The steps that add a learner, after clearing any old process and data.
 pub(crate) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut Draft<'_>) {
     let node = || key.clone();
     if is_up(desired, key, host) {
@@ -295,7 +294,7 @@ pub(crate) fn add(desired: &Desired, key: &NodeKey, host: &HostFacts, plan: &mut
     plan.extend(join(key));
 }
 
-/// From an empty data directory to a voter.
+/// The steps from an empty data directory to a voter.
 pub(crate) fn join(key: &NodeKey) -> [Step; 3] {
     let node = || key.clone();
     [
@@ -310,7 +309,8 @@ pub(crate) fn join(key: &NodeKey) -> [Step; 3] {
     ]
 }
 
-/// A member whose data is lost comes back as another one: its id has promised what it cannot keep.
+/// Replaces a member whose data is lost. It needs a new ID, because the old one has acknowledged entries that it no
+/// longer has.
 fn replace(
     state: &ClusterState<'_>,
     key: &NodeKey,

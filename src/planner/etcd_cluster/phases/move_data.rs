@@ -1,8 +1,8 @@
-//! Members whose data goes to other directories on their hosts.
+//! Moves members to other data directories on their hosts.
 //!
-//! No file is copied. One at a time, a member leaves the cluster, its data is moved aside, and it joins again on the new
-//! disks. So there is never a second copy under the same member id that a start could pick up. Its manifest says where its
-//! data is at each moment.
+//! No file is copied. One at a time, each member is removed, its data is moved aside, and it rejoins on the new disks.
+//! There is therefore never a second copy with the same member ID that a start could pick up. The manifest records
+//! where the data is at each point.
 
 use crate::{
     etcd_cluster::{
@@ -22,7 +22,7 @@ use crate::{
     name::NodeKey,
 };
 
-/// Fewest members of which one can leave while the others keep two copies.
+/// The smallest cluster that keeps two copies of the data while one member is removed.
 pub(crate) const FEWEST: usize = 3;
 
 /// Adds the steps for voters whose data is in other directories: first one that is down, the leader last.
@@ -62,14 +62,14 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// Whether a member that is down moves without being started first: its disk may be full, and the reason for the move.
+/// Whether a stopped member moves without being started first. A full disk may be the reason for the move.
 pub(crate) fn replaces_start(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     !state.is_healthy(key)
         && state.observed.is_on_other_disks(state.desired, key)
         && may_relocate(state, key).is_ok()
 }
 
-/// The id of a member that may leave . Nothing is urgent here, so all others must be healthy.
+/// The ID of a member that may be removed. A move is not urgent, so all other members must be healthy.
 fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, String> {
     if state.desired.nodes.len() < FEWEST {
         return Err(format!("moving data requires at least {FEWEST} members"));
@@ -89,7 +89,7 @@ fn may_relocate(state: &ClusterState<'_>, key: &NodeKey) -> Result<u64, String> 
     }
     match state.standing(key) {
         Standing::Voter(member) => Ok(member.id),
-        // Foreseen: the steps before it bring a quorum back.
+        // In a preview, the earlier steps restore quorum.
         _ if !state.recovering().is_empty() => Ok(0),
         _ => Err("no member returned the member list".to_owned()),
     }
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn members_join_anew_one_at_a_time_and_the_leader_last() {
+    fn members_rejoin_one_at_a_time_and_the_leader_last() {
         expect![[r#"
             prepare the host of 1
             prepare the host of 2
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn no_data_moves_while_a_host_is_away() {
+    fn no_data_moves_while_a_host_is_unreachable() {
         let mut seen = observed(&desired(5));
         lose(&mut seen, "5");
         let plan = planned(&moved(5), &seen);

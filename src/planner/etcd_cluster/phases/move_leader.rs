@@ -8,8 +8,8 @@ use crate::{
     name::NodeKey,
 };
 
-/// Moves leadership to a healthy member before the one that has it is disrupted. Where this is not allowed
-/// a member that stops hands it over itself (`TryLeadershipTransferOnShutdown`), to any voter.
+/// Moves leadership to a healthy member before the leader is disrupted. If that is not permitted, the stopping leader
+/// transfers it to any voter by itself (`TryLeadershipTransferOnShutdown`).
 pub(crate) fn move_leader_first(state: &ClusterState<'_>, key: &NodeKey) -> Option<Step> {
     if denied(state.desired, &state.observed).is_some() {
         return None;

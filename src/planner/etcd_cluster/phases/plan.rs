@@ -19,7 +19,7 @@ pub fn plan(desired: &Desired, observed: &Observed) -> Plan {
     plan_with(desired, observed, Ca::Available)
 }
 
-/// What can be done for a cluster that exists while its CA signs nothing.
+/// Plans what is possible for an existing cluster while its CA cannot sign.
 pub fn plan_without_ca(desired: &Desired, observed: &Observed) -> Plan {
     plan_with(desired, observed, Ca::Unavailable)
 }

@@ -8,7 +8,7 @@ use crate::{
         names,
         phases::{
             draft::Draft,
-            join_members::{can_run, is_idle},
+            join_members::{can_run, is_empty_without_quorum},
             move_data::replaces_start,
             restart_all,
         },
@@ -26,7 +26,10 @@ use crate::{
 
 /// Drops findings whose repair could not help.
 pub(crate) fn skip_futile_repairs(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
-    let idle: Vec<&NodeKey> = state.nodes().filter(|key| is_idle(state, key)).collect();
+    let idle: Vec<&NodeKey> = state
+        .nodes()
+        .filter(|key| is_empty_without_quorum(state, key))
+        .collect();
     let moving: Vec<&NodeKey> = state
         .nodes()
         .filter(|key| replaces_start(state, key))
@@ -45,7 +48,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         if !(state.is_bootstrapped() && defers_certificates(state, findings, key)) {
             issue_certificates(key, &Role::ALL, plan);
         } else if !state.is_healthy(key) {
-            // It may not answer for want of these, and other members never see them.
+            // The member may be unresponsive because these are missing, and its peers never see them.
             issue_certificates(key, &[Role::Server, Role::Client], plan);
         }
         if !defers_files(state, findings, key) {
@@ -54,7 +57,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// What hosts lack for a restore. That starts all members, so no restart is owed.
+/// Installs what hosts lack for a restore. The restore starts all members, so no restart is recorded as pending.
 pub(crate) fn for_restore(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     for key in findings.nodes() {
@@ -130,14 +133,14 @@ fn defers_certificates(state: &ClusterState<'_>, findings: &Findings<'_>, key: &
         && is_renamed(state.desired, &state.observed, key)
 }
 
-/// Whether files are written only right before the restart that shows what they are worth: an option that
-/// etcd does not take must be met by one member, and not wait for the crash of the next.
+/// Whether files are written only right before the restart that tests them. An option that etcd rejects must stop one
+/// member, and not lie in wait for the next crash of another.
 fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey) -> bool {
     let (desired, observed) = (state.desired, &*state.observed);
     if restart_all::is_needed(state) {
         return false;
     }
-    // The file may be all that tells which entry of the member list is this member.
+    // The file may be the only thing that identifies this member in the member list.
     if (findings.has(key, Remedy::Update) && findings.needs_restart(key))
         || is_expected_back(desired, observed, key)
     {
@@ -146,14 +149,14 @@ fn defers_files(state: &ClusterState<'_>, findings: &Findings<'_>, key: &NodeKey
     let Some(finding) = findings.get(key, Remedy::WriteAndRestart) else {
         return false;
     };
-    // What it was started with last is known to be good.
+    // The configuration of its last start is known to work.
     let is_proven = observed.manifest(key).is_some_and(|manifest| {
         manifest.started_with == fingerprint(desired, key, &desired.nodes[key])
             && !state.runs_other_version(key)
     });
-    // A member that does not serve, and whose files are broken, has nothing to lose.
+    // A member that is not serving and has broken files has nothing to lose.
     let is_broken = finding.drift.is_some() && !state.is_healthy(key);
-    // One that is down alone starts with them: what it was stopped with may be why.
+    // The only stopped member starts with the new files, because the old ones may be why it stopped.
     let unit = names::unit(&desired.name, key);
     let unit = observed.host(key).and_then(|host| host.units.get(&unit));
     let is_down = !unit.is_some_and(UnitFact::is_up) && may_disrupt_now(state, key).is_ok();

@@ -16,11 +16,11 @@ use crate::{
     release::version,
 };
 
-/// How old a snapshot may be when the first member goes to another version, in milliseconds.
-const FRESH_MS: i64 = 3_600_000;
+/// The maximum age of the snapshot when the first member changes version, in milliseconds.
+const MAX_SNAPSHOT_AGE_MS: i64 = 3_600_000;
 
 /// The last minor version with the v2 API.
-const HAS_V2: u64 = 5;
+const LAST_MINOR_WITH_V2: u64 = 5;
 
 pub(crate) fn snapshot(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     plan.extend(snapshot_first(state.desired, &state.observed));
@@ -29,14 +29,14 @@ pub(crate) fn snapshot(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 /// Enables or cancels a downgrade.
 pub(crate) fn storage_version(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if let Some(step) = change_format(state.desired, &state.observed) {
-        // etcd changes the format only when it has heard from every member.
+        // etcd changes the storage version only after it has heard from every member.
         join_members::remove_lost(state, plan);
         plan.push(step);
     }
 }
 
-/// What lets all members write data that the wanted version reads, before the first one runs it; or their own again, if
-/// they are on the way down and should not be.
+/// The step that enables a downgrade before the first member runs the older version, or cancels a downgrade that is no
+/// longer desired.
 pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<Step> {
     let wanted = Some(desired.version.minor);
     let minor = |text: &str| version::plain(text).map(|version| version.minor);
@@ -51,8 +51,10 @@ pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<St
     });
     let runs_newer = members.iter().any(|etcd| minor(&etcd.version) > wanted);
     let writes_newer = members.iter().any(|etcd| {
-        let is_untold = etcd.cluster_version.is_empty();
-        is_untold || minor(&etcd.cluster_version) > wanted || minor(&etcd.storage_version) > wanted
+        let is_unreported = etcd.cluster_version.is_empty();
+        is_unreported
+            || minor(&etcd.cluster_version) > wanted
+            || minor(&etcd.storage_version) > wanted
     });
     let mut keys = desired.nodes.keys();
     let node = keys.find(|key| observed.is_healthy(key))?;
@@ -63,7 +65,7 @@ pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<St
     })
 }
 
-/// Members whose data is searched for content of the v2 API before a snapshot, each with the etcdutl that can do it.
+/// The members to check for v2 data before a snapshot, each with the etcdutl that can run the check.
 pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a NodeKey, String)> {
     let leaves = desired
         .change
@@ -71,11 +73,12 @@ pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a Node
         .as_ref()
         .unwrap_or(&desired.version)
         .minor
-        > HAS_V2;
+        > LAST_MINOR_WITH_V2;
     let check = |key: &'a NodeKey| {
-        let runs = running(desired, observed, key).filter(|runs| runs.minor == HAS_V2)?;
-        // The patch that comes next may be the first one that reads the log too.
-        let version = if desired.version.minor == HAS_V2 {
+        let runs =
+            running(desired, observed, key).filter(|runs| runs.minor == LAST_MINOR_WITH_V2)?;
+        // The next patch release may be the first whose check also reads the write-ahead log.
+        let version = if desired.version.minor == LAST_MINOR_WITH_V2 {
             &desired.version
         } else {
             &runs
@@ -90,7 +93,7 @@ pub fn v2_checks<'a>(desired: &'a Desired, observed: &Observed) -> Vec<(&'a Node
         .collect()
 }
 
-/// A snapshot of the data before the first member runs another version, unless a host has it already.
+/// Takes a snapshot before the first member runs another version, unless a host already has one.
 pub(crate) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<Step> {
     let kept = names::kept(&desired.name, &desired.version);
     let mut nodes = desired.nodes.keys();
@@ -101,12 +104,12 @@ pub(crate) fn snapshot_first(desired: &Desired, observed: &Observed) -> Option<S
         let host = observed.host(key);
         let file = host.and_then(|host| Some((host, host.files.get(&kept)?)));
         file.is_some_and(|(host, file)| {
-            // One from before the last start of the member belongs to another change. A start in the future says
-            // nothing: the clock was set back.
+            // A snapshot from before the member's last start belongs to another change. A start time in the future is
+            // ignored, because the clock was set back.
             let unit = host.units.get(&names::unit(&desired.name, key));
             let since = file.modified_ms + 1..=host.now_ms;
             let was_restarted = unit.is_some_and(|unit| since.contains(&unit.active_since_ms));
-            has_begun || (host.now_ms - file.modified_ms < FRESH_MS && !was_restarted)
+            has_begun || (host.now_ms - file.modified_ms < MAX_SNAPSHOT_AGE_MS && !was_restarted)
         })
     };
     let is_due = nodes

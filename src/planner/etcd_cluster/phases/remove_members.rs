@@ -1,6 +1,7 @@
-//! Members that the cluster still has and the configuration does not: nodes that are gone, or have moved to another
-//! machine. A dead one leaves before others join, because it counts against the quorum. A live one leaves after
-//! them, so that the cluster never tolerates fewer failures than before.
+//! Removes former members, whose nodes were removed from the configuration or moved to another machine.
+//!
+//! A dead member is removed before others join, because it counts towards the quorum size. A live member is removed
+//! afterwards, so that the fault tolerance never drops.
 
 use formats::quorum::Quorum;
 
@@ -26,11 +27,11 @@ use crate::{
     release::version,
 };
 
-/// The same, knowing which former members were healthy at the refresh. Plan and apply both go by that, and so agree on the
-/// order; whether a member may leave is asked again when its turn comes.
+/// Records which former members were healthy at the refresh. Plan and apply both use this, so they agree on the order.
+/// Whether a removal is safe is checked again right before it.
 pub(crate) fn with_former_health(mut desired: Desired, known: &Observed) -> Desired {
     for former in &mut desired.change.former {
-        // One that runs another version would hold back those that join.
+        // A member that runs another version would hold back the joining ones.
         let runs_it = known.member(&former.key).is_some_and(|etcd| {
             version::plain(&etcd.version).as_ref() == Some(&desired.spec.version)
         });
@@ -40,14 +41,14 @@ pub(crate) fn with_former_health(mut desired: Desired, known: &Observed) -> Desi
     desired
 }
 
-/// Nodes that are still to become voters.
+/// Nodes that have yet to become voters.
 fn joiners<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
     let joins =
         |key: &&NodeKey| matches!(state.standing(key), Standing::Absent | Standing::Learner(_));
     state.nodes().filter(joins).collect()
 }
 
-/// What a cluster tolerates before it grows, and after each promotion; `None` if it does not grow.
+/// Describes the fault tolerance before a scale-up and after each promotion; `None` if the cluster does not grow.
 pub(crate) fn growth(before: &Desired, wanted: &Desired, observed: &Observed) -> Option<String> {
     let (from, to) = (before.nodes.len(), wanted.nodes.len());
     let keys = wanted.nodes.keys();
@@ -81,7 +82,7 @@ pub(crate) fn dead(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     }
 }
 
-/// What takes them out of the list, one after the other, or why the first cannot go now.
+/// The steps that remove former members one at a time, or why the first one cannot be removed now.
 pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocker> {
     let (mut listed, healthy) = (
         listed_former(state.desired, &state.observed),
@@ -90,8 +91,8 @@ pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocke
     if !joiners(state).is_empty() {
         listed.retain(|(former, _)| !former.is_live);
     }
-    // A learner goes first, then dead members: they count against the quorum. A plan does not see the former host of a node
-    // that moves, so such a node keeps its place in the order.
+    // Learners come first, then dead members, which count towards the quorum size. A plan does not observe the former
+    // host of a moving node, so such a node keeps its position.
     listed.sort_by_key(|(former, member)| {
         let is_late = healthy.contains(&member.id) || state.desired.nodes.contains_key(&former.key);
         (!member.is_learner, is_late)
@@ -107,7 +108,7 @@ pub(crate) fn due_removals(state: &ClusterState<'_>) -> Result<Vec<Step>, Blocke
     Ok(retirements(&listed, state.quorum().voters()))
 }
 
-/// Foresees that live members leave when the steps of `plan` have let all others join.
+/// Previews the removal of live members after the steps of `plan` have joined all other nodes.
 pub(crate) fn live(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let mut live = listed_former(state.desired, &state.observed);
     live.retain(|(former, _)| former.is_live);
@@ -141,8 +142,8 @@ fn retirements(listed: &[(&Former, &MemberFact)], voters: usize) -> Vec<Step> {
     steps.collect()
 }
 
-/// Why former members cannot leave while the member list is not told: they may still vote, and a member that is taken off
-/// its host before it has left the list is a vote that is lost.
+/// Blocks removals while the member list is unknown. A former member may still be a voter, and uninstalling it before
+/// it has left the list would lose a vote.
 fn unknown_member_list(state: &ClusterState<'_>) -> Option<Blocker> {
     let former = state.desired.change.former.first()?;
     if state.observed.members().is_some() {
@@ -179,7 +180,7 @@ mod tests {
         changed_of(3, change)
     }
 
-    /// A cluster after a change of its nodes, and what hosts say that stay.
+    /// A cluster after a change of its nodes, and an observation of the remaining hosts.
     fn changed_of(members: usize, change: impl Fn(&mut Desired)) -> (Desired, Observed) {
         let before = desired(members);
         let mut wanted = before.clone();
@@ -207,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_more_joins_as_a_learner() {
+    fn an_added_node_joins_as_a_learner() {
         let (wanted, seen) = changed(|wanted| {
             let node = fourth(wanted);
             wanted.nodes.insert(key("4"), node);
@@ -223,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_less_leaves_the_list_while_the_others_are_a_quorum() {
+    fn a_node_is_removed_only_while_the_others_are_a_quorum() {
         let (wanted, mut seen) = changed(|wanted| drop(wanted.nodes.remove(&key("3"))));
         let leaves = "remove node 3 (10.0.1.13) from the cluster, which then has 2 members and tolerates no failure";
         assert_eq!(steps(&wanted, &seen), [leaves]);
@@ -235,7 +236,7 @@ mod tests {
                 .starts_with("node 3 (10.0.1.13) cannot be removed: 1 of the other 2"),
             "{blocked:?}"
         );
-        // Down to one: the other that leaves must be well, or what is left has no quorum for a moment.
+        // When shrinking to one member, the other leaving member must be healthy, or quorum is briefly lost.
         let (wanted, mut seen) = changed(|wanted| {
             wanted.nodes.remove(&key("2"));
             wanted.nodes.remove(&key("3"));
@@ -247,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn no_member_leaves_while_the_list_is_not_told() {
+    fn no_member_is_removed_while_the_member_list_is_unknown() {
         let (wanted, mut seen) = changed(|wanted| drop(wanted.nodes.remove(&key("3"))));
         for node in ["1", "2"] {
             let etcd = host_mut(&mut seen, node).etcd.as_mut().expect("a member");
@@ -261,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn members_without_data_make_way_for_one_that_cannot_leave_before() {
+    fn members_without_data_are_removed_first_to_unblock_a_removal() {
         let (wanted, mut seen) = changed_of(5, |wanted| drop(wanted.nodes.remove(&key("1"))));
         let first = crate::etcd_cluster::fixture::id(&key("1"));
         host_mut(&mut seen, "2").heard.insert(first);
@@ -303,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_members_go_than_a_cluster_can_lose() {
+    fn refuses_to_replace_more_members_than_the_cluster_tolerates() {
         let check = |change: &dyn Fn(&mut Desired)| {
             let before = desired(3);
             let mut wanted = before.clone();
@@ -408,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_says_that_growth_goes_through_two_voters() {
+    fn announces_that_a_scale_up_passes_through_two_voters() {
         let view = View {
             before: Some(desired(1)),
             ..View::of(desired(3), observed(&desired(1)))

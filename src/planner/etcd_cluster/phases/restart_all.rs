@@ -9,7 +9,7 @@ use crate::{
     name::NodeKey,
 };
 
-/// One member alone would wait for the others in vain.
+/// A member that restarted alone would wait for the others forever.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let findings = plan.findings();
     let nodes: Vec<NodeKey> = findings
@@ -27,7 +27,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     Flow::Stop
 }
 
-/// Whether no member can serve before a quorum of them has other certificates, and trusts these.
+/// Whether no member can serve until a quorum has new certificates and trusts them.
 pub(crate) fn is_needed(state: &ClusterState<'_>) -> bool {
     let exceptions = state.desired.change.exceptions.as_ref();
     exceptions.is_some_and(|exceptions| exceptions.is_together)

@@ -1,4 +1,4 @@
-//! Data out of a backup: for a cluster that is being made, or in place of what a cluster has.
+//! Restores a backup, into a new cluster or in place.
 
 use formats::quorum::Quorum;
 
@@ -18,7 +18,7 @@ use crate::{
     name::NodeKey,
 };
 
-/// Gives the backup to the nodes of a new cluster that have no data yet.
+/// Restores the backup on the nodes of a new cluster that have no data yet.
 pub(crate) fn at_creation(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let nodes: Vec<NodeKey> = state
         .nodes()
@@ -44,7 +44,7 @@ enum Recovery<'a> {
     },
 }
 
-/// Replaces the data of a cluster that exists, if the user asked for it and it was not done.
+/// Replaces the data of an existing cluster, if a restore is requested and not yet done.
 pub(crate) fn in_place(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     match pending(state) {
         None => return Flow::Continue,
@@ -74,7 +74,7 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
         .restore
         .as_ref()
         .filter(|restore| restore.trigger.is_some());
-    // A backup that turns out to be unusable must not keep the cluster down: a new restore gives all members other data.
+    // An unusable backup must not keep the cluster down, so a new restore supersedes the unfinished one.
     if let Some(mark) = unfinished
         && mark.trigger.as_deref() != desired.restore_trigger()
         && !desired.gets_backup()
@@ -85,7 +85,7 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
         }));
     }
     let restore = restore?;
-    // One that joined since has no mark, and got its data from the others.
+    // A member that joined later has no mark, and got its data from the others.
     let is_applied =
         desired.change.is_restore_applied || marks.iter().any(|mark| is_done(mark, restore));
     if unfinished.is_none() && is_applied {
@@ -104,7 +104,7 @@ fn pending<'a>(state: &ClusterState<'a>) -> Option<Recovery<'a>> {
     if unfinished.is_some() {
         return Some(Recovery::FromBackup(restore));
     }
-    // One that leaves would go on with the old data, alone: it leaves while the others are a quorum.
+    // A leaving member would keep running with the old data, so it is removed first, while the others are a quorum.
     match due_removals(state) {
         Ok(removals) => removals.is_empty().then_some(Recovery::FromBackup(restore)),
         Err(removal) => Some(Recovery::Blocked(Blocker::RestoreAwaitsRemoval {
@@ -117,17 +117,17 @@ fn is_done(mark: &Restored, restore: &Restore) -> bool {
     mark.is_done && mark.trigger == restore.trigger
 }
 
-/// Whether `mark`, one of the `marks` on all hosts, is of a restore that has to be completed.
+/// Whether `mark`, one of the `marks` on all hosts, belongs to a restore that must be completed.
 fn is_unfinished(state: &ClusterState<'_>, marks: &[Restored], mark: &Restored) -> bool {
     let is_obsolete = if mark.is_of_survivor() {
-        // A member that was to force a new cluster and never did is one of them as before, as long as others serve.
+        // A member that never carried out its forced new cluster remains an ordinary member while others serve.
         state
             .observed
             .members()
             .is_some_and(|members| members.len() > 1)
     } else {
-        // A restore touches no data before a majority has its mark. One that a majority does not know was replaced while
-        // this host was away, or never began.
+        // A restore changes no data until a majority has its mark. A mark that the majority lacks was superseded while
+        // this host was unreachable, or its restore never started.
         let others = marks
             .iter()
             .filter(|other| other.is_done && other.trigger != mark.trigger);
@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_exists_keeps_its_data_until_somebody_asks() {
+    fn an_existing_cluster_keeps_its_data_until_a_restore_is_triggered() {
         let seen = observed(&desired(3));
         assert_eq!(steps(&wanted(None), &seen), [""; 0]);
         let asked = steps(&wanted(Some("now")), &seen);
@@ -280,14 +280,14 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_that_was_cut_off_goes_on_with_the_same_backup() {
+    fn an_interrupted_restore_resumes_with_the_same_backup() {
         let wanted = wanted(Some("now"));
         let mut seen = observed(&desired(3));
         for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
             mark(&mut seen, node, "now", is_done);
         }
         assert!(steps(&wanted, &seen)[0].contains("restore backup latest on nodes 2, 3"));
-        // It was cut off while it wrote the marks.
+        // The apply was interrupted while writing the marks.
         let mut torn = seen.clone();
         unmark(&mut torn, "3");
         assert!(steps(&wanted, &torn)[0].contains("restore backup latest on nodes 2, 3"));
@@ -296,7 +296,7 @@ mod tests {
             mark(&mut seen, node, "now", true);
         }
         assert_eq!(steps(&wanted, &seen), [""; 0]);
-        // A member that joined later knows nothing of it.
+        // A member that joined later has no mark.
         unmark(&mut seen, "3");
         assert_eq!(steps(&wanted, &seen), [""; 0]);
         mark(&mut seen, "3", "before", true);
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_that_stands_in_the_state_is_over_whoever_came_since() {
+    fn a_restore_recorded_in_the_state_is_not_repeated_for_new_members() {
         let mut wanted = wanted(Some("now"));
         let restore = wanted.restore.as_mut().expect("it");
         restore.from = "member:3".to_owned();
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_that_was_begun_cannot_be_forgotten() {
+    fn an_unfinished_restore_cannot_be_abandoned() {
         let mut seen = observed(&desired(3));
         mark(&mut seen, "1", "now", false);
         let of_state = wanted(Some("before"));
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_was_installed_anew_is_prepared_first() {
+    fn a_reinstalled_host_is_prepared_first() {
         let mut seen = observed(&desired(3));
         host_mut(&mut seen, "2").files.clear();
         let steps = steps(&wanted(Some("now")), &seen);
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_restored_while_a_member_may_run_unseen() {
+    fn nothing_is_restored_while_an_unreachable_member_may_be_running() {
         let mut seen = observed(&desired(3));
         lose(&mut seen, "2");
         let plan = plan(&wanted(Some("now")), &seen);
@@ -364,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_is_out_before_a_backup_is_put_back() {
+    fn a_leaving_member_is_removed_before_a_restore() {
         let before = desired(3);
         let mut wanted = wanted(Some("now"));
         wanted.nodes.remove(&key("3"));
@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_is_lost_for_good_is_not_waited_for() {
+    fn a_restore_does_not_wait_for_a_permanently_lost_host() {
         let mut wanted = wanted(Some("now"));
         let mut seen = observed(&desired(3));
         lose(&mut seen, "2");
@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_missed_the_restore_joins_anew() {
+    fn a_member_that_missed_the_restore_rejoins() {
         let wanted = wanted(Some("now"));
         let mut seen = observed(&desired(3));
         for node in ["1", "2"] {
@@ -503,7 +503,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_restore_takes_the_place_of_one_that_cannot_be_finished() {
+    fn a_new_restore_supersedes_an_unfinished_one() {
         let mut seen = observed(&desired(3));
         for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
             mark(&mut seen, node, "now", is_done);
@@ -511,7 +511,7 @@ mod tests {
         let later = wanted(Some("later"));
         assert_eq!(backup_in_progress(&later, &seen), None);
         assert!(steps(&later, &seen)[0].contains("restore backup latest on nodes 1, 2, 3"));
-        // It was done without 3, which comes back with the mark of the first: nothing is restored again, or blocked.
+        // The restore finished without node 3, which returns with the first mark. Nothing is restored again or blocked.
         for node in ["1", "2"] {
             mark(&mut seen, node, "later", true);
         }
@@ -528,7 +528,7 @@ mod tests {
         assert_eq!(
             revision_bump(&second, &seen, None),
             2 * BUMP,
-            "no member tells its revision"
+            "no member reports its revision"
         );
         etcd_mut(&mut seen, "2").revision = BUMP + 70;
         assert_eq!(revision_bump(&second, &seen, None), 2 * BUMP + 70);

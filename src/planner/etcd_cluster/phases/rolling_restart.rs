@@ -26,7 +26,7 @@ use crate::{
 
 const DEFRAGMENT: Remedy = Remedy::Relieve(Relief::Defragment);
 
-/// A learner that runs with other options than it should may never catch up.
+/// A learner that runs with outdated options may never catch up.
 pub(crate) fn learners(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = &*plan.findings();
     for key in findings.nodes() {
@@ -43,7 +43,7 @@ pub(crate) fn voters(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     one_at_a_time(state, pending, plan);
 }
 
-/// Restarts what only a restart can repair, while a former member stays for want of a quorum without it.
+/// Restarts members that only a restart can repair, when a former member cannot be removed for lack of quorum.
 pub(crate) fn unhealthy(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     let pending: Vec<&NodeKey> = findings

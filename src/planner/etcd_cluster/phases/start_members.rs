@@ -11,8 +11,7 @@ use crate::{
     name::NodeKey,
 };
 
-/// Starting what is down disrupts nothing. What is waited for here blocks only steps that
-/// disrupt others.
+/// Starting a stopped member disrupts nothing. The wait planned here delays only disruptive steps.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let findings = plan.findings();
     let down: Vec<NodeKey> = findings.nodes_with(Remedy::Start).cloned().collect();
@@ -21,7 +20,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         .partition(|key| findings.needs_restart(key));
     let mut waiting: Vec<NodeKey> = unhealthy.into_iter().chain(&down).cloned().collect();
     for key in restarting {
-        // A member that will be restarted may never answer before that.
+        // A member that needs a restart may never respond until then.
         let later = state.after(&Step::AwaitHealthy {
             nodes: waiting.clone(),
         });

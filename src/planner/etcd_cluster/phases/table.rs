@@ -64,7 +64,7 @@ pub(crate) const PHASES: &[Phase] = &[
     // Dead members count against the quorum, so they leave first. If they cannot, only `REPAIRS` follow.
     Phase::Gate(When::Existing,  remove_members::dead),
 
-    // The means to roll back come before the first member runs another version.
+    // The snapshot for a rollback is taken before the first member runs another version.
     Phase::Steps(When::Existing, prepare_upgrade::snapshot),
     Phase::Steps(When::Existing, prepare_upgrade::storage_version),
 

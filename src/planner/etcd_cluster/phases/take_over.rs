@@ -1,4 +1,4 @@
-//! Which member is taken over next.
+//! Takes members over from the previous tool.
 
 use crate::{
     etcd_cluster::{
@@ -30,7 +30,7 @@ pub(crate) fn maintain_adopted(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// What is left to do until all members are taken over.
+/// Plans the remaining steps of the takeover.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     let (desired, observed) = (state.desired, &*state.observed);
     let is_started = state.is_bootstrapped();
@@ -45,7 +45,8 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
         return Flow::Stop;
     }
     let Plan { steps, blocked } = prepare(state);
-    // All members are prepared before the first is stopped. A change must announce that too: a wave ends before it.
+    // All members are prepared before the first one is stopped. The plan must also announce the restarts, which follow
+    // in a later wave.
     let is_found = state.nodes().all(|key| observed.manifest(key).is_some());
     let is_prepared = steps.is_empty() || (is_started && is_found);
     plan.extend(steps);
@@ -91,7 +92,7 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
     plan
 }
 
-/// Takes one member after the other, the leader last. Those that were taken over must be well before the next one.
+/// Takes over one member at a time, the leader last. Each must be healthy before the next one is stopped.
 fn take(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let unit = |key: &NodeKey| {
         state

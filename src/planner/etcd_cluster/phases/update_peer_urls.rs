@@ -25,7 +25,7 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     }
 }
 
-/// What enters a member in the list where it is from now on, if that has it elsewhere, or why it may not.
+/// The step that corrects a member's peer URL if it differs, or why that is not possible.
 pub(crate) fn peer_url_update(
     state: &ClusterState<'_>,
     key: &NodeKey,

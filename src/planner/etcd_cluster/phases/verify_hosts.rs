@@ -1,4 +1,4 @@
-//! Stops a plan on hosts that are not the right ones, or were not observed.
+//! Stops a plan if a host is the wrong machine or was not observed.
 
 use crate::{
     etcd_cluster::{
@@ -16,7 +16,7 @@ pub(crate) fn check_machines(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> 
     ))
 }
 
-/// A new cluster waits for all its hosts. An existing one leaves those alone that were not observed.
+/// A new cluster waits for all its hosts. An existing one skips those that were not observed.
 pub(crate) fn require_all(state: &ClusterState<'_>, plan: &mut Draft<'_>) -> Flow {
     plan.stop_if(unobserved_hosts(state.desired, &state.observed))
 }

@@ -209,7 +209,7 @@ fn removal(node: &NodeKey, member_id: u64, why: Removal) -> String {
     }
 }
 
-/// What it costs that a member does not answer for a while.
+/// Describes the fault tolerance while a member is unavailable.
 fn meanwhile(tolerance: Option<usize>) -> String {
     match tolerance {
         None => "the cluster is unavailable meanwhile".to_owned(),

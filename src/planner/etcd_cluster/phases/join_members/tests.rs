@@ -28,7 +28,7 @@ fn learner(observed: &mut Observed, node: &str, started: bool) {
 }
 
 #[test]
-fn a_member_without_its_data_comes_back_as_another_one() {
+fn a_member_without_data_rejoins_with_a_new_id() {
     check(
         3,
         |desired, seen| lose_data(desired, seen, "2"),
@@ -39,7 +39,7 @@ fn a_member_without_its_data_comes_back_as_another_one() {
             promote 2 when it has caught up
         "#]],
     );
-    // Its process still runs on files that were deleted, and leads.
+    // The process still runs on deleted files, and is the leader.
     let running = |desired: &Desired, seen: &mut Observed| {
         let wal = desired.paths(&key("1")).wal();
         host_mut(seen, "1").files.remove(&wal);
@@ -95,7 +95,7 @@ fn a_member_is_not_replaced_without_the_others() {
 }
 
 #[test]
-fn nothing_is_installed_where_a_removal_was_cut_off() {
+fn nothing_is_installed_after_an_interrupted_destroy() {
     let half = |desired: &Desired, seen: &mut Observed| {
         for node in ["1", "2"] {
             *host_mut(seen, node) = bare(desired, &key(node));
@@ -114,7 +114,7 @@ fn nothing_is_installed_where_a_removal_was_cut_off() {
 }
 
 #[test]
-fn who_is_in_no_list_starts_anew_with_nothing() {
+fn an_unlisted_node_rejoins_with_an_empty_data_directory() {
     let removed = |_: &Desired, seen: &mut Observed| unlist(seen, "2");
     check(
         3,
@@ -173,7 +173,7 @@ fn a_learner_that_runs_with_other_options_is_restarted_first() {
         let path = "/etc/etcd/etcd-k8s-2-conf.yaml";
         edit(seen, "2", path, "10000", "10001");
         unit_mut(seen, "2").active_since_ms += 7_200_000;
-        // One voter is away: a learner has no vote.
+        // One voter is down, which is safe because a learner has no vote.
         lose(seen, "3");
     };
     check(
@@ -188,7 +188,7 @@ fn a_learner_that_runs_with_other_options_is_restarted_first() {
 }
 
 #[test]
-fn a_learner_that_waits_for_other_members_is_told_anew() {
+fn a_learner_with_a_stale_initial_cluster_is_reconfigured() {
     let misled = |desired: &Desired, seen: &mut Observed| {
         learner(seen, "2", false);
         lose_data(desired, seen, "2");
@@ -235,11 +235,11 @@ fn a_learner_that_lost_its_data_is_replaced_too() {
 }
 
 #[test]
-fn who_has_no_data_in_one_look_is_named_for_another() {
+fn a_node_without_data_is_observed_a_second_time() {
     let desired = desired(3);
     let mut seen = observed(&desired);
     assert!(without_data(&desired, &seen).is_empty());
-    // Listed by its name, and in none of its files: it may have begun between observations.
+    // The member is listed by name but has no files, so it may have started between two observations.
     lose_data(&desired, &mut seen, "2");
     learner(&mut seen, "2", true);
     assert_eq!(without_data(&desired, &seen), [&key("2")]);
@@ -273,7 +273,7 @@ fn a_lost_learner_is_out_before_another_joins() {
 }
 
 #[test]
-fn what_was_begun_is_finished_before_another_is_begun() {
+fn an_unfinished_join_completes_before_the_next_starts() {
     let mixed = |desired: &Desired, seen: &mut Observed| {
         lose_data(desired, seen, "2");
         unlist(seen, "3");
@@ -299,7 +299,7 @@ fn what_was_begun_is_finished_before_another_is_begun() {
 }
 
 #[test]
-fn one_learner_at_a_time_even_if_its_host_is_away() {
+fn one_learner_at_a_time_even_if_its_host_is_unreachable() {
     let away = |_: &Desired, seen: &mut Observed| {
         learner(seen, "5", true);
         lose(seen, "5");
@@ -316,7 +316,7 @@ fn one_learner_at_a_time_even_if_its_host_is_away() {
 }
 
 #[test]
-fn a_stranger_in_the_list_is_named_and_nobody_joins() {
+fn an_unmanaged_member_is_reported_and_blocks_joins() {
     let moved = |desired: &Desired, seen: &mut Observed| {
         lose_data(desired, seen, "2");
         relist(seen, |members| {
@@ -333,7 +333,7 @@ fn a_stranger_in_the_list_is_named_and_nobody_joins() {
 }
 
 #[test]
-fn a_member_under_another_url_keeps_its_data_and_gets_its_own_again() {
+fn a_wrong_peer_url_is_corrected_without_losing_data() {
     let moved = |_: &Desired, seen: &mut Observed| {
         relist(seen, |members| {
             members[1].peer_urls = vec!["https://10.0.1.99:2380".to_owned()];
@@ -349,7 +349,7 @@ fn a_member_under_another_url_keeps_its_data_and_gets_its_own_again() {
 }
 
 #[test]
-fn what_let_a_learner_in_is_taken_away() {
+fn the_join_marker_is_removed_after_promotion() {
     let left = |_: &Desired, seen: &mut Observed| {
         let host = host_mut(seen, "2");
         let file = host.files["/etc/etcd/etcd-k8s-2-conf.yaml"].clone();

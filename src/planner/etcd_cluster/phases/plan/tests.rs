@@ -57,7 +57,7 @@ fn plans_nothing_when_nothing_differs() {
 }
 
 #[test]
-fn makes_a_cluster_side_by_side() {
+fn creates_all_members_concurrently() {
     let desired = desired(3);
     let host = |key: &NodeKey| (key.clone(), Fact::Known(bare(&desired, key)));
     let seen = Observed::of(desired.nodes.keys().map(host).collect());
@@ -119,14 +119,14 @@ fn a_creation_waits_for_every_host() {
 }
 
 #[test]
-fn a_creation_that_was_cut_off_goes_on() {
+fn an_interrupted_creation_resumes() {
     let unfinished = |seen: &mut Observed| {
         let desired = desired(3);
         for node in ["1", "2", "3"] {
             *host_mut(seen, node) = begun(&desired, &key(node));
         }
     };
-    // All vote already: what is left is to write down that the cluster exists.
+    // All members are voters already, so only the record that the cluster exists is missing.
     check(
         unfinished,
         &expect![[r#"
@@ -228,7 +228,7 @@ fn what_is_announced_does_not_depend_on_who_leads() {
         let mut seen = seen.clone();
         leads(&mut seen, leader);
         let plan = plan(&desired, &seen.without_leader());
-        // What an apply takes was said, but for what belongs to a step.
+        // The plan announced every step of the apply, except those that are part of another step.
         let sentences = plan.sentences();
         for step in super::plan(&desired, &seen).steps {
             let is_said = sentences.contains(&step.to_string());
@@ -252,19 +252,19 @@ fn what_is_announced_does_not_depend_on_who_leads() {
 }
 
 #[test]
-fn another_leader_alone_is_nothing_to_store() {
+fn a_leader_change_alone_does_not_change_the_state() {
     let mut desired = desired(3);
     let before = observed(&desired);
     let mut now = before.clone();
     leads(&mut now, "3");
     assert!(is_same(&desired, &now, &before));
-    // Nor is it while restarts are owed.
+    // The same holds while restarts are pending.
     tuned(&mut desired);
     assert!(is_same(&desired, &now, &before));
 }
 
 #[test]
-fn two_members_cannot_spare_one() {
+fn a_two_member_cluster_refuses_a_restart() {
     check_of(
         2,
         tuned,
@@ -327,7 +327,7 @@ fn a_restart_waits_for_a_quorum() {
 }
 
 #[test]
-fn who_is_down_starts_with_the_new_settings_and_is_not_restarted() {
+fn a_stopped_member_starts_with_the_new_settings_and_is_not_restarted() {
     check_of(
         3,
         tuned,
@@ -348,7 +348,7 @@ fn who_is_down_starts_with_the_new_settings_and_is_not_restarted() {
 }
 
 #[test]
-fn a_sick_member_that_owes_a_restart_is_not_waited_for_before_it() {
+fn an_unhealthy_member_is_not_awaited_before_its_pending_restart() {
     let edited = |seen: &mut Observed| {
         edit(
             seen,
@@ -387,7 +387,7 @@ fn a_sick_member_that_owes_a_restart_is_not_waited_for_before_it() {
 }
 
 #[test]
-fn an_edit_is_written_over_and_restarted_for_only_if_it_was_read() {
+fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
     let edited = |seen: &mut Observed| edit(seen, "2", CONFIGURATION, "10000", "10001");
     check(
         edited,
@@ -407,7 +407,7 @@ fn an_edit_is_written_over_and_restarted_for_only_if_it_was_read() {
         wait until 2 is healthy
     "#]],
     );
-    // Within the second that systemd tells.
+    // The edit falls within the one-second resolution of systemd's start time.
     let at_once = |seen: &mut Observed| {
         edited(seen);
         let file = host_mut(seen, "2").files.get_mut(CONFIGURATION);
@@ -422,7 +422,7 @@ fn an_edit_is_written_over_and_restarted_for_only_if_it_was_read() {
         wait until 2 is healthy
     "#]],
     );
-    // One that is gone may have said anything when it was read.
+    // A deleted file may have had any content when the member read it.
     let gone = |seen: &mut Observed| {
         host_mut(seen, "2").files.remove(CONFIGURATION);
     };
@@ -434,7 +434,7 @@ fn an_edit_is_written_over_and_restarted_for_only_if_it_was_read() {
         wait until 2 is healthy
     "#]],
     );
-    // A configuration that changes too is announced from the first.
+    // A configuration change is announced from the start.
     check_of(
         3,
         tuned,
@@ -455,7 +455,7 @@ fn an_edit_is_written_over_and_restarted_for_only_if_it_was_read() {
 }
 
 #[test]
-fn announces_what_is_safe_once_the_rest_is_mended() {
+fn announces_steps_that_become_safe_after_repairs() {
     let two = |seen: &mut Observed| {
         stop(seen, "1");
         stop(seen, "3");
@@ -500,7 +500,7 @@ fn announces_what_is_safe_once_the_rest_is_mended() {
 }
 
 #[test]
-fn starts_what_is_down_together_and_waits() {
+fn starts_stopped_members_together_and_waits() {
     let two = |seen: &mut Observed| {
         stop(seen, "1");
         stop(seen, "3");
@@ -516,7 +516,7 @@ fn starts_what_is_down_together_and_waits() {
 }
 
 #[test]
-fn waits_for_a_quorum_that_can_be_without_a_host_that_is_off() {
+fn waits_for_a_quorum_that_is_possible_without_an_unreachable_host() {
     let stopped = |seen: &mut Observed| {
         lose(seen, "1");
         stop(seen, "2");
@@ -529,7 +529,7 @@ fn waits_for_a_quorum_that_can_be_without_a_host_that_is_off() {
             wait until 2, 3 are healthy
         "#]],
     );
-    // Just started: it has no leader yet.
+    // The member has just started and has no leader yet.
     let started = |seen: &mut Observed| {
         lose(seen, "1");
         without_quorum(seen);
@@ -543,7 +543,7 @@ fn waits_for_a_quorum_that_can_be_without_a_host_that_is_off() {
 }
 
 #[test]
-fn while_the_ca_is_away_only_what_needs_a_signature_waits() {
+fn an_unavailable_ca_delays_only_steps_that_need_a_certificate() {
     let mut desired = desired(3);
     let mut seen = observed(&desired);
     desired.server_sans.push("etcd.example".to_owned());
@@ -556,7 +556,7 @@ fn while_the_ca_is_away_only_what_needs_a_signature_waits() {
         wait until 2, 3 are healthy
     "#]]
     .assert_eq(&planned(&seen));
-    // A member that lacks one cannot run.
+    // A member without a certificate cannot run.
     host_mut(&mut seen, "2").certificates.clear();
     expect![[r#"
         blocked: 3 (10.0.1.13) cannot answer yet: 1 of 3 members were seen with their data, and a quorum is 2
@@ -565,7 +565,7 @@ fn while_the_ca_is_away_only_what_needs_a_signature_waits() {
 }
 
 #[test]
-fn does_not_wait_for_a_quorum_that_cannot_be() {
+fn does_not_wait_for_an_impossible_quorum() {
     let one = |seen: &mut Observed| {
         stop(seen, "1");
         lose(seen, "2");
@@ -596,7 +596,7 @@ fn an_unreachable_host_alone_is_left_alone() {
 }
 
 #[test]
-fn a_list_that_nobody_told_disrupts_nobody() {
+fn no_member_is_disrupted_while_the_member_list_is_unknown() {
     let mute = |seen: &mut Observed| {
         for node in ["1", "2", "3"] {
             etcd_mut(seen, node).members.clear();
@@ -617,7 +617,7 @@ fn a_list_that_nobody_told_disrupts_nobody() {
 }
 
 #[test]
-fn certificates_and_files_disturb_nobody() {
+fn certificate_and_file_repairs_disrupt_no_member() {
     let quiet = |seen: &mut Observed| {
         let host = host_mut(seen, "2");
         host.certificates.clear();
@@ -660,7 +660,7 @@ fn certificates_and_files_disturb_nobody() {
             write configuration and units on 1
         "#]],
     );
-    // A CA dates certificates back.
+    // A CA backdates certificates.
     let dated_back = |seen: &mut Observed| {
         for certificate in host_mut(seen, "1").certificates.values_mut() {
             certificate.not_before_ms -= 60_000;
@@ -670,8 +670,8 @@ fn certificates_and_files_disturb_nobody() {
 }
 
 #[test]
-fn who_met_a_bad_option_is_the_only_one_that_is_mended() {
-    // The first of a rolling change got an option that its etcd ends over; it was taken back since.
+fn only_the_member_that_got_a_bad_option_is_repaired() {
+    // The first member of a rolling restart got an option that makes etcd exit. The option has since been reverted.
     let bad = |seen: &mut Observed| {
         let path = "/etc/etcd/etcd-k8s-2-conf.yaml";
         edit(
@@ -702,7 +702,7 @@ fn who_met_a_bad_option_is_the_only_one_that_is_mended() {
 }
 
 #[test]
-fn programs_of_a_lying_mirror_are_exchanged_one_member_at_a_time() {
+fn binaries_from_a_tampered_mirror_are_replaced_one_member_at_a_time() {
     let known = |desired: &mut Desired| {
         desired.archives = Archives::trusting("").expect("no checksums of one's own");
     };
@@ -783,7 +783,7 @@ fn a_wave_ends_before_what_needs_new_facts() {
 }
 
 #[test]
-fn no_cluster_starts_where_no_certificate_could_ever_be_renewed() {
+fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
     let desired = desired(3);
     let laid_down = |key: &NodeKey| (key.clone(), Fact::Known(begun(&desired, key)));
     let mut seen = Observed::of(desired.nodes.keys().map(laid_down).collect());
@@ -796,7 +796,7 @@ fn no_cluster_starts_where_no_certificate_could_ever_be_renewed() {
     expect![[r#"
         blocked: 2 (10.0.1.12) cannot reach the CA main, and could never renew a certificate: https://10.0.1.10:9000 did not answer within 4 s. Open that port to it, and apply again
     "#]].assert_eq(&planned(&desired, &seen));
-    // One that runs goes on, and is changed as ever.
+    // An existing cluster is not blocked, and can still be changed.
     check(
         |seen| host_mut(seen, "2").ca_error = "connection refused".to_owned(),
         &expect![[""]],

@@ -1,7 +1,7 @@
-//! The way from the version that members run to the one that is wanted.
+//! Upgrades and downgrades: the path from the running version to the desired one.
 //!
-//! etcd goes one minor line at a time, and leaves each only from a patch that the next one accepts. So a change of the
-//! version is a row of changes, of which each brings all members to the next version before the next one begins.
+//! etcd changes one minor version at a time, and only from a patch release that the next minor version accepts. A
+//! version change is therefore a series of hops, and all members complete each hop before the next one begins.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +46,7 @@ pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<S
     Ok(hops.chain(settle).collect())
 }
 
-/// What is said of a version that comes after others on the way.
+/// Announces a hop other than the first.
 pub(crate) fn announce_hop(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
     let version = desired.version.to_string();
     forecast.note(format!(
@@ -64,16 +64,16 @@ pub fn has_settled(etcd: &EtcdFact, line: &str) -> bool {
         && (etcd.version.starts_with("3.5.") || is_of(&etcd.storage_version))
 }
 
-/// The last minor version that reads the log of the first ones.
-const LOGS_ANEW: u64 = 6;
+/// The last minor version that can read v2 entries in the write-ahead log.
+const LAST_MINOR_READING_V2_LOG: u64 = 6;
 
-/// Versions to bring all members to, one after the other; the last one is wanted.
+/// The versions that all members pass through, ending with the desired one.
 ///
 /// # Errors
-/// There is no way to it, or not now.
+/// The desired version cannot be reached, or not now.
 pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Version>, Refusal> {
     let wanted = &desired.version;
-    // What adopted members run is up to the older tool.
+    // The previous tool controls the version of adopted members.
     let keys = desired
         .nodes
         .keys()
@@ -86,14 +86,15 @@ pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Versio
     };
     let path = if highest.minor > wanted.minor {
         let mut path = down(highest, wanted);
-        // Members write older data only when all are there, and until then one that joins must run what the others run.
+        // A downgrade can be enabled only when all members are present. Until then, a joining member must run the same
+        // version as the others.
         if !is_whole(desired, observed) && !has_format_of(desired, observed, &path[0]) {
             path.insert(0, highest.clone());
         }
         path
     } else {
         let mut path = up(lowest, highest, wanted);
-        // Only a member that serves gives a snapshot, and there is no way back without one.
+        // Only a serving member can provide the snapshot that a rollback needs.
         if path[0].minor > highest.minor
             && is_unavailable(desired, observed)
             && !desired.gets_backup()
@@ -120,8 +121,8 @@ fn is_whole(desired: &Desired, observed: &Observed) -> bool {
     desired.nodes.keys().all(|key| observed.is_healthy(key))
 }
 
-/// Whether members write data that this version reads: one runs it or an older one, or all are on the way down to it. A
-/// refresh and the apply after it must see the same.
+/// Whether this version can read the members' data: one of them runs it or an older one, or the downgrade to it is
+/// enabled. A refresh and the following apply must get the same result.
 fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool {
     let mut members = desired.nodes.keys().filter_map(|key| observed.member(key));
     let is_on_the_way = members.any(|etcd| {
@@ -137,8 +138,8 @@ fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool
     is_on_the_way || versions.any(|version| version.minor <= next.minor)
 }
 
-/// Each minor line between, the last one first. A patch that may not run beside the next minor line is reached through the
-/// newest patch of its own line.
+/// The downgrade path through each minor version, newest first. A patch release that cannot run beside the next minor
+/// version is reached through the newest patch of its own minor version.
 fn down(highest: &Version, wanted: &Version) -> Vec<Version> {
     let is_early = version::line(wanted).is_some_and(|line| wanted.patch < line.leaves);
     let between = (wanted.minor + u64::from(!is_early)..highest.minor).rev();
@@ -152,10 +153,12 @@ fn up(lowest: &Version, highest: &Version, wanted: &Version) -> Vec<Version> {
         let Some(line) = version::line(&at) else {
             break;
         };
-        // On 3.6 all must also write their log anew before the first one goes on.
-        let writes = line.minor == LOGS_ANEW && highest.minor == LOGS_ANEW && path.is_empty();
+        // On 3.6, all members must also compact their log before the first one continues.
+        let writes = line.minor == LAST_MINOR_READING_V2_LOG
+            && highest.minor == LAST_MINOR_READING_V2_LOG
+            && path.is_empty();
         if at.patch < line.leaves || writes {
-            // A newer provider may have brought them further than this one knows.
+            // A newer provider may have installed a patch release that this one does not know.
             path.push(line.newest_version().max(at.clone()));
         }
         let next = Version::new(3, at.minor + 1, 0);
@@ -171,23 +174,25 @@ fn up(lowest: &Version, highest: &Version, wanted: &Version) -> Vec<Version> {
     path
 }
 
-/// The cluster on its way: the same with one of the versions between.
+/// The configuration for one intermediate version.
 ///
-/// A member of 3.7 ends with a panic if it finds entries of the v2 API in its log, and 3.5 writes such at each start of a
-/// member (seen with 3.7.3). They go with the next snapshot of raft, which may be 10 000 writes away: before 3.7 each
-/// member of 3.6 takes one with every entry.
+/// etcd 3.7 panics if it finds v2 entries in its log (observed with 3.7.3), and 3.5 writes some at each member start.
+/// They are dropped with the next raft snapshot, which may be 10,000 writes away. Before 3.7, each 3.6 member therefore
+/// takes a raft snapshot after every entry.
 pub(crate) fn at_version(desired: &Desired, version: &Version) -> Desired {
     let mut between = desired.with(|next| {
         next.version.clone_from(version);
         next.change.final_version = Some(desired.version.clone());
     });
-    if version.minor == LOGS_ANEW && desired.version.minor > LOGS_ANEW {
+    if version.minor == LAST_MINOR_READING_V2_LOG
+        && desired.version.minor > LAST_MINOR_READING_V2_LOG
+    {
         between.options.set("snapshot-count", "1");
     }
     between
 }
 
-/// Whether some member goes to another minor version: then the format of its data follows some seconds later.
+/// Whether any member changes its minor version. The storage version then follows a few seconds later.
 fn changes_minor(desired: &Desired, observed: &Observed) -> bool {
     let mut versions = desired
         .nodes
@@ -212,8 +217,8 @@ mod tests {
         Version::parse(text).expect("a version")
     }
 
-    /// The way of three members that run these versions.
-    fn way(running: [&str; 3], wanted: &str) -> Result<Vec<String>, Refusal> {
+    /// The version path for three members that run these versions.
+    fn path_of(running: [&str; 3], wanted: &str) -> Result<Vec<String>, Refusal> {
         let wanted = at_version(&desired(3), &version(wanted));
         let mut seen = observed(&wanted);
         for (node, running) in ["1", "2", "3"].into_iter().zip(running) {
@@ -225,7 +230,7 @@ mod tests {
 
     #[test]
     fn each_minor_line_is_left_from_a_patch_that_the_next_one_accepts() {
-        let of = |running, wanted| way([running; 3], wanted).expect("a way");
+        let of = |running, wanted| path_of([running; 3], wanted).expect("a version path");
         assert_eq!(of("3.5.35", "3.5.35"), ["3.5.35"]);
         assert_eq!(of("3.5.21", "3.5.35"), ["3.5.35"]);
         assert_eq!(of("3.5.35", "3.5.33"), ["3.5.33"]);
@@ -237,22 +242,22 @@ mod tests {
     }
 
     #[test]
-    fn an_upgrade_that_was_cut_off_goes_on_from_the_oldest_member() {
-        let of = |running| way(running, "3.7.3").expect("a way");
+    fn an_interrupted_upgrade_resumes_from_the_oldest_member() {
+        let of = |running| path_of(running, "3.7.3").expect("a version path");
         assert_eq!(
             of(["3.5.35", "3.5.21", "3.5.35"]),
             ["3.5.35", "3.6.16", "3.7.3"]
         );
         assert_eq!(of(["3.6.16", "3.5.35", "3.5.35"]), ["3.6.16", "3.7.3"]);
         assert_eq!(of(["3.6.16", "3.7.3", "3.6.16"]), ["3.7.3"]);
-        // As long as one is left, the others may go back to it.
-        let back = way(["3.6.16", "3.5.35", "3.5.35"], "3.5.35");
+        // While one member still runs the old version, the others may return to it.
+        let back = path_of(["3.6.16", "3.5.35", "3.5.35"], "3.5.35");
         assert_eq!(back, Ok(vec!["3.5.35".to_owned()]));
     }
 
     #[test]
-    fn the_way_down_goes_over_each_minor_line_too() {
-        let of = |running, wanted| way(running, wanted).expect("a way");
+    fn a_downgrade_passes_through_each_minor_version() {
+        let of = |running, wanted| path_of(running, wanted).expect("a version path");
         assert_eq!(of(["3.7.3"; 3], "3.6.14"), ["3.6.14"]);
         assert_eq!(of(["3.7.3"; 3], "3.6.5"), ["3.6.16", "3.6.5"]);
         assert_eq!(of(["3.6.16"; 3], "3.5.21"), ["3.5.35", "3.5.21"]);
@@ -265,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_is_missing_comes_back_before_the_way_down() {
+    fn a_missing_member_rejoins_before_a_downgrade() {
         let wanted = at_version(&desired(3), &version("3.6.16"));
         let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
         silence(&mut seen, "3");
@@ -274,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn data_gets_its_older_format_before_the_first_member_goes_down() {
+    fn the_downgrade_is_enabled_before_the_first_restart() {
         let wanted = at_version(&desired(3), &version("3.6.16"));
         let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
         let tell = |seen: &mut Observed, cluster: &str, target: &str| {
@@ -297,14 +302,14 @@ mod tests {
         assert_eq!(said(&wanted, &seen).as_deref(), Some(older));
         tell(&mut seen, "3.6.0", "3.6.0");
         assert_eq!(said(&wanted, &seen), None);
-        // The configuration names the newer version again in the middle.
+        // The configuration returns to the newer version partway through.
         let again = "cancel the downgrade and return to the storage version of etcd 3.7";
         let former = at_version(&desired(3), &version("3.7.3"));
         assert_eq!(said(&former, &seen).as_deref(), Some(again));
     }
 
     #[test]
-    fn a_first_member_that_does_not_come_up_goes_back() {
+    fn a_first_member_that_fails_to_start_is_rolled_back() {
         let wanted = at_version(&desired(3), &version("3.6.16"));
         let mut seen = observed(&at_version(&desired(3), &version("3.5.35")));
         assert_eq!(rollback_version(&wanted, &seen), None);
@@ -312,13 +317,13 @@ mod tests {
         *host_mut(&mut seen, "1") = first;
         silence(&mut seen, "1");
         assert_eq!(rollback_version(&wanted, &seen), Some(version("3.5.35")));
-        // When a second one runs it already, the first is not what is wrong.
+        // If a second member already runs the new version, the version is not the cause.
         etcd_mut(&mut seen, "2").version = "3.6.16".to_owned();
         assert_eq!(rollback_version(&wanted, &seen), None);
     }
 
     #[test]
-    fn members_write_their_log_anew_before_they_run_3_7() {
+    fn members_compact_their_log_before_they_run_3_7() {
         let count = |wanted: &str, between: &str| {
             let wanted = at_version(&desired(3), &version(wanted));
             at_version(&wanted, &version(between))
@@ -340,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn no_minor_line_is_left_while_a_host_is_away() {
+    fn the_minor_version_does_not_change_while_a_host_is_unreachable() {
         let wanted = at_version(&desired(3), &version("3.6.16"));
         let mut seen = observed(&desired(3));
         assert!(version_path(&wanted, &seen).is_ok());
@@ -382,7 +387,7 @@ mod tests {
                 .is_some_and(|last| last == "wait until node 1 is healthy"),
             "{rest:?}"
         );
-        // A member that does not answer counts by what its unit starts.
+        // An unresponsive member counts with the version that its unit starts.
         silence(&mut seen, "3");
         assert!(runs_another(&wanted, &seen, &key("3")));
         // Nothing is left to do when all run it.
@@ -393,17 +398,17 @@ mod tests {
     fn a_cluster_that_is_down_starts_as_it_was_for_its_snapshot() {
         let mut seen = observed(&at_version(&desired(1), &version("3.5.33")));
         stop(&mut seen, "1");
-        let way = |wanted| version_path(&at_version(&desired(1), &version(wanted)), &seen);
+        let path_of = |wanted| version_path(&at_version(&desired(1), &version(wanted)), &seen);
         assert_eq!(
-            way("3.6.16"),
+            path_of("3.6.16"),
             Ok(["3.5.33", "3.6.16"].map(version).to_vec())
         );
-        // Another patch reads the same data, and may be what lets it start.
-        assert_eq!(way("3.5.35"), Ok(vec![version("3.5.35")]));
+        // Another patch release reads the same data, and may be what lets the member start.
+        assert_eq!(path_of("3.5.35"), Ok(vec![version("3.5.35")]));
     }
 
     #[test]
-    fn a_unit_without_data_says_nothing_of_the_format() {
+    fn a_unit_without_data_does_not_determine_the_storage_version() {
         let wanted = at_version(&desired(3), &version("3.6.16"));
         let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
         *host_mut(&mut seen, "3") = host(&wanted, &key("3"));

@@ -1,4 +1,4 @@
-//! From the certificates of an older tool to those of the cluster's CA, while the members serve.
+//! Migrates from the previous tool's certificates to those of the cluster's CA, without downtime.
 
 use formats::role::Role;
 
@@ -79,8 +79,8 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
     }
 }
 
-/// The cluster at each stage of that way: first all members show the certificates of their CA, and accept both. Then they
-/// accept these alone.
+/// The configuration of each stage. First, all members present certificates from their CA and accept both kinds. Then
+/// they accept only those from their CA.
 pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<Desired> {
     let wanted = desired.with(|next| next.change.was_kept = false);
     let both = wanted.with(|next| next.trust = Trust::Both);
@@ -96,7 +96,7 @@ pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<De
     }
 }
 
-/// What the host of a node does not need any more at the end.
+/// The files that a host no longer needs after the migration.
 fn kept_before(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let pairs = [Role::Peer, Role::Server].into_iter().flat_map(|role| {
         let stem = trust::stem(&desired.name, key, role);

@@ -1,6 +1,7 @@
-//! Several nodes that move to other machines, one after the other.
+//! Moves several nodes to other machines, one at a time.
 //!
-//! Each move is an update of its own, because it locks other hosts and its result is stored before the next one begins.
+//! Each move is a separate update, because it locks different hosts and its result is stored before the next one
+//! begins.
 
 use crate::{
     etcd_cluster::change::{Desired, nodes::moved},
@@ -14,7 +15,7 @@ pub(crate) struct Split {
     /// The configurations that are applied before the desired one, from the previous configuration, the desired one,
     /// the current observation and that of the refresh.
     pub(crate) intermediate: fn(&Desired, &Desired, &Observed, &Observed) -> Vec<Desired>,
-    /// What each update is previewed by.
+    /// The view that previews each update.
     pub(crate) views: fn(&View<Desired>) -> Vec<View<Desired>>,
 }
 
@@ -35,7 +36,7 @@ fn order(
         owner.is_some_and(|owner| owner.id == before.id)
     };
     let mut keys = before.moves(wanted);
-    // Then dead ones: no member can be added beside them.
+    // Dead members come next, because no member can be added while they are listed.
     keys.sort_by_key(|key| (!has_arrived(key), known.is_healthy(key)));
     let arrived = keys.iter().filter(|key| has_arrived(key)).count();
     (keys, arrived)
@@ -53,7 +54,7 @@ fn intermediate(
         .collect()
 }
 
-/// Each move as if it was the only one.
+/// One view per move, as if it were the only one.
 fn views(view: &View<Desired>) -> Vec<View<Desired>> {
     let Some(before) = view
         .before

@@ -10,7 +10,7 @@ use crate::{
             remove_members::{growth, with_former_health},
             transitions::{
                 change_version::{self, announce_hop, at_version, version_path},
-                renew_certificates::{PROOF, renewing},
+                renew_certificates::{VERIFICATION_STEP, renewing},
                 rotate_ca::clean_up,
                 stage::{Forecast, Halt, Progress, Stage, Task, Transition},
             },
@@ -45,7 +45,7 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
     Ok(stages)
 }
 
-/// Links follow the new roots when the state does: not while a host is unreachable.
+/// Links switch to the new roots only when the state does, so not while a host is unreachable.
 fn update_links(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
     if desired
         .nodes
@@ -80,7 +80,7 @@ fn preview(view: &View<Desired>, forecast: &mut Forecast) {
         announce_hop(&at_version(wanted, version), seen, forecast);
     }
     if !wanted.change.replaced.is_empty() {
-        forecast.note(PROOF.to_owned());
+        forecast.note(VERIFICATION_STEP.to_owned());
     }
     if let Some(before) = before {
         forecast
@@ -95,7 +95,7 @@ fn preview(view: &View<Desired>, forecast: &mut Forecast) {
 pub(crate) struct Preview {
     /// The desired cluster, with its former members and the certificates to replace.
     pub(crate) wanted: Desired,
-    /// The observation, without what changes by itself.
+    /// The observation, without facts that change by themselves.
     pub(crate) seen: Observed,
     /// The etcd versions that the change passes through; never empty.
     pub(crate) path: Vec<Version>,
@@ -107,7 +107,7 @@ impl Preview {
     pub(crate) fn of(view: &View<Desired>) -> Result<Self, Refusal> {
         let wanted = with_former_health(renewing(&view.wanted, &view.seen), &view.known);
         let path = version_path(&wanted, &view.seen)?;
-        // The leader changes by itself: a plan must not.
+        // The leader can change at any time, and the plan must not depend on it.
         let mut seen = view.seen.without_leader();
         if let Some(before) = &view.before {
             // A host that is created in the same apply has nothing yet.

@@ -1,4 +1,4 @@
-//! Certificates that are issued anew because the user wants it.
+//! Reissues certificates on request.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use crate::{
     observation::{facts::Fact, observed::Observed},
 };
 
-/// What an apply proves at its end.
-pub(crate) const PROOF: &str = "verify that every member presents its new certificates";
+/// The check that ends the apply, as the plan announces it.
+pub(crate) const VERIFICATION_STEP: &str = "verify that every member presents its new certificates";
 
-/// The cluster without the certificates that it has now, if this change is to replace them.
+/// The configuration that marks the current certificates for replacement, if this change reissues them.
 pub(crate) fn renewing(desired: &Desired, observed: &Observed) -> Desired {
     let hosts = observed.hosts.values().filter_map(Fact::known);
     let certificates = hosts.flat_map(|host| host.certificates.values());
@@ -22,7 +22,7 @@ pub(crate) fn renewing(desired: &Desired, observed: &Observed) -> Desired {
     desired.with(|next| next.change.replaced = fingerprints.collect())
 }
 
-/// Ports at which the member of a node shows a certificate.
+/// The ports on which the member of a node presents a certificate.
 pub fn tls_ports(desired: &Desired, key: &NodeKey) -> [String; 2] {
     let address = desired.nodes[key].address.to_string();
     [desired.client_port, desired.peer_port].map(|port| host_port(&address, port))
@@ -61,7 +61,7 @@ mod tests {
     };
 
     #[test]
-    fn another_trigger_replaces_every_certificate_once_and_restarts_nobody() {
+    fn a_new_trigger_reissues_every_certificate_once_without_a_restart() {
         let before = desired(1);
         let mut wanted = before.clone();
         wanted.renew_trigger = Some("a key was seen".to_owned());
@@ -84,13 +84,13 @@ mod tests {
                 "issue the peer certificate of node 1",
                 "issue the server certificate of node 1",
                 "issue the client certificate of node 1",
-                PROOF
+                VERIFICATION_STEP
             ]
         );
         let renewed = renewing(&wanted, &seen);
         leaves(&mut seen, " anew");
         assert_eq!(planned(&renewed, &seen), "");
-        // What the state has was done.
+        // A trigger that is in the state has been applied.
         let same = wanted.clone().succeeding(&wanted);
         assert_eq!(renewing(&same, &seen).change.replaced.len(), 0);
     }

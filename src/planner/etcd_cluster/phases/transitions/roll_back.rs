@@ -72,7 +72,7 @@ fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>,
     let Some(former) = rollback_version(hop, progress.seen) else {
         return Ok(Vec::new());
     };
-    // Options that came with the version go with it.
+    // Options that were added with the version are reverted with it.
     let before = progress
         .view
         .before
@@ -108,7 +108,7 @@ fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>,
     })))])
 }
 
-/// The version to put a member back to that did not come up with another one, while all others still run the former.
+/// The version to roll a member back to if it failed to start with a new one, while all others still run the old one.
 pub(crate) fn rollback_version(desired: &Desired, observed: &Observed) -> Option<Version> {
     let keys = desired.nodes.keys();
     let (healthy, sick): (Vec<&NodeKey>, Vec<&NodeKey>) =

@@ -1,10 +1,11 @@
-//! From one CA to another while the members serve.
+//! Rotates the CA without downtime.
 //!
-//! A member reads the roots that it trusts when it starts, and its certificates at each handshake. So all members first
-//! trust both CAs, then get certificates from the new one, and then trust that alone. Nothing is asked of the former CA:
-//! it may be lost.
+//! A member reads its trusted roots at startup, and its certificates at each handshake. All members therefore first
+//! trust both CAs, then get certificates from the new one, and finally trust only the new one. The old CA is never
+//! contacted, because it may be lost.
 //!
-//! With `trusted_roots` the user takes the first and the last stage by applies of their own, and clients follow in between.
+//! With `trusted_roots`, the user performs the first and last stage in separate applies, and migrates clients in
+//! between.
 
 use std::collections::BTreeSet;
 
@@ -82,7 +83,7 @@ fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
     {
         if let Some(overlap) = next.change.overlap.as_ref().filter(|_| index > 0) {
             stages.push(Stage::decide(require_both_roots, desired));
-            // A host may be back since the stage before.
+            // A host may have become reachable since the previous stage.
             stages.push(Stage::Perform(Task::InstallRoots(Box::new(
                 overlap.clone(),
             ))));
@@ -162,7 +163,8 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
                 if is_together {
                     forecast.phases(stage, observed, Ca::Available);
                 }
-                // A refresh asks members in the name of the former CA. Those that have left it may serve all the same.
+                // A refresh queries members with a certificate from the old CA. Members that no longer trust it may
+                // still be serving.
                 if !is_together || trusts_only_next(desired, observed) {
                     forecast.note(format!("configure all members to trust only {next}"));
                     let others = stage.nodes.keys().filter(|key| !unreachable.contains(key));
@@ -173,9 +175,10 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
     }
 }
 
-/// The cluster at each stage of its way to the wanted CA, by what its members were told to trust. The last one is wanted.
+/// The configuration of each remaining stage, based on the roots that members are configured to trust. The last one is
+/// the desired configuration.
 ///
-/// Unreachable or refused members are left out: each gets what it lacks from a later plan, when it answers.
+/// Unreachable or rejected members are skipped. A later plan repairs each one when it responds.
 pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desired> {
     let wanted = desired.with(|next| next.change.former_issuer = None);
     let Some(overlap) = overlap(desired).filter(|_| !desired.trusted_roots.is_set()) else {
@@ -213,7 +216,7 @@ pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desi
     vec![prepared, issued, wanted]
 }
 
-/// Both CAs, if the wanted one is another than before.
+/// Both CAs, if the issuer changes.
 fn overlap(desired: &Desired) -> Option<Overlap> {
     Some(Overlap {
         former: desired.change.former_issuer.clone()?,
@@ -221,7 +224,7 @@ fn overlap(desired: &Desired) -> Option<Overlap> {
     })
 }
 
-/// Nodes whose hosts do not answer.
+/// Nodes whose hosts are unreachable.
 fn unreachable_nodes<'a>(
     desired: &'a Desired,
     observed: &Observed,
@@ -236,14 +239,14 @@ pub(crate) fn trusted<'a>(desired: &Desired, observed: &'a Observed, key: &NodeK
     text.unwrap_or_default()
 }
 
-/// Whether some member was told to trust the wanted CA alone.
+/// Whether any member is configured to trust only the new CA.
 fn trusts_only_next(desired: &Desired, observed: &Observed) -> bool {
     let next = desired.issuer.root_path();
     let mut keys = desired.nodes.keys();
     keys.any(|key| trusted(desired, observed, key).contains(&next))
 }
 
-/// Whether others refuse a member because its certificates have ended.
+/// Whether peers reject a member because its certificates have expired.
 fn has_expired(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
     [Role::Peer, Role::Server].into_iter().any(|role| {
         let stem = names::certificate_stem(&desired.name, key, role.as_str());
@@ -252,7 +255,7 @@ fn has_expired(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
     })
 }
 
-/// Whether no quorum can come about with the certificates that members have and the CAs that they trust.
+/// Whether quorum is impossible with the members' current certificates and trusted roots.
 fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
     let next = desired.issuer.root_path();
     let (mut of_former, mut of_next, mut seen) = (0, 0, 0);
@@ -278,7 +281,7 @@ fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
     seen > 0 && is_unavailable(desired, observed) && of_former.max(of_next) < needed
 }
 
-/// Whether a member still runs with what its files said before.
+/// Whether a member still runs with an earlier version of its files.
 pub(crate) fn owes_restart(observed: &Observed, key: &NodeKey) -> bool {
     let manifest = observed.manifest(key);
     manifest.is_some_and(|manifest| manifest.started_with.is_empty())
@@ -289,15 +292,14 @@ fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
     let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
     let chain_error = certificate.map_or("", |fact| &fact.chain_error);
-    // Its chain was compared with the root that was asked for: at plan with that of the former CA.
+    // The chain was verified against the root named in the query, which at plan time is the old CA's.
     match host.certificates.get(&desired.issuer.root_path()) {
         Some(root) => root.present && chain_error.is_empty(),
         None => !chain_error.is_empty(),
     }
 }
 
-/// Why the others cannot go on without a host that does not answer: its member serves all the same, and the others would
-/// refuse it.
+/// Refuses to skip an unreachable host whose member is still serving, because the other members would reject it.
 fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<Refusal> {
     let hosts = observed.hosts.values().filter_map(Fact::known);
     let heard: BTreeSet<u64> = hosts.flat_map(|host| host.heard.iter().copied()).collect();
@@ -318,8 +320,8 @@ fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<R
     })
 }
 
-/// Whether a cluster, as the register of a CA has it, needs that CA no more: every member has all its certificates from
-/// another one. A change of the issuer that was cut off and taken back leaves such an entry.
+/// Whether a cluster in a CA's register no longer needs that CA, because all its certificates are from another one. An
+/// issuer change that was interrupted and then reverted leaves such an entry.
 pub fn has_left(registered: &Desired, observed: &Observed) -> bool {
     let (name, issuer) = (&registered.name, &registered.issuer);
     registered.nodes.keys().all(|key| {
@@ -337,7 +339,7 @@ pub fn has_left(registered: &Desired, observed: &Observed) -> bool {
     })
 }
 
-/// What hosts do not need any more when the way is done.
+/// The files that hosts no longer need after the rotation.
 fn left_behind(desired: &Desired) -> Vec<Item> {
     let Some(overlap) = overlap(desired) else {
         // Former `trusted_roots` stay: backups and clients name that file until they are applied too.

@@ -25,7 +25,7 @@ pub(crate) struct Transition {
     pub(crate) stages: Decision,
 }
 
-/// Decides the next stages towards a configuration, by the latest observation.
+/// Decides the next stages towards a configuration, given the latest observation.
 pub(crate) type Decision = fn(&Progress<'_>, &Desired) -> Result<Vec<Stage>, Halt>;
 
 /// The stages that undo a part of a failed task, if any.
@@ -60,7 +60,7 @@ pub enum Task {
     Observe(Box<Desired>),
     /// Runs steps that were decided already, without observing in between.
     Run(Box<Desired>, Vec<Step>),
-    /// Writes the file with the roots of both CAs to all hosts that answer.
+    /// Writes the bundle with the roots of both CAs to all reachable hosts.
     InstallRoots(Box<Overlap>),
     /// Checks that each member presents the certificates in its files.
     VerifyCertificates(Box<Desired>),

@@ -13,7 +13,7 @@ use crate::{
     problem::Problems,
 };
 
-/// Three members of the CA `main` that are to go to `next`.
+/// Three members that rotate from the CA `main` to `next`.
 fn moving() -> Desired {
     moving_with(3)
 }
@@ -61,7 +61,7 @@ fn members_trust_both_before_the_first_certificate_changes() {
 }
 
 #[test]
-fn a_way_that_was_cut_off_goes_on_where_it_was() {
+fn an_interrupted_rotation_resumes() {
     let wanted = moving();
     let mut seen = observed(&desired(3));
     let mut trust = |node: &str, from: &str, to: &str| {
@@ -81,7 +81,7 @@ fn a_way_that_was_cut_off_goes_on_where_it_was() {
     assert_eq!(trust("1", both, next), 1, "all have new certificates");
 }
 
-/// What a plan says, and a line for each thing that waits.
+/// The announced steps, and a line for each blocker.
 fn announced(wanted: &Desired, seen: &Observed) -> String {
     let outlook = forecast(announce, wanted, seen);
     let blocked = outlook.blocked.into_iter();
@@ -94,7 +94,7 @@ fn announced(wanted: &Desired, seen: &Observed) -> String {
         .join("\n")
 }
 
-/// What a plan warns of, in a word.
+/// The warnings of a plan, abbreviated.
 fn warned(wanted: &Desired, seen: &Observed) -> Vec<String> {
     let mut problems = Problems::default();
     warn(wanted, seen, &mut problems);
@@ -105,7 +105,7 @@ fn warned(wanted: &Desired, seen: &Observed) -> Vec<String> {
         .collect()
 }
 
-/// All certificates of a member have ended, and it refuses all.
+/// Expires all certificates of a member, so that it rejects every connection.
 fn expire(seen: &mut Observed, node: &str) {
     let host = host_mut(seen, node);
     for fact in host
@@ -119,7 +119,7 @@ fn expire(seen: &mut Observed, node: &str) {
 }
 
 #[test]
-fn the_others_go_without_a_host_that_is_lost() {
+fn a_rotation_skips_a_lost_host() {
     let (wanted, mut seen) = (moving(), observed(&desired(3)));
     lose(&mut seen, "3");
     expect![[r#"
@@ -149,7 +149,7 @@ fn the_others_go_without_a_host_that_is_lost() {
         [],
         "it is safe as announced"
     );
-    // Of five members the others are a quorum all the time.
+    // With five members, the others keep quorum throughout.
     let (wanted, mut seen) = (moving_with(5), observed(&desired(5)));
     lose(&mut seen, "3");
     assert_eq!(warned(&wanted, &seen), [""; 0]);
@@ -157,7 +157,7 @@ fn the_others_go_without_a_host_that_is_lost() {
 }
 
 #[test]
-fn two_members_go_although_nobody_is_served_while_one_restarts() {
+fn a_two_member_cluster_rotates_with_brief_outages() {
     let (wanted, seen) = (moving_with(2), observed(&desired(2)));
     expect![[r#"
         let all members trust next beside main
@@ -175,7 +175,7 @@ fn two_members_go_although_nobody_is_served_while_one_restarts() {
         restart 2; the cluster stops meanwhile"#]]
     .assert_eq(&announced(&wanted, &seen));
     assert_eq!(warned(&wanted, &seen).len(), 1);
-    // One restarts only when the other one serves.
+    // A member restarts only while the other one is serving.
     let mut seen = seen;
     silence(&mut seen, "2");
     let stage = &configurations(&wanted, &seen)[0];
@@ -185,7 +185,7 @@ fn two_members_go_although_nobody_is_served_while_one_restarts() {
 }
 
 #[test]
-fn members_whose_certificates_have_ended_restart_together() {
+fn members_with_expired_certificates_restart_together() {
     let (wanted, mut seen) = (moving(), observed(&desired(3)));
     for node in ["1", "2"] {
         expire(&mut seen, node);
@@ -224,7 +224,7 @@ fn members_whose_certificates_have_ended_restart_together() {
         wait until 1, 2 are healthy
     "#]]
     .assert_eq(&lines(stage, &seen, &plan(stage, &seen)));
-    // It was cut off when the first one had its new certificates.
+    // The apply was interrupted after the first member got its new certificates.
     let host = host_mut(&mut seen, "1");
     for fact in host
         .certificates
@@ -235,7 +235,7 @@ fn members_whose_certificates_have_ended_restart_together() {
         "not signed by main".clone_into(&mut fact.chain_error);
     }
     assert_eq!(configurations(&wanted, &seen).len(), 1);
-    // Where one member alone has expired, the others keep serving.
+    // If only one member's certificates have expired, the others keep serving.
     let mut seen = observed(&desired(3));
     expire(&mut seen, "1");
     assert_eq!(configurations(&wanted, &seen).len(), 3);
@@ -263,7 +263,7 @@ fn a_member_that_serves_is_not_left_behind() {
 }
 
 #[test]
-fn who_comes_back_with_the_former_ca_is_mended_and_turns_nobody_back() {
+fn a_member_returning_with_the_old_ca_is_repaired_without_reverting_the_others() {
     let mut wanted = moving();
     wanted.change.former_issuer = None;
     let mut seen = observed(&wanted);
@@ -285,7 +285,7 @@ fn who_comes_back_with_the_former_ca_is_mended_and_turns_nobody_back() {
 fn a_lost_ca_is_asked_for_nothing() {
     let mut wanted = moving();
     let mut seen = observed(&desired(3));
-    // Its certificates have to be issued anew, and it signs none.
+    // The certificates must be reissued, and the lost CA cannot sign them.
     wanted.certificate_lifetime_s = 3600;
     let stage = &configurations(&wanted, &seen)[0];
     for fact in seen.hosts.values_mut() {
@@ -300,7 +300,7 @@ fn a_lost_ca_is_asked_for_nothing() {
 }
 
 #[test]
-fn members_that_run_with_both_roots_go_without_a_restart() {
+fn members_that_trust_both_roots_rotate_without_a_restart() {
     let (mut before, mut wanted) = (desired(3), moving());
     before
         .trusted_roots
@@ -327,7 +327,7 @@ fn members_that_run_with_both_roots_go_without_a_restart() {
 }
 
 #[test]
-fn trusted_roots_do_not_block_the_way_out_of_a_lost_ca() {
+fn trusted_roots_do_not_block_recovery_from_a_lost_ca() {
     let (mut before, mut wanted) = (desired(3), moving());
     before
         .trusted_roots
