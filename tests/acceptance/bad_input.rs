@@ -113,16 +113,13 @@ const ERRORS: [Case; 20] = [
     case(
         "server_sans = [\"etcd.example\"]",
         "server_sans = [\"etcd.example\", \"dns.client.etcd.internal\"]",
-        &[
-            "Name of a role of another cluster",
-            "dns.client.etcd.internal",
-        ],
+        &["Reserved name in server_sans", "dns.client.etcd.internal"],
         "server_sans = ",
     ),
     case(
         "server_sans = [\"etcd.example\"]",
         "release_sha256 = { \"x86_64\" = \"0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\" }",
-        &["Unknown architecture", "amd64, arm64"],
+        &["Unknown architecture", "amd64 or arm64"],
         "release_sha256 = ",
     ),
     case(
@@ -134,7 +131,7 @@ const ERRORS: [Case; 20] = [
     case(
         "\"c\" = { host = \"10.1.1.3\" }",
         "\"c\" = { host = \"10.1.1.3\", server_sans = [\"b.peer.etcd.internal\"] }",
-        &["Name of a role of another cluster"],
+        &["Reserved name in server_sans"],
         "\"c\" =",
     ),
     case(
@@ -173,7 +170,7 @@ const WARNINGS: [Case; 3] = [
     case(
         "version = \"3.5.35\"",
         "version = \"3.5.21\"",
-        &["known security faults"],
+        &["known vulnerabilities"],
         "version = ",
     ),
     case(
@@ -337,7 +334,7 @@ fn what_hosts_tell_is_found_at_plan() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says_at(
-        "The archive is known by another SHA-256",
+        "Checksum differs from the known SHA-256",
         "release_sha256 = ",
     );
     // A name that the CA gave to another cluster, before anything is laid down for it.
@@ -384,7 +381,7 @@ fn what_hosts_tell_is_found_at_plan() -> Outcome {
     site.run(&["state", "rm", "etcd_cluster.one"])?.expect_ok();
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster one exists already on");
+    plan.expect_says("Cluster one already exists on");
     assert!(!plan.text.contains("Port "), "{plan}");
     let id = format!("one@{address}");
     site.run(&["import", "-no-color", "etcd_cluster.one", &id])?

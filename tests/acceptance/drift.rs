@@ -476,7 +476,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     let apply = site.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     for run in [plan, apply] {
-        run.expect_says("was not seen, and what changes there waits for it");
+        run.expect_says("could not be observed, so its changes are still pending");
     }
     let sans = &site.state(CLUSTER)?["server_sans"];
     assert_ne!(*sans, json!(["etcd.example"]), "it stands in no state");
@@ -526,7 +526,7 @@ fn changes_that_need_what_is_not_there_yet_are_refused_at_plan() -> Outcome {
     site.set(&variables)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("2 members would be exchanged at once");
+    plan.expect_says("2 members would be replaced at once");
     site.set(&site.quickstart())?;
     site.expect_no_change()?;
     site.down()

@@ -110,7 +110,7 @@ fn a_port_that_is_taken_is_found_at_plan() -> Outcome {
         &plan,
         &[
             "Port 2380 on",
-            "is taken",
+            "is already in use",
             "squatter.service",
             "Nothing was changed",
         ],
@@ -181,7 +181,7 @@ fn a_port_that_is_taken_after_the_plan_is_told() -> Outcome {
     between_plan_and_apply(
         "late-port",
         squat,
-        &["Port 2380 on", "squatter.service", "or stop it"],
+        &["Port 2380 on", "squatter.service", "Stop that process"],
         |host| {
             host.root_text(&["systemctl", "stop", "squatter"])?;
             Ok(())
@@ -246,7 +246,11 @@ fn foreign_data_is_never_taken_over() -> Outcome {
     fails_then_completes(
         &site,
         &plan,
-        &["is not ours", data, "Nothing was changed"],
+        &[
+            "is not managed by this provider",
+            data,
+            "Nothing was changed",
+        ],
         || {
             site.hosts()[1].root_text(&["rm", "-r", "/var/lib/etcd"])?;
             Ok(())

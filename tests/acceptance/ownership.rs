@@ -99,7 +99,7 @@ resource "etcd_cluster" "other" {{
     );
     [
         (second_ca, "etcd_cluster/demo on"),
-        (same.to_owned(), "Cluster demo exists already on"),
+        (same.to_owned(), "Cluster demo already exists on"),
         (twice, "Two etcd_cluster resources are named dup"),
         (other_root, "trusts another CA named main"),
     ]
@@ -209,11 +209,11 @@ resource "etcd_cluster" "demo" {
     somebody_else(&site, same, &issuer)?;
     let plan = site.run(&["-chdir=other", "plan", "-no-color"])?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster demo exists already on");
+    plan.expect_says("Cluster demo already exists on");
     site.write("main.tf", &site.with("client_port = 4379")?)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster demo exists already on");
+    plan.expect_says("Cluster demo already exists on");
     site.write("main.tf", &text)?;
     let apply = site.apply()?;
     apply.expect_ok();
@@ -229,7 +229,7 @@ resource "etcd_cluster" "demo" {
     lose()?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("Cluster demo exists already on");
+    plan.expect_says("Cluster demo already exists on");
     site.down()
 }
 

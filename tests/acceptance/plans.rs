@@ -82,7 +82,7 @@ mod soak {
         third.boot()?;
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        apply.expect_says("Remains of a deleted cluster demo are on");
+        apply.expect_says("Leftovers of a deleted cluster demo are on");
         let leave = command(&apply, "sudo /opt/etcd-node/current/etcd-node leave ");
         third.root_text(&["sh", "-ec", leave.trim_start_matches("sudo ")])?;
         site.write("main.tf", &text)?;
@@ -100,7 +100,7 @@ mod soak {
         }
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("No host of cluster demo was seen");
+        plan.expect_says("No host of cluster demo could be observed");
         site.down()
     }
 }

@@ -36,7 +36,7 @@ mod soak {
         site.write("main.tf", &ports)?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "{plan}");
-        plan.expect_says("Clients of cluster demo need other endpoints");
+        plan.expect_says("The client endpoints of cluster demo will change");
         plan.expect_says(":2480 as the peer URL of node 2");
         plan.expect_says("restart node 2; 0 further failures tolerated meanwhile");
         let members = [1, 2, 3].map(|number| Member {

@@ -150,7 +150,7 @@ fn three_clusters_live_side_by_side_and_refuse_each_other() -> Outcome {
     site.run(&["state", "rm", address])?.expect_ok();
     let again = site.run(&["plan", "-no-color", &format!("-target={address}")])?;
     assert_ne!(again.code, 0, "{again}");
-    again.expect_says("Cluster k8s exists already on");
+    again.expect_says("Cluster k8s already exists on");
     let addresses: Vec<String> = site
         .hosts()
         .iter()

@@ -401,7 +401,7 @@ fn a_cluster_of_other_tools_is_taken_over_while_clients_write() -> Outcome {
     let written = older.write_during(|| {
         configure("")?;
         site.write("snapshot.tf", SNAPSHOT)?;
-        apply("adopt the members as they run; none is restarted")?;
+        apply("adopt the running members without restarting them")?;
         let status = site.state("data.etcd_status.adopted")?;
         assert_eq!(
             status["clusters"]["demo"]["health"], "ready",
@@ -412,7 +412,7 @@ fn a_cluster_of_other_tools_is_taken_over_while_clients_write() -> Outcome {
         let plan = site.plan()?;
         plan.expect_says("etcd.service becomes etcd-demo-3.service, /var/lib/etcd becomes /var/lib/etcd/etcd-demo-3");
         // Debian's is the only true difference.
-        plan.expect_says("Options that change: version is 3.5.16, then 3.5.21.");
+        plan.expect_says("Options that change: version from 3.5.16 to 3.5.21.");
         plan.expect_says("\"1: etcd-backup.timer\",");
 
         // The older tool renews a certificate.

@@ -217,7 +217,7 @@ async fn a_provider_whose_configuration_is_not_known_yet_plans_all_the_same() ->
 
 #[tokio::test]
 async fn what_a_new_cluster_must_not_have_is_a_warning_where_it_stands() -> Outcome {
-    const FAULT: &str = "etcd 3.5.13 lets clients of other clusters in";
+    const FAULT: &str = "etcd 3.5.13 accepts clients of other clusters";
     let plugin = running().await?;
     let (mut life, mut config) = cluster(&plugin).await?;
     let sound = life.plan(&config).await?;

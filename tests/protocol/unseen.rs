@@ -28,7 +28,7 @@ async fn a_cluster_of_which_no_host_answers_is_not_one_that_needs_nothing() -> O
     lose(&mut life, &config).await?;
     let refused = errors(&life.ask_plan(&config).await?.diagnostics);
     assert!(
-        refused.len() == 1 && refused[0].contains("No host of cluster k8s was seen"),
+        refused.len() == 1 && refused[0].contains("No host of cluster k8s could be observed"),
         "{refused:?}"
     );
     plugin.shutdown().await?;

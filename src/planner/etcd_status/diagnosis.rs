@@ -293,7 +293,7 @@ mod tests {
         (kept.present, kept.not_after_ms) = (true, host.now_ms + 2 * 86_400_000);
         let findings = format!("{:?}", diagnose(&desired, &observed, &[schedule()]));
         assert!(
-            findings.contains("certificates of the older tool end in 2 days"),
+            findings.contains("certificates of the previous tool expire in 2 days"),
             "{findings}"
         );
     }

@@ -26,7 +26,7 @@ fn another_user_of_a_host_neither_speaks_to_the_operator_nor_stops_renewals() ->
     })?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("[2J [1mApply listens there (unit squatter.service)");
+    plan.expect_says("[2J [1mApply is listening on it (unit squatter.service)");
     assert!(!plan.text.contains('\u{1b}'), "{:?}", plan.text);
     host.root_text(&["systemctl", "stop", "squatter"])?;
     site.apply()?.expect_ok();

@@ -327,9 +327,9 @@ mod tests {
             membership::check(&before, &wanted, &mut problems);
             problems.0.remove(0).summary
         };
-        assert_eq!(lone, "No member would stay");
+        assert_eq!(lone, "No existing member would remain");
         let two = check(&|wanted| exchange(wanted, &["2", "3"]));
-        assert_eq!(two.as_deref(), Some("2 members would be exchanged at once"));
+        assert_eq!(two.as_deref(), Some("2 members would be replaced at once"));
         let named = |wanted: &mut Desired| {
             exchange(wanted, &["1", "2"]);
             for node in wanted.nodes.values_mut() {
@@ -338,14 +338,14 @@ mod tests {
         };
         assert_eq!(check(&named), None);
         let all = check(&|wanted| exchange(wanted, &["1", "2", "3"]));
-        assert_eq!(all.as_deref(), Some("3 members would be exchanged at once"));
+        assert_eq!(all.as_deref(), Some("3 members would be replaced at once"));
         let and_more = check(&|wanted| {
             named(wanted);
             wanted.client_port += 1;
         });
         assert_eq!(
             and_more.as_deref(),
-            Some("Members move by an apply of their own")
+            Some("Moving several members requires a separate apply")
         );
         let restored = check(&|wanted| {
             wanted.nodes.remove(&key("3"));
@@ -357,7 +357,7 @@ mod tests {
         });
         assert_eq!(
             restored.as_deref(),
-            Some("Members leave by an apply of their own")
+            Some("Members cannot be removed during a restore")
         );
         let renamed = check(&|wanted| {
             let node = wanted.nodes.remove(&key("3")).expect("a node");
@@ -455,7 +455,7 @@ mod tests {
         });
         let mut problems = Problems::default();
         membership::check(&desired(1), &wanted, &mut problems);
-        assert_eq!(problems.0[0].summary, "No member would stay");
+        assert_eq!(problems.0[0].summary, "No existing member would remain");
     }
 
     #[test]

@@ -44,7 +44,7 @@ pub(crate) fn admit(
                 problems.warning(
                     &place,
                     format!("Host {} cannot be checked now", node.host),
-                    format!("{why}. If it is made in the same apply, that is expected."),
+                    format!("{why}. This is expected if the same apply creates the host."),
                 );
                 continue;
             }
@@ -60,7 +60,8 @@ pub(crate) fn admit(
                     &place,
                     "Two nodes on one machine",
                     format!(
-                        "Nodes \"{other}\" and \"{key}\" reach the same machine (machine id {}).",
+                        "Nodes \"{other}\" and \"{key}\" point to the same machine (machine ID \
+                         {}).\nHint: Give each node its own host.",
                         host.machine_id
                     ),
                 );
@@ -150,9 +151,10 @@ pub(crate) fn check_name(
             desired.issuer.name, desired.name
         ),
         format!(
-            "A CA tells clusters apart by their names, and so does etcd its users. Choose another name or \
-             another CA. If that cluster is gone for good, take {} out of {}/consumers.json on {}; or \
-             restore a backup of it, with gone_nodes = {:?}. Nothing was changed.",
+            "Cluster names must be unique within a CA, because certificates and etcd users are \
+             named after them. Nothing was changed.\nHint: Choose another name or another CA. If \
+             that cluster is permanently lost, remove {} from {}/consumers.json on {}, or restore \
+             a backup of it with gone_nodes = {:?}.",
             desired.name, desired.issuer.directory, registered.host, registered.nodes
         ),
     );
@@ -169,8 +171,9 @@ fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Pr
             &["nodes", key.as_str(), "address"],
             format!("Host {} has no address {}", node.host, node.address),
             format!(
-                "etcd could not listen there. The host has {}. Set address = \"…\" in node \
-                 \"{key}\"; advertise sets the address that other hosts connect to.",
+                "etcd cannot listen on an address that the host does not have. The host has \
+                 {}.\nHint: Set address in node \"{key}\" to one of these. If other hosts connect \
+                 to a different address, set advertise to it.",
                 host.addresses.join(", ")
             ),
         );
@@ -204,7 +207,8 @@ fn check_ports(
                     node.host, fact.claimed_by
                 ),
                 format!(
-                    "Give this cluster another {attribute}.{} Nothing was changed.",
+                    "The port is reserved on that host. Nothing was changed.\nHint: Choose \
+                     another {attribute} for this cluster.{}",
                     way_out(&fact.claimed_by, &node.host)
                 ),
             );
@@ -216,10 +220,10 @@ fn check_ports(
             };
             problems.error(
                 &[attribute],
-                format!("Port {port} on {} is taken", node.host),
+                format!("Port {port} on {} is already in use", node.host),
                 format!(
-                    "{who} listens there{}. Give this cluster another {attribute}, or stop it. \
-                     Nothing was changed.",
+                    "{who} is listening on it{}. Nothing was changed.\nHint: Stop that process, \
+                     or choose another {attribute} for this cluster.",
                     if fact.unit.is_empty() {
                         String::new()
                     } else {
@@ -237,7 +241,7 @@ fn way_out(owner: &str, host: &str) -> String {
         return String::new();
     };
     format!(
-        " If {owner} is in no state and you no longer need it, take it over with `tofu import \
+        " If {owner} is not in any state and you no longer need it, import it with `tofu import \
          {kind}.ADDRESS {name}@{host}` and destroy it."
     )
 }
@@ -254,11 +258,14 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
             let host = &desired.nodes[key].host;
             problems.error(
                 &["nodes", key.as_str(), "host"],
-                format!("Remains of a deleted cluster {} are on {host}", desired.name),
                 format!(
-                    "Most hosts of that cluster know nothing of it any more, as after a deletion that did not \
-                     reach this one. Nothing was changed.\nHint: Take it off {host}, and apply. Its data is \
-                     kept aside there.\n  {}",
+                    "Leftovers of a deleted cluster {} are on {host}",
+                    desired.name
+                ),
+                format!(
+                    "Most hosts of that cluster no longer have it, which happens when a destroy \
+                     could not reach this host. Nothing was changed.\nHint: Run this on {host}, \
+                     then apply. It removes the member and moves its data aside:\n  {}",
                     names::leave_command(&names::owner(&desired.name), &owner.id)
                 ),
             );
@@ -274,15 +281,15 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
     problems.error(
         &["name"],
         format!(
-            "Cluster {} exists already on {}",
+            "Cluster {} already exists on {}",
             desired.name,
             exists.join(", ")
         ),
         format!(
-            "It was made by this provider and is not in this state. Take it over with `tofu import \
-             ADDRESS {}@{}`, or choose another name. Nothing was changed.\nA replacement with \
-             create_before_destroy ends here too: leave that out, and run `tofu state rm ADDRESS` before \
-             the import.",
+            "This provider created the cluster, but it is not in this state. Nothing was \
+             changed.\nHint: Import it with `tofu import ADDRESS {}@{}`, or choose another name. \
+             A replacement with create_before_destroy also causes this error. In that case, \
+             remove the setting and run `tofu state rm ADDRESS` before the import.",
             desired.name,
             hosts(&|_| true).join(",")
         ),
@@ -307,10 +314,10 @@ fn check_foreign(
         {
             problems.error(
                 &["nodes", key.as_str(), "host"],
-                format!("{path} on {} is no directory", node.host),
-                "What is below it would lie where a link can lead elsewhere tomorrow. Mount the disk \
-                 there, or bind-mount its directory (an entry in /etc/fstab with `bind`). Nothing was \
-                 changed.",
+                format!("{path} on {} is not a directory", node.host),
+                "The provider does not follow a symbolic link here, because its target can \
+                 change. Nothing was changed.\nHint: Mount the disk at this path, or bind-mount \
+                 its directory (an /etc/fstab entry with the `bind` option).",
             );
         }
     }
@@ -328,17 +335,19 @@ fn check_foreign(
         if found.is_some_and(|file| file.owner.is_empty() && holds_something(file)) {
             problems.error(
                 &["name"],
-                format!("{path} on {} is not ours", node.host),
+                format!("{path} on {} is not managed by this provider", node.host),
                 if host.units.contains_key(&names::unit(&desired.name, key)) {
                     format!(
-                        "A member of this name is set up there, and no ledger knows it. If this provider \
-                         made it, put /var/lib/etcd-node/ledger.json on {} back from a backup and import \
-                         it; else choose another name. Nothing was changed.",
+                        "The host has a member with this name, but its ledger has no entry for \
+                         it. Nothing was changed.\nHint: If this provider created the member, \
+                         restore /var/lib/etcd-node/ledger.json on {} from a backup and import \
+                         the cluster. Otherwise, choose another name.",
                         node.host
                     )
                 } else {
-                    "Another tool made it. Set take_over = true to take its cluster over; else choose another name, \
-                     or move it away if it is a left-over. Nothing was changed."
+                    "Another tool created it. Nothing was changed.\nHint: Set take_over = true to \
+                     take over that tool's cluster, or choose another name. If the path is a \
+                     leftover, move it aside."
                         .to_owned()
                 },
             );

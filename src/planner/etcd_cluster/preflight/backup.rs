@@ -22,7 +22,7 @@ pub(crate) fn too_old(desired: &Desired) -> Option<Refusal> {
             "etcdutl {} does not have --bump-revision, which a restore needs (added in {FIRST_WITH_BUMP})",
             desired.version
         ),
-        hint: format!("set version = \"{}\".", version::default_version()),
+        hint: format!("Set version = \"{}\".", version::default_version()),
     })
 }
 
@@ -41,9 +41,10 @@ pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Refu
     if let Some(had) = had.filter(|had| **had > has) {
         return refuse(
             format!(
-                "the cluster of the backup took requests of {had} bytes, and this one takes {has}"
+                "the backed-up cluster accepted requests of up to {had} bytes, but this one \
+                 accepts only {has}"
             ),
-            format!("set extra_options = {{ {request} = \"{had}\" }}."),
+            format!("Set extra_options = {{ {request} = \"{had}\" }}."),
         );
     }
     too_large(desired, backup.size)
@@ -53,9 +54,9 @@ pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Refu
 pub fn too_new(desired: &Desired, written_by: &str) -> Option<Refusal> {
     let (taken, runs) = (version::plain(written_by)?, &desired.version);
     ((taken.major, taken.minor) > (runs.major, runs.minor)).then(|| Refusal {
-        why: format!("the backup is of etcd {taken}, and etcd {runs} does not read it"),
+        why: format!("the backup was written by etcd {taken}, which etcd {runs} cannot read"),
         hint: format!(
-            "set version to one of {}.{}, or a later one.",
+            "Set version to a {}.{} release or later.",
             taken.major, taken.minor
         ),
     })
@@ -65,8 +66,11 @@ pub fn too_new(desired: &Desired, written_by: &str) -> Option<Refusal> {
 pub fn too_large(desired: &Desired, size: u64) -> Option<Refusal> {
     let quota = desired.quota_bytes();
     (quota != 0 && size >= quota).then(|| Refusal {
-        why: format!("the backup has {size} bytes, and quota_backend_bytes is {quota}: every write would be refused"),
-        hint: format!("set quota_backend_bytes to more than {size}."),
+        why: format!(
+            "the backup is {size} bytes and quota_backend_bytes is {quota}, so etcd would reject \
+             every write"
+        ),
+        hint: format!("Set quota_backend_bytes to more than {size}."),
     })
 }
 

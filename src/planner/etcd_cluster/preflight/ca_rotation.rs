@@ -40,8 +40,9 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
     if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {
         problems.error(
             &["trusted_roots"],
-            "The members have the certificates of another tool",
-            "Take take_over out and apply; set trusted_roots after that. Nothing was changed.",
+            "trusted_roots cannot be set during a takeover",
+            "The members still use the certificates of the previous tool. Nothing was \
+             changed.\nHint: Remove take_over and apply, then set trusted_roots.",
         );
     }
     let Some(former) = &desired.change.former_issuer else {
@@ -62,8 +63,9 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
             &["trusted_roots"],
             "trusted_roots and the CA cannot change in one apply",
             format!(
-                "Not all members of {} run with these trusted_roots yet. Apply with {} as the issuer first, and change the \
-                 issuer after that. If that CA is lost, leave trusted_roots out. Nothing was changed.",
+                "Some members of {} have not loaded these trusted_roots yet. Nothing was \
+                 changed.\nHint: Apply with {} as the issuer first, then change the issuer. If \
+                 that CA is lost, remove trusted_roots.",
                 desired.name, former.name
             ),
         );
@@ -82,19 +84,22 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         return;
     }
     let way = if exceptions.without.is_empty() {
-        "give the cluster a third member"
+        "add a third member"
     } else {
-        "bring the others back, or give their nodes other hosts,"
+        "bring the unavailable members back, or move their nodes to other hosts,"
     };
     let former = desired.change.former_issuer.as_ref();
-    let former = former.map_or("the former CA", |former| former.name.as_str());
+    let former = former.map_or("the previous CA", |former| former.name.as_str());
     problems.warning(
         &["issuer"],
-        format!("Cluster {} stops for seconds at each restart", desired.name),
         format!(
-            "{} of {members} members can serve, and a quorum is {}. Each restarts up to twice, one at a time, and no write that \
-             was confirmed is lost.\nHint: If {former} still signs, {way} before this change: then clients are served all \
-             the time.",
+            "Cluster {} will be unavailable for a few seconds at each restart",
+            desired.name
+        ),
+        format!(
+            "{} of {members} members are available, and quorum requires {}. Each restarts up to \
+             twice, one at a time. No acknowledged write is lost.\nHint: If {former} can still \
+             issue certificates, {way} before this change to avoid the downtime.",
             members - exceptions.without.len(),
             Quorum::of(members).size()
         ),

@@ -16,8 +16,8 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
             &["name"],
             "The name cannot change",
             format!(
-                "The name is part of every unit, path and certificate of {}. Make a new cluster \
-                 beside it and move the data, or set name = \"{}\" again.",
+                "The name is part of every unit, path and certificate of cluster {}.\nHint: Set \
+                 name = \"{}\" again, or create a second cluster and migrate the data.",
                 prior.name, prior.name
             ),
         );
@@ -43,7 +43,8 @@ fn other_ca(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
         ("restore", wanted.has_new_restore()),
     ];
     let way = format!(
-        "Apply the change from {is} to {should} alone, and this one after it. Nothing was changed."
+        "Apply the CA rotation from {is} to {should} on its own, then apply this change. Nothing \
+         was changed."
     );
     problems.refuse_together("the CA", &way, others);
     if wanted.trusted_roots.is_set() {
@@ -51,13 +52,17 @@ fn other_ca(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
     }
     problems.warning(
         &["issuer"],
-        format!("Cluster {} goes from the CA {is} to {should}", prior.name),
         format!(
-            "Clients on other hosts are refused until they have the root of {should} and certificates from it; an \
-             etcd_client_certificate gets both at the end of this apply. To refuse none, first apply trusted_roots with \
-             the roots of both CAs.\nHint: If {should} only stands \
-             for the CA, as mock_outputs do, apply the unit of the CA {is} first: a destroy that was refused takes its \
-             outputs away, and an apply brings them back."
+            "Cluster {} will rotate its CA from {is} to {should}",
+            prior.name
+        ),
+        format!(
+            "Clients on other hosts are rejected until they have the root certificate of {should} \
+             and client certificates from it. An etcd_client_certificate receives both at the end \
+             of this apply. To avoid the interruption, first apply trusted_roots with the roots \
+             of both CAs.\nHint: If {should} is only a placeholder, such as a value from \
+             Terragrunt's mock_outputs, apply the unit of the CA {is} first. A refused destroy \
+             removes that unit's outputs, and an apply restores them."
         ),
     );
 }

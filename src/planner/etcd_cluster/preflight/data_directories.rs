@@ -25,9 +25,10 @@ pub(crate) fn refuse(
         };
         problems.error(
             &[attribute],
-            format!("Moving data takes {FEWEST} members"),
-            "Each member gets its data from the others. Add nodes first, or restore a snapshot into a new cluster that has \
-             these directories. Nothing was changed.",
+            format!("Moving data requires at least {FEWEST} members"),
+            "Each member replicates its data from the others after the move. Nothing was \
+             changed.\nHint: Add nodes first, or restore a snapshot into a new cluster that uses \
+             these directories.",
         );
     }
     let others = [
@@ -39,7 +40,7 @@ pub(crate) fn refuse(
     ];
     problems.refuse_together(
         "data_dir or wal_dir",
-        "Apply one, then the other. Nothing was changed.",
+        "Apply the two changes separately. Nothing was changed.",
         others,
     );
 }
@@ -74,9 +75,10 @@ pub(crate) fn admit(desired: &Desired, observed: &Observed, problems: &mut Probl
                     &[attribute],
                     format!("{path} on {} cannot hold the data of a member", node.host),
                     format!(
-                        "It must be a directory, not a link, that only root can write and every user can pass: otherwise \
-                         another user could exchange the data. Nothing was changed.\nHint: Choose another one, or run `chown \
-                         root {path} && chmod 755 {path}` there."
+                        "The path must be a directory (not a symbolic link) that only root can \
+                         write to and all users can traverse. Otherwise, another user could \
+                         replace the data. Nothing was changed.\nHint: Choose another directory, \
+                         or run `chown root {path} && chmod 755 {path}` on the host."
                     ),
                 );
             }

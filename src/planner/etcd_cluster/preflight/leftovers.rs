@@ -87,7 +87,8 @@ pub(crate) fn check_leftovers(
     let name = &desired.name;
     let hosts: Vec<String> = left.iter().map(|left| desired.called(&left.key)).collect();
     let begun = format!(
-        "{} began it with other nodes or ports{} and did not finish it. It is on {}",
+        "An apply by {} started to create the cluster with different nodes or ports{} and did not \
+         finish. It left files on {}",
         first.by,
         was(left),
         hosts.join(", ")
@@ -100,18 +101,19 @@ pub(crate) fn check_leftovers(
             &["name"],
             format!("An earlier creation of cluster {name} may hold data"),
             format!(
-                "{begun}; {why}. Set those nodes and ports again and apply: then it is completed, and can \
-                 be destroyed like any other. Or choose another name. Nothing was changed."
+                "{begun}. They cannot be removed safely: {why}. Nothing was changed.\nHint: \
+                 Configure those nodes and ports again and apply to finish creating that cluster, \
+                 which you can then destroy. Alternatively, choose another name."
             ),
         );
         return;
     }
     problems.warning(
         &["name"],
-        format!("What an earlier creation of cluster {name} left is removed first"),
+        format!("Leftovers of an earlier creation of cluster {name} will be removed first"),
         format!(
-            "{begun}. No member of it had a quorum. What it made there is stopped and removed; data \
-             directories are moved aside."
+            "{begun}. That cluster never had quorum. Its units will be stopped, its files \
+             removed, and its data directories moved aside."
         ),
     );
 }
@@ -139,32 +141,30 @@ fn value(desired: &Desired, left: &Leftover, look: Option<&Fact<HostFacts>>) -> 
     let manifest = left.manifest.as_ref()?;
     let called = desired.called(&left.key);
     if manifest.bootstrapped {
-        return Some(format!("{called} recorded that it had its quorum"));
+        return Some(format!("{called} recorded that the cluster had quorum"));
     }
     let reach = left.reach(&desired.name)?;
     let host = match look {
         Some(Fact::Known(host)) => host,
         Some(Fact::Unknown(why)) => {
-            return Some(format!(
-                "whether it had a quorum is not known: {called}: {why}"
-            ));
+            return Some(format!("{called} could not be checked for quorum: {why}"));
         }
-        None => return Some(format!("{called} was not asked whether it had a quorum")),
+        None => return Some(format!("{called} was not checked for quorum")),
     };
     if host
         .etcd
         .as_ref()
         .is_some_and(|etcd| etcd.reachable && etcd.leader_id != 0)
     {
-        return Some(format!("its member on {called} has a leader"));
+        return Some(format!("the member on {called} has a leader"));
     }
     // A host that is not observed may have had a quorum with this one.
     let is_asked = |host: &String| desired.nodes.values().any(|node| node.host == *host);
     let away = manifest.nodes.iter().find(|(_, host, ..)| !is_asked(host));
     match away {
         Some((key, host, ..)) if is_started(&reach, look) => Some(format!(
-            "its member on {called} was started, and its node {key} on {host} is none of these nodes and \
-             cannot be asked"
+            "the member on {called} was started, and its peer \"{key}\" on {host} cannot be \
+             checked because that host is not in nodes"
         )),
         _ => None,
     }

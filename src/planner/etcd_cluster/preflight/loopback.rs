@@ -19,10 +19,11 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         };
         problems.warning(
             &["nodes", key.as_str(), "advertise"],
-            format!("{name} is {mapped} on {} itself", node.host),
+            format!("{name} resolves to {mapped} on {}", node.host),
             format!(
-                "Its /etc/hosts says so, and the member does not listen there: clients on this host are refused \
-                 at {}.\nHint: In /etc/hosts on {}, give {name} the address {}.",
+                "The host's /etc/hosts maps the name to an address that the member does not \
+                 listen on, so local clients cannot connect to {}.\nHint: In /etc/hosts on {}, \
+                 map {name} to {}.",
                 desired.client_url(node),
                 node.host,
                 node.address

@@ -21,9 +21,9 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
     if stays == 0 && moves.len() < 2 {
         problems.error(
             &["nodes"],
-            "No member would stay",
-            "The new host gets its data from a member that stays. Add it as one more node, and apply; then take the former node \
-             away. Nothing was changed.",
+            "No existing member would remain",
+            "A new member replicates its data from an existing one. Nothing was changed.\nHint: \
+             Add the new host as an additional node and apply. Then remove the old node.",
         );
         return;
     }
@@ -33,10 +33,11 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
     if let Some(gone) = former.first().filter(|_| is_restored) {
         problems.error(
             &["restore"],
-            "Members leave by an apply of their own",
+            "Members cannot be removed during a restore",
             format!(
-                "Node \"{}\" leaves, and would keep its old data while the others get that of the backup. Restore \
-                 first, with all nodes as they were; name those whose hosts are lost in gone_nodes. Nothing was changed.",
+                "Node \"{}\" would be removed and keep its old data while the others are restored \
+                 from the backup. Nothing was changed.\nHint: Restore first with nodes unchanged, \
+                 and list the nodes whose hosts are lost in gone_nodes.",
                 gone.key
             ),
         );
@@ -48,12 +49,13 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
     if exchanged > spare.max(1) && !are_there && !forces_new_cluster(before, wanted) {
         problems.error(
             &["nodes"],
-            format!("{exchanged} members would be exchanged at once"),
+            format!("{exchanged} members would be replaced at once"),
             format!(
-                "A cluster of {} can lose {spare}, and the machines that they are on may be replaced by this very run. \
-                 Exchange one at a time, each with an apply of its own. Or, if the former machines stay until a later apply, \
-                 give these nodes machine, the ids of their new ones: then they move one after the other. \
-                 Nothing was changed.",
+                "A cluster of {} members tolerates the loss of {spare}, and this apply might \
+                 destroy the old machines. Nothing was changed.\nHint: Replace one member per \
+                 apply. Alternatively, if the old machines keep running until a later apply, set \
+                 machine in these nodes to the IDs of the new machines. The members then move one \
+                 at a time.",
                 before.nodes.len()
             ),
         );
@@ -62,10 +64,11 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
     if moves.len() > 1 && only_moved.is_other(wanted) && !forces_new_cluster(before, wanted) {
         problems.error(
             &["nodes"],
-            "Members move by an apply of their own",
+            "Moving several members requires a separate apply",
             format!(
-                "{} members go to other machines, one after the other, and something else would change too. Apply one, then \
-                 the other. Nothing was changed.",
+                "{} members would move to other machines, and the configuration has other changes \
+                 too. Nothing was changed.\nHint: Apply the moves and the other changes \
+                 separately.",
                 moves.len()
             ),
         );
@@ -80,7 +83,8 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
                 &["nodes", key.as_str()],
                 format!("Node \"{}\" cannot be renamed", former.key),
                 format!(
-                    "Its key is part of names and paths on {} for life. Call it \"{}\" again. Nothing was changed.",
+                    "The node key is a permanent part of unit names and paths on {}. Nothing was \
+                     changed.\nHint: Change the key back to \"{}\".",
                     node.host, former.key
                 ),
             );

@@ -102,10 +102,13 @@ const CHECKS: &[Check<View>] = &[
                 .and_then(|(_, manifest)| manifest.as_ref());
             let had = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
             if let Some(had) = had.filter(|had| **had > view.wanted.quota_bytes()) {
-                let detail = format!("Set quota_backend_bytes = {had} to keep it.");
+                let detail = format!(
+                    "This cluster would have a smaller quota.\nHint: Set quota_backend_bytes = \
+                     {had} to keep the previous one."
+                );
                 problems.warning(
                     &["quota_backend_bytes"],
-                    "The cluster of the backup had a larger quota",
+                    "The backed-up cluster had a larger quota",
                     detail,
                 );
             }
@@ -115,7 +118,9 @@ const CHECKS: &[Check<View>] = &[
                 problems.error(
                     &["restore", "from"],
                     "The backup cannot be restored",
-                    format!("{why}. Nothing was changed.\nHint: {hint}"),
+                    format!(
+                        "The restore is refused because {why}. Nothing was changed.\nHint: {hint}"
+                    ),
                 );
             }
         },
@@ -225,9 +230,10 @@ const CHECKS: &[Check<View>] = &[
         if is_ahead(&view.wanted, &view.seen) {
             problems.error(
                 &["issuer"],
-                "The cluster is on its way to another CA",
-                "Some members already trust only the new CA, and would reject certificates from this one. Name the new CA as the \
-                 issuer again, and apply; then change back. Nothing was changed.",
+                "The cluster has an unfinished CA rotation",
+                "Some members already trust only the new CA, and would reject certificates from \
+                 the configured one. Nothing was changed.\nHint: Set issuer to the new CA again \
+                 and apply to finish the rotation. Then change it back.",
             );
         }
     }),
@@ -282,8 +288,8 @@ const CHECKS: &[Check<View>] = &[
 
 fn without_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     let anew = format!(
-        " If there is none, and the other members are healthy, take this one off its host, by hand and as \
-         root, and apply: it joins anew.\n  {}",
+        " If there is no backup and the other members are healthy, remove the member from its \
+         host by running this as root, then apply to rejoin it:\n  {}",
         clearing(desired, key)
     );
     let what = format!("Cluster {}", desired.name);
@@ -295,12 +301,16 @@ fn with_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     let (host, data) = (&desired.nodes[key].host, desired.paths(key).data);
     problems.error(
         &[],
-        format!("Cluster {}: unmanaged data in {data} on {host}", desired.name),
         format!(
-            "Nothing else of the cluster is on {host}, as after an installation that kept the data disk. \
-             Data is never taken over unseen. Nothing was changed.\nHint: If the other members are \
-             healthy, move it aside as root and apply; the member joins anew and gets its data from \
-             them:\n  mv {data} {data}.before"
+            "Cluster {}: unmanaged data in {data} on {host}",
+            desired.name
+        ),
+        format!(
+            "{host} has no other files of the cluster, which happens when a host is reinstalled \
+             and keeps its data disk. The provider does not reuse data that it cannot verify. \
+             Nothing was changed.\nHint: If the other members are healthy, move the directory \
+             aside as root and apply. The member rejoins and replicates its data from them:\n  mv \
+             {data} {data}.before"
         ),
     );
 }
@@ -315,18 +325,20 @@ fn another(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let host = &desired.nodes[key].host;
     let hint = if owners().any(|(_, owner)| owner.id == desired.id) {
         format!(
-            "The other hosts have the one in this state. If that on {host} is what is left of an earlier \
-             one, take it off there, and apply; the member then joins anew:\n  {}",
+            "The other hosts run the cluster in this state. If {host} only has leftovers of an \
+             earlier cluster, run this there, then apply to rejoin the member:\n  {}",
             names::leave_command(&names::owner(&desired.name), &owner.id)
         )
     } else {
-        "Remove this resource from the state and import what is there.".to_owned()
+        "Remove this resource from the state and import the cluster that is on the hosts."
+            .to_owned()
     };
     problems.error(
         &[],
         format!("Another cluster {} is on {host}", desired.name),
         format!(
-            "It was made under the id {}, the one in this state under {}. Nothing was changed.\nHint: {hint}",
+            "The cluster on the host has the ID {}, but the one in this state has the ID {}. \
+             Nothing was changed.\nHint: {hint}",
             owner.id, desired.id
         ),
     );

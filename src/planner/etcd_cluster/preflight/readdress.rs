@@ -33,8 +33,8 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
         ("nodes", changes_members),
         ("restore", is_restored),
     ];
-    let way = "Members are found where they were until each has changed. Apply the ports and addresses alone, and this after \
-               them. Nothing was changed.";
+    let way = "Members are reached at their old addresses until each one has been updated. Apply the \
+         new ports and addresses first, then this change. Nothing was changed.";
     problems.refuse_together("ports or addresses", way, others);
     for (key, _, now) in staying(before, wanted) {
         let url = wanted.peer_url(now);
@@ -42,9 +42,10 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
         if let Some((other, _)) = others.find(|(_, other)| before.peer_url(other) == url) {
             problems.error(
                 &["nodes", key.as_str()],
-                format!("{url} is the member of node \"{other}\""),
-                "No two members can be there, and they change one after the other. Give one of them another name first, and \
-                 apply. Nothing was changed.",
+                format!("{url} is the current peer URL of node \"{other}\""),
+                "Members are updated one at a time, and two members cannot share a peer URL. \
+                 Nothing was changed.\nHint: First give one of the two nodes a temporary name in \
+                 advertise, and apply.",
             );
         }
     }
@@ -55,10 +56,14 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
         let (is, should) = (is.join(","), should.join(","));
         problems.warning(
             &["client_port"],
-            format!("Clients of cluster {} need other endpoints", wanted.name),
             format!(
-                "Each member leaves its former endpoint when it is restarted. Before the apply, give both to all clients that \
-                 are not in this configuration, such as API servers:\n  {is},{should}"
+                "The client endpoints of cluster {} will change",
+                wanted.name
+            ),
+            format!(
+                "Each member stops serving its old endpoint when it restarts.\nHint: Before you \
+                 apply, give both the old and the new endpoints to all clients outside this \
+                 configuration, such as Kubernetes API servers:\n  {is},{should}"
             ),
         );
     }

@@ -206,8 +206,9 @@ fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
                 wanted.called(node)
             ),
             format!(
-                "{healthy} of {total} voting members are known to be healthy, and {}. Nothing was changed.\nHint: Bring \
-                 the unhealthy members back first. If a host is lost for good, remove its node or give it another host.",
+                "{healthy} of {total} voting members are known to be healthy, and {}. Nothing was \
+                 changed.\nHint: Bring the unhealthy members back first. If a host is permanently \
+                 lost, remove its node or give it another host.",
                 facts.join("; ")
             ),
         );

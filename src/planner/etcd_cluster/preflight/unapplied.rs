@@ -34,7 +34,7 @@ pub(crate) fn not_applied(before: &Desired, wanted: &Desired, observed: &Observe
         .filter(waits)
         .map(|key| {
             format!(
-                "{} was not seen, and what changes there waits for it",
+                "{} could not be observed, so its changes are still pending",
                 wanted.called(key)
             )
         })
@@ -49,13 +49,13 @@ pub(crate) fn check_seen(desired: &Desired, observed: &Observed, problems: &mut 
     }
     problems.error(
         &["nodes"],
-        format!("No host of cluster {} was seen", desired.name),
+        format!("No host of cluster {} could be observed", desired.name),
         format!(
-            "{}. Whether anything is to be done there is not known. Nothing was changed.\nHint: See that the \
-             hosts run and that this machine reaches them, and plan again. If this configuration makes or starts \
-             them, apply that first, with -target. To delete a cluster whose hosts \
-             are gone for good, set forget_unreachable = true and deletion_protection = false, apply, and \
-             destroy.",
+            "{}. The provider cannot determine whether changes are needed. Nothing was \
+             changed.\nHint: Check that the hosts are running and reachable from this machine, \
+             and plan again. If this configuration creates or starts them, apply those resources \
+             first with -target. To delete a cluster whose hosts are permanently lost, set \
+             forget_unreachable = true and deletion_protection = false, apply, and then destroy.",
             sentences(&unobserved_hosts(desired, observed)).join(". ")
         ),
     );
@@ -116,7 +116,7 @@ mod tests {
         lose(&mut seen, "3");
         assert_eq!(
             not_applied(&before, &wanted, &seen),
-            ["3 (10.0.1.13) was not seen, and what changes there waits for it"]
+            ["3 (10.0.1.13) could not be observed, so its changes are still pending"]
         );
         assert_eq!(not_applied(&before, &before, &seen), Vec::<String>::new());
         wanted.certificate_lifetime_s += 3600;

@@ -34,16 +34,20 @@ pub(crate) fn check_unfinished_create(
             "issuer",
             &manifest.issuer,
             &desired.issuer.name.to_string(),
-            format!("give it the issuer of the CA {}", manifest.issuer),
+            format!("set issuer to the CA {}", manifest.issuer),
         ),
     ] {
         if is != should {
             problems.error(
                 &[attribute],
-                format!("An unfinished creation of cluster {} used other settings", desired.name),
                 format!(
-                    "Its member on {called} was started with {attribute} {is}, and this one has {should}. To \
-                     complete it, {way}, and apply; change that afterwards. Nothing was changed."
+                    "An unfinished creation of cluster {} used other settings",
+                    desired.name
+                ),
+                format!(
+                    "The member on {called} was started with {attribute} {is}, but the \
+                     configuration has {should}. Nothing was changed.\nHint: To finish creating \
+                     the cluster, {way} and apply. Make the change afterwards."
                 ),
             );
         }

@@ -57,12 +57,13 @@ fn faults(desired: &Desired) -> Problems {
         let newest = version::default_version();
         faults.error(
             &["version"],
-            format!("etcd {} lets clients of other clusters in", desired.version),
+            format!("etcd {} accepts clients of other clusters", desired.version),
             format!(
-                "It does not read from its file which names a client's certificate must have, so a client of \
-                 any cluster under the CA {} can read and write here. {CHECKS_NAMES} is the first that does. A new \
-                 cluster gets version = \"{newest}\"; one that exists shares its CA with no cluster that it \
-                 does not trust.",
+                "This release ignores allowed-hostname in its configuration file, so a client of \
+                 any cluster under the CA {} can read and write this cluster's data. etcd \
+                 {CHECKS_NAMES} is the first release that enforces the option.\nHint: Set version \
+                 = \"{newest}\". Until an existing cluster is upgraded, do not share its CA with \
+                 untrusted clusters.",
                 desired.issuer.name
             ),
         );
@@ -90,8 +91,9 @@ pub(crate) fn check_token_files(wanted: &Desired, observed: &Observed, problems:
                 &["extra_options", "auth-token"],
                 format!("etcd cannot read {path} on {}", without.join(", ")),
                 format!(
-                    "No member starts without the keys that auth-token names. Put the file on every host, \
-                     readable by the user {} or the group {}. Nothing was changed.",
+                    "Members cannot start without the key files in auth-token. Nothing was \
+                     changed.\nHint: Copy the file to every host and make it readable by the user \
+                     {} or the group {}.",
                     wanted.user,
                     names::GROUP
                 ),

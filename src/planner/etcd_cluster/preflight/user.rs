@@ -22,7 +22,7 @@ pub(crate) fn check_user(desired: &Desired, observed: &Observed, problems: &mut 
                 &["user"],
                 format!("{user} is root on {}", node.host),
                 format!(
-                    "Its uid is 0. {} Nothing was changed.",
+                    "The user has UID 0. {} Nothing was changed.",
                     system_user::OWNS_ALL
                 ),
             );
@@ -34,8 +34,8 @@ pub(crate) fn check_user(desired: &Desired, observed: &Observed, problems: &mut 
                 &["user"],
                 format!("{other} on {} runs as {user}", node.host),
                 format!(
-                    "Each of the two could read the other's keys and data. Leave `user` out, or name a user \
-                     that nothing else has, such as {}. Nothing was changed.",
+                    "The two services could read each other's keys and data. Nothing was \
+                     changed.\nHint: Omit `user`, or set it to a dedicated user such as {}.",
                     names::user(&desired.name)
                 ),
             );

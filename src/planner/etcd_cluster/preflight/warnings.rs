@@ -33,10 +33,11 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
     unrenewable(desired, observed, &what, problems);
     for member in unknown_members(desired, observed) {
         if let Some(added) = as_added(desired, observed, member) {
-            let summary = format!("{what}: an unfinished apply has added {}", called(member));
+            let summary = format!("{what}: an unfinished apply added {}", called(member));
             let detail = format!(
-                "The next apply keeps it if it is among the nodes, and else takes it out of the member list.\nHint: After \
-                 such a removal, clear {} with\n  {}",
+                "The next apply keeps the member if it is in nodes, and otherwise removes it from \
+                 the member list.\nHint: If it is removed, clean up {} by running this there:\n  \
+                 {}",
                 added.host,
                 names::leave_command(&names::owner(&desired.name), &desired.id)
             );
@@ -46,16 +47,16 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
         problems.warning(
             &[],
             format!(
-                "{what}: the member list has {}, which is no node",
+                "{what}: {} is in the member list but not in nodes",
                 called(member)
             ),
             format!(
-                "{}. No apply removes what it did not add.\nHint: If you do not need it, run `etcdctl member \
-                 remove {:x}`.",
+                "{}. The provider does not remove members that it did not add.\nHint: If you do \
+                 not need it, run `etcdctl member remove {:x}`.",
                 if member.is_learner {
-                    "It is a learner, and etcd takes one at a time"
+                    "It is a learner, and etcd allows only one learner at a time"
                 } else {
-                    "It counts for the quorum"
+                    "It counts toward quorum"
                 },
                 member.id
             ),
@@ -71,13 +72,14 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
             problems.warning(
                 &["quota_backend_bytes"],
                 format!(
-                    "{what}: the database on {} has {} of {}",
+                    "{what}: the database on {} uses {} of its {} quota",
                     node.host,
                     mebibytes(etcd.database_size_bytes),
                     mebibytes(desired.quota_bytes())
                 ),
-                "At the quota etcd refuses every write, and raises an alarm that stays.\nHint: Compact and \
-                 defragment it, or set a larger quota.",
+                "When the database reaches the quota, etcd rejects writes and raises a NOSPACE \
+                 alarm.\nHint: Compact and defragment the database, or increase \
+                 quota_backend_bytes.",
             );
         }
         let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
@@ -101,8 +103,8 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
                         node.host
                     ),
                     format!(
-                        "The timer tries again every {} minutes.\nHint: If this stays, look with `journalctl \
-                         -u {stem}` on {}.",
+                        "The timer retries every {} minutes.\nHint: If the failure persists, run \
+                         `journalctl -u {stem}` on {}.",
                         minutes_between_looks(desired.certificate_lifetime_s),
                         node.host
                     ),
@@ -131,8 +133,8 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
             desired.issuer.name
         ),
         format!(
-            "Certificates there cannot renew themselves: {why}.\nHint: See that step-ca runs, and that its port \
-             is open to these hosts."
+            "Certificates on these hosts cannot be renewed automatically: {why}.\nHint: Check \
+             that step-ca is running and that its port is open to these hosts."
         ),
     );
 }
@@ -148,15 +150,16 @@ fn alarms(desired: &Desired, observed: &Observed, what: &str, problems: &mut Pro
                  quota_backend_bytes or delete keys, and apply again."
             }
             "CORRUPT" => {
-                "The data of members differs, and the cluster refuses writes.\nHint: If all members answer and a quorum has the \
-                 same data, an apply rebuilds the others. Otherwise see \"A member has corrupt data\" in the guide \"When \
-                 hosts die\"."
+                "The members' data is inconsistent, and the cluster rejects writes.\nHint: If all \
+                 members respond and a quorum of them has the same data, an apply rebuilds the \
+                 others. Otherwise, see \"A member has corrupt data\" in the guide \"Disaster \
+                 recovery\"."
             }
-            _ => "Hint: See `etcdctl alarm list`.",
+            _ => "Hint: Run `etcdctl alarm list` for details.",
         };
         problems.warning(
             &[],
-            format!("{what}: {who} raises the alarm {kind}"),
+            format!("{what}: {who} raised the alarm {kind}"),
             detail,
         );
     }

@@ -27,7 +27,7 @@ impl Adoption {
         problems: &mut Problems,
     ) -> Self {
         if let Some(other) = converge.filter(|word| *word != "now") {
-            let detail = format!("converge is {other:?}. Write \"now\", or leave it out.");
+            let detail = format!("converge is {other:?}. Set it to \"now\", or omit it.");
             problems.error(&["converge"], "Invalid value", detail);
         }
         let mut retired = Vec::new();
@@ -37,7 +37,8 @@ impl Adoption {
                 retired.push((key, job.to_owned()));
             } else {
                 let detail = format!(
-                    "{entry:?} has no node key in front. Write it as the plan does: \"1: etcd-backup.timer\"."
+                    "{entry:?} does not start with a node key. Use the format that the plan \
+                     shows, such as \"1: etcd-backup.timer\"."
                 );
                 problems.error(&["retire"], "Invalid job", detail);
             }
@@ -49,8 +50,8 @@ impl Adoption {
             if is_set && !takes_over {
                 problems.warning(
                     &[attribute],
-                    format!("{attribute} does nothing without take_over"),
-                    "Leave it out.",
+                    format!("{attribute} has no effect without take_over"),
+                    "Remove the attribute.",
                 );
             }
         }

@@ -38,8 +38,8 @@ pub fn check_pins(
                 &place,
                 "Unknown architecture",
                 format!(
-                    "\"{architecture}\" is not one of amd64, arm64, as releases of etcd call them: nothing would be \
-                     held against this checksum."
+                    "\"{architecture}\" is not a supported architecture, so this checksum would \
+                     never be verified. Use amd64 or arm64."
                 ),
             );
             continue;
@@ -48,7 +48,7 @@ pub fn check_pins(
             problems.error(
                 &place,
                 "Invalid SHA-256",
-                format!("\"{pin}\" is not a SHA-256: 64 hexadecimal digits."),
+                format!("\"{pin}\" is not a SHA-256 checksum. Use 64 hexadecimal digits."),
             );
         } else if let Some(known) = archives.known(&release)
             && !known.sha256.eq_ignore_ascii_case(pin)
@@ -56,11 +56,12 @@ pub fn check_pins(
             let file = release.file_name();
             problems.error(
                 &place,
-                "The archive is known by another SHA-256",
+                "Checksum differs from the known SHA-256",
                 format!(
-                    "{} has {} for {file}. All clusters on a host share the programs of a version, so name a build of \
-                     your own once: put a line with its SHA-256 and {file} into a file, and set download {{ \
-                     sha256sums = … }} of the provider to it.",
+                    "{} lists {} for {file}. All clusters on a host share the binaries of a \
+                     version, so a custom build must be configured for the whole provider.\nHint: \
+                     Add a line with its SHA-256 and {file} to a checksum file, and set download \
+                     {{ sha256sums = … }} in the provider block to that file.",
                     known.origin, known.sha256
                 ),
             );
@@ -104,7 +105,7 @@ mod tests {
         for bad in ["00", &"x".repeat(64)] {
             assert_eq!(said("arm64", bad, new()).0, "Invalid SHA-256");
         }
-        let known = "The archive is known by another SHA-256".to_owned();
+        let known = "Checksum differs from the known SHA-256".to_owned();
         assert_eq!(said("amd64", &good, default_version()), (known, true));
     }
 }

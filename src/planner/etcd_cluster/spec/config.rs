@@ -91,13 +91,20 @@ impl Spec {
                 problems.error(
                     &["name"],
                     "Invalid name",
-                    format!("{error}. The name is part of units, paths and certificates for life."),
+                    format!(
+                        "{error}. The name is a permanent part of unit names, paths and \
+                         certificates."
+                    ),
                 );
             })
             .ok();
         let version = read_version(config.version.as_deref(), problems);
         if config.nodes.is_empty() {
-            problems.error(&["nodes"], "No nodes", "A cluster has at least one node.");
+            problems.error(
+                &["nodes"],
+                "No nodes",
+                "A cluster needs at least one node. Add an entry to nodes.",
+            );
         }
         let nodes = node::resolve(&config.nodes, problems);
         node::check_sans(&["server_sans"], &config.server_sans, problems);
@@ -178,10 +185,11 @@ fn check_roles(cluster: &Name, config: &Config, problems: &mut Problems) {
         for san in sans.iter().filter(|san| !may_have(cluster.as_str(), san)) {
             problems.error(
                 &place,
-                "Name of a role of another cluster",
+                "Reserved name in server_sans",
                 format!(
-                    "\"{san}\" lets its owner into another cluster, or pass for a CA. Names below etcd.internal \
-                     are given by the CA: leave it out."
+                    "A certificate for \"{san}\" could authenticate to another cluster or \
+                     impersonate a CA. Names under etcd.internal are assigned by the CA. Remove \
+                     this name."
                 ),
             );
         }
@@ -199,7 +207,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
         problems.error(
             &["version"],
             "Invalid version",
-            format!("\"{text}\" is not a version of etcd. Write \"{proposal}\"."),
+            format!("\"{text}\" is not a valid etcd version. Use \"{proposal}\"."),
         );
         return None;
     };
@@ -208,7 +216,8 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
             &["version"],
             "Unsupported version",
             format!(
-                "etcd {parsed} has options that this provider does not know; it knows the lines {}.",
+                "This provider does not support etcd {parsed}. Use a release of one of the \
+                 supported minor versions: {}.",
                 version::lines_in_words()
             ),
         );
@@ -219,7 +228,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
             &["version"],
             "Version is newer than this provider",
             format!(
-                "The newest 3.{} known on {} is 3.{}.{}; {parsed} may not exist.",
+                "The latest 3.{} release known on {} is 3.{}.{}. Check that {parsed} exists.",
                 line.minor,
                 version::TABLE_DATE,
                 line.minor,
@@ -230,9 +239,9 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
     if parsed.patch < line.floor {
         problems.warning(
             &["version"],
-            "Version has known security faults",
+            "Version has known vulnerabilities",
             format!(
-                "etcd {parsed} is below 3.{}.{}: {}. The newest is 3.{}.{}.",
+                "etcd {parsed} is older than 3.{}.{}: {}. Upgrade to 3.{}.{}.",
                 line.minor, line.floor, line.advisories, line.minor, line.newest
             ),
         );
@@ -246,8 +255,8 @@ fn count(nodes: usize, problems: &mut Problems) {
             &["nodes"],
             "Even number of members",
             format!(
-                "{nodes} members tolerate {} failures, as {} would: the last one adds a machine \
-                 that can fail and no safety.",
+                "A cluster of {nodes} members has a fault tolerance of {}, the same as a cluster \
+                 of {}. Use an odd number of members.",
                 Quorum::of(nodes).fault_tolerance(),
                 nodes - 1
             ),
@@ -258,14 +267,16 @@ fn count(nodes: usize, problems: &mut Problems) {
             &["nodes"],
             "Too many members",
             format!(
-                "{nodes} members would wait for each other on every write. Nine are the limit."
+                "The configuration has {nodes} nodes, but the limit is 9, because every write \
+                 must be replicated to a majority of the members."
             ),
         );
     } else if nodes > 7 {
         problems.warning(
             &["nodes"],
-            "Many members",
-            "Every write waits for a majority; more than seven members mostly cost speed.",
+            "More than seven members",
+            "Every write must be replicated to a majority of the members, so larger clusters are \
+             slower. Three or five members suit most clusters.",
         );
     }
 }
@@ -284,7 +295,7 @@ fn port(
         problems.error(
             &[attribute],
             "Invalid port",
-            format!("{number} is not a port (1 to 65535)."),
+            format!("{number} is not a valid port. Use a number from 1 to 65535."),
         );
     }
     port
@@ -317,7 +328,8 @@ fn read_disks(config: &Config, problems: &mut Problems) -> Disks {
         problems.error(
             &["wal_dir"],
             "wal_dir cannot be set together with take_over",
-            "A member that is taken over keeps its log in its data directory. Set wal_dir after take_over is gone.",
+            "A member that is taken over keeps its write-ahead log in its data directory. Set \
+             wal_dir after you have removed take_over.",
         );
     }
     Disks::read(
@@ -334,7 +346,7 @@ fn read_hour(hour: Option<i64>, problems: &mut Problems) -> Option<u8> {
         problems.error(
             &["defragmentation_hour"],
             "Invalid hour",
-            format!("{hour} is no hour of the day (0 to 23)."),
+            format!("{hour} is not a valid hour. Use a number from 0 to 23."),
         );
     }
     read
@@ -346,10 +358,11 @@ fn check_scope(config: &Config, problems: &mut Problems) {
     if let Some(scope) = scope.filter(|scope| !is_scope(scope)) {
         problems.error(
             &["certificate_scope"],
-            "Invalid scope of certificates",
+            "Invalid certificate scope",
             format!(
-                "{scope:?} is not 16 hexadecimal digits, as creations make them. Put the former value back, in the \
-                 state or in the ledger on the hosts."
+                "{scope:?} is not 16 hexadecimal digits. The provider generates this value when \
+                 it creates the cluster. Restore the original value in the state or in the ledger \
+                 on the hosts."
             ),
         );
     }

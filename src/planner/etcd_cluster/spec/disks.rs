@@ -52,16 +52,20 @@ impl Disks {
                 .strip_prefix('/')
                 .is_some_and(|rest| rest.split('/').all(is_plain))
             {
-                "must be an absolute path of letters, digits, '-', '_' and '.', without a slash at its end".to_owned()
+                "must be an absolute path of letters, digits, '-', '_' and '.', without a \
+                 trailing slash"
+                    .to_owned()
             } else if let Some(top) = UNUSABLE.iter().find(|top| Path::new(path).starts_with(top)) {
-                format!("is in {top}, where the sandbox of a member cannot keep data")
+                format!(
+                    "is under {top}, where a member's systemd sandbox cannot store persistent data"
+                )
             } else {
                 continue;
             };
             problems.error(
                 &[attribute],
                 "Invalid directory",
-                format!("{path:?} {why}. An example: \"/srv/etcd\"."),
+                format!("{path:?} {why}. Use a path such as \"/srv/etcd\"."),
             );
         }
         disks

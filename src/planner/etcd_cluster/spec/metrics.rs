@@ -25,8 +25,8 @@ impl MetricsAddress {
         if !has_port {
             problems.error(
                 &["metrics_address"],
-                "Metrics have no port",
-                "An address alone serves nothing. Set metrics_port too, such as 2381.",
+                "metrics_address requires metrics_port",
+                "Metrics are served only if a port is set. Set metrics_port, for example to 2381.",
             );
         }
         match text {
@@ -36,10 +36,10 @@ impl MetricsAddress {
             _ => {
                 problems.error(
                     &["metrics_address"],
-                    "Invalid address for metrics",
+                    "Invalid metrics address",
                     format!(
-                        "\"{text}\" is none of \"loopback\", \"node\" (the address of each node) and \
-                         \"all\" (0.0.0.0 or ::)."
+                        "\"{text}\" is not valid. Use \"loopback\", \"node\" (the address of each \
+                         node) or \"all\" (0.0.0.0 or ::)."
                     ),
                 );
                 Self::default()
@@ -99,7 +99,7 @@ mod tests {
             metrics_port: None,
             ..metrics("node")
         };
-        assert_eq!(said(&alone), "Metrics have no port");
-        assert_eq!(said(&metrics("0.0.0.0")), "Invalid address for metrics");
+        assert_eq!(said(&alone), "metrics_address requires metrics_port");
+        assert_eq!(said(&metrics("0.0.0.0")), "Invalid metrics address");
     }
 }

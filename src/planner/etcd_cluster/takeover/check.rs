@@ -40,18 +40,18 @@ pub(crate) fn announce(desired: &Desired) -> Vec<String> {
     let hosts: Vec<String> = hosts.collect();
     let mut steps = vec![
         format!("install etcd {} on {}", desired.version, hosts.join(", ")),
-        "copy the certificates that its members have".to_owned(),
+        "copy the members' existing certificates".to_owned(),
     ];
     if desired.converges() {
         steps.push(
             "restart each member once with its data, one at a time, the leader last".to_owned(),
         );
         steps.push(format!(
-            "issue further certificates from {} for each",
+            "issue additional certificates from {} for each member",
             desired.issuer.name
         ));
     } else {
-        steps.push("adopt the members as they run; none is restarted".to_owned());
+        steps.push("adopt the running members without restarting them".to_owned());
     }
     let retired = desired.adoption.retired.iter().cloned();
     steps.extend(retired.map(|(node, job)| Step::RetireJob { node, job }.to_string()));
@@ -124,8 +124,9 @@ pub(crate) fn check_change(
     for (attribute, _) in changes.into_iter().filter(|(_, changes)| *changes) {
         problems.error(
             &[attribute],
-            format!("{attribute} cannot change while another tool runs members"),
-            "Nothing was changed.\nHint: Set converge = \"now\" alone, apply, and make this change after it.",
+            format!("{attribute} cannot change while another tool manages members"),
+            "Some members have not converged yet. Nothing was changed.\nHint: First apply \
+             converge = \"now\" on its own, then make this change.",
         );
     }
     if problems.has_errors() || !wanted.converges() || !observed.is_adopted() {
@@ -184,8 +185,9 @@ fn name_taken(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(Str
         (fact.present || !fact.key_user.is_empty()).then(|| format!("{stem}.{ending}"))
     })?;
     Some((
-        format!("{path} is another tool's, and this provider needs that name"),
-        "Choose another name for the cluster or another key for the node, or move the file away if nothing uses it.".to_owned(),
+        format!("{path} belongs to another tool, and this provider needs that path"),
+        "Choose another cluster name or node key, or move the file aside if nothing uses it."
+            .to_owned(),
     ))
 }
 
@@ -193,7 +195,7 @@ fn refused(desired: &Desired, key: &NodeKey, why: &str, hint: &str, problems: &m
     let host = &desired.nodes[key].host;
     problems.error(
         &["nodes", key.as_str()],
-        format!("The etcd on {host} cannot be taken over"),
+        format!("The etcd member on {host} cannot be taken over"),
         format!("For node \"{key}\", {why}. Nothing was changed.\nHint: {hint}"),
     );
 }
@@ -207,9 +209,12 @@ fn unfit(
 ) -> Option<(String, String)> {
     let unit = host.units.get(&names::unit(&desired.name, key));
     if let Some(drop_in) = unit.and_then(|unit| unit.drop_ins.first()) {
-        let hint = format!("Move {drop_in} away, and plan again.");
+        let hint = format!("Remove {drop_in}, and plan again.");
         return Some((
-            format!("{drop_in} would change its new unit, which has the name of the former one"),
+            format!(
+                "the drop-in {drop_in} would also apply to the new unit, which has the same name \
+                 as the current one"
+            ),
             hint,
         ));
     }
@@ -220,7 +225,7 @@ fn unfit(
     };
     if let Some(port) = desired.metrics_port.filter(is_taken) {
         return Some((
-            format!("port {port} is taken"),
+            format!("port {port} is already in use"),
             "Choose another metrics_port.".to_owned(),
         ));
     }
@@ -228,28 +233,29 @@ fn unfit(
         let why = host
             .etcd
             .as_ref()
-            .map_or("it was not queried", |etcd| &etcd.error);
+            .map_or("the member was not queried", |etcd| &etcd.error);
         let hint = format!(
-            "See that it is well, and that it lets in its own server certificate {} as a client's.",
+            "Check that the member is healthy and accepts its own server certificate {} as a \
+             client certificate.",
             origin.server.certificate
         );
-        return Some((format!("{} does not answer: {why}", origin.unit), hint));
+        return Some((format!("{} does not respond: {why}", origin.unit), hint));
     };
     if !etcd.linearizable {
-        let hint = "Bring a majority of its members back first.".to_owned();
-        return Some((format!("{} sees no quorum", origin.unit), hint));
+        let hint = "Bring a majority of the members back first.".to_owned();
+        return Some((format!("{} has no quorum", origin.unit), hint));
     }
     other_version(desired, etcd).or_else(|| {
         let (size, quota) = (etcd.database_size_bytes, desired.quota_bytes());
         (size >= quota).then(|| {
             let why = format!(
-                "its database has {}, and the quota would be {}",
+                "the database is {}, but the quota would be {}",
                 mebibytes(size),
                 mebibytes(quota)
             );
             (
                 why,
-                "Set quota_backend_bytes to what it has now.".to_owned(),
+                "Set quota_backend_bytes to the cluster's current quota.".to_owned(),
             )
         })
     })
@@ -261,12 +267,12 @@ fn other_version(desired: &Desired, etcd: &EtcdFact) -> Option<(String, String)>
     let Some((runs, line)) = runs.and_then(|runs| Some((runs.clone(), version::line(&runs)?)))
     else {
         let why = format!(
-            "it runs etcd {}, and this provider knows {}",
+            "the member runs etcd {}, but this provider supports only {}",
             etcd.version,
             version::lines_in_words()
         );
-        let hint = "Bring all its members to 3.5 with the tool that made them, one minor version after the \
-                    other. Or move its data: a snapshot of etcd 3.4 can be restored by 3.5.";
+        let hint = "Upgrade all members to 3.5 with the previous tool, one minor version at a time. \
+             Alternatively, migrate the data: etcd 3.5 can restore a snapshot of 3.4.";
         return Some((why, hint.to_owned()));
     };
     let (now, wanted) = (
@@ -277,11 +283,13 @@ fn other_version(desired: &Desired, etcd: &EtcdFact) -> Option<(String, String)>
         return None;
     }
     let same = line.newest_version().max(runs.clone());
-    let hint = format!(
-        "Set version = \"{same}\". Another minor version is the next change, when it is taken over."
-    );
+    let hint =
+        format!("Set version = \"{same}\". You can change the minor version after the takeover.");
     Some((
-        format!("it runs etcd {runs}, and would run {}", desired.version),
+        format!(
+            "the member runs etcd {runs}, but version is {}",
+            desired.version
+        ),
         hint,
     ))
 }
@@ -295,10 +303,11 @@ fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if !others.is_empty() {
         problems.error(
             &["nodes"],
-            "The cluster has more members",
+            "The cluster has members that are not in nodes",
             format!(
-                "It is taken over whole, and no node has {}. Nothing was changed.\nHint: Add a node for each, or \
-                 remove those that you do not need with `etcdctl member remove`.",
+                "A takeover must include every member, but there is no node for {}. Nothing was \
+                 changed.\nHint: Add a node for each member, or remove those that you do not need \
+                 with `etcdctl member remove`.",
                 others.join(", ")
             ),
         );
@@ -306,8 +315,9 @@ fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
         problems.error(
             &["nodes"],
             "A cluster of two members cannot be taken over",
-            "It would stop while either is restarted. Nothing was changed.\nHint: Add a third member with the tool that \
-             made the cluster, or remove one with `etcdctl member remove`.",
+            "The cluster would lose quorum while either member restarts. Nothing was \
+             changed.\nHint: Add a third member with the previous tool, or remove one with \
+             `etcdctl member remove`.",
         );
     }
     for (key, node) in &desired.nodes {
@@ -322,7 +332,7 @@ fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
         problems.error(
             &["nodes", key.as_str()],
             format!(
-                "The etcd on {} cannot be taken over with the others",
+                "The etcd member on {} cannot be taken over with the others",
                 node.host
             ),
             format!("It {why}. Nothing was changed.\nHint: {hint}"),
@@ -352,12 +362,13 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         problems.warning(
             &["take_over"],
             format!(
-                "Cluster {}: certificates of the older tool end in {days} days",
+                "Cluster {}: certificates of the previous tool expire in {days} days",
                 desired.name
             ),
             format!(
-                "The first is one of {}, and this provider does not renew it.\nHint: Before that day, converge if you \
-                 have not, let all clients trust the CA {} too, take take_over out, and apply.",
+                "The first to expire is on {}, and this provider does not renew it.\nHint: Before \
+                 then, converge the cluster if you have not yet, configure all clients to also \
+                 trust the CA {}, remove take_over, and apply.",
                 desired.called(key),
                 desired.issuer.name
             ),
@@ -372,8 +383,9 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
         if wanted.trust == Trust::Kept {
             problems.error(
                 &place,
-                "This provider has the cluster already",
-                "take_over is for members that another tool runs. Leave it out. Nothing was changed.",
+                "This provider already manages the cluster",
+                "take_over applies only to members that another tool manages. Nothing was \
+                 changed.\nHint: Remove take_over.",
             );
         }
         return;
@@ -383,10 +395,10 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
         if prior.issuer.name != wanted.issuer.name {
             problems.error(
                 &["issuer"],
-                "The CA cannot change yet",
+                "The CA cannot change while take_over is set",
                 format!(
-                    "The members of {name} still show certificates of an older tool. Take take_over out, apply, and change \
-                     the CA after it. Nothing was changed."
+                    "The members of {name} still present certificates of the previous tool. \
+                     Nothing was changed.\nHint: Remove take_over and apply, then change the CA."
                 ),
             );
         }
@@ -405,9 +417,10 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
         {
             problems.error(
                 &[attribute],
-                "User and addresses cannot change yet",
-                "The certificates of the older tool belong to them. Take take_over out, apply, and make \
-                 this change after it.",
+                "The user and addresses cannot change while take_over is set",
+                "The certificates of the previous tool are tied to the current user and \
+                 addresses. Nothing was changed.\nHint: Remove take_over and apply, then make \
+                 this change.",
             );
         }
         let joins = wanted.nodes.iter().find(|(key, node)| {
@@ -417,10 +430,11 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
         if let Some((key, _)) = joins {
             problems.error(
                 &["nodes", key.as_str()],
-                "A new member has no certificate of the older tool",
+                "A member cannot be added while take_over is set",
                 format!(
-                    "The members of {name} still show those that clients trust. Let clients trust the CA {} too, \
-                     take take_over out, and apply; then add this node. Nothing was changed.",
+                    "The members of {name} still present certificates of the previous tool, and a \
+                     new member would have none. Nothing was changed.\nHint: Configure clients to \
+                     also trust the CA {}, remove take_over, and apply. Then add this node.",
                     wanted.issuer.name
                 ),
             );
@@ -433,8 +447,8 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
         ("nodes", prior.nodes != wanted.nodes),
         ("user", prior.user != wanted.user),
     ];
-    let way =
-        "Take take_over out alone, apply, and make this change after it. Nothing was changed.";
+    let way = "First apply the removal of take_over on its own, then make this change. Nothing was \
+         changed.";
     problems.refuse_together("take_over", way, others);
     if prior.adoption.keeps_gateway {
         problems.warning(
@@ -448,10 +462,11 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
     problems.warning(
         &place,
         format!(
-            "Members of {name} go to certificates of {}",
+            "Members of {name} will switch to certificates from {}",
             wanted.issuer.name
         ),
-        "Clients need the root of that CA before, beside the one that they trust, and certificates from it: \
-         afterwards no other is accepted. An etcd_client_certificate gives them one.",
+        "After this apply, members accept only certificates from that CA.\nHint: Before you \
+         apply, add its root certificate to every client's trust bundle and give each client a \
+         certificate from it, for example with etcd_client_certificate.",
     );
 }

@@ -19,8 +19,8 @@ use crate::{
 };
 
 /// The way to take data over that cannot stay where it is.
-pub(super) const BY_SNAPSHOT: &str = "Move its data into a new cluster instead: make one without take_over, \
-    on other ports or hosts, and give it a snapshot of this one (guide \"Take over an existing cluster\").";
+pub(super) const BY_SNAPSHOT: &str = "Migrate the data instead: create a new cluster without take_over, on other ports or hosts, \
+     and restore a snapshot of this one into it. See the guide \"Take over an existing cluster\".";
 
 /// Options of an etcd by the names of its flags, and for TLS as in a configuration file. If it has a file, etcd reads
 /// nothing else.
@@ -90,8 +90,8 @@ impl Origin {
         match (found.next(), found.next()) {
             (Some((process, options)), None) => Self::read(desired, node, process, options),
             (Some(_), Some(_)) => refuse(
-                format!("two etcd there have the peer URL {url}"),
-                "Stop the one that is no member of the cluster.",
+                format!("two etcd processes on the host have the peer URL {url}"),
+                "Stop the process that is not a member of the cluster.",
             ),
             (None, _)
                 if all
@@ -99,7 +99,8 @@ impl Origin {
                     .any(|(_, other)| has(other, &url.replace("https:", "http:"))) =>
             {
                 refuse(
-                    "its members speak to each other without TLS, and the members of this provider never do",
+                    "the member uses peer connections without TLS, which this provider does not \
+                     support",
                     BY_SNAPSHOT,
                 )
             }
@@ -109,13 +110,13 @@ impl Origin {
                     .flat_map(|(_, options)| urls(options, "initial-advertise-peer-urls"))
                     .collect();
                 let others = match &others[..] {
-                    [] => "none runs there".to_owned(),
-                    others => format!("those there have {}", others.join(", ")),
+                    [] => "etcd is not running there".to_owned(),
+                    others => format!("found {}", others.join(", ")),
                 };
                 refuse(
-                    format!("no etcd there has the peer URL {url}: {others}"),
-                    "A member keeps its URLs: set peer_port, and address or advertise of the node, to what it \
-                     has. Start it if it is down.",
+                    format!("no etcd process on the host has the peer URL {url} ({others})"),
+                    "A takeover keeps the member's URLs. Set peer_port and the node's address or \
+                     advertise to match them. If the member is down, start it.",
                 )
             }
         }
@@ -132,21 +133,22 @@ impl Origin {
                 .values()
                 .any(|value| value.starts_with("/etc/kubernetes/"))
             {
-                "the kubelet runs it as a static pod, and would start it again"
+                "the member runs as a static pod, which the kubelet would restart"
             } else {
-                "it runs in a container, and what runs that would start it again"
+                "the member runs in a container, which its runtime would restart"
             };
             return refuse(by, BY_SNAPSHOT);
         }
         if !process.unit.ends_with(".service") {
             return refuse(
-                "no service of systemd runs it, so nothing says how to stop it for good",
-                "Run it by a service, and plan again.",
+                "the member is not run by a systemd service, so the provider cannot stop it \
+                 permanently",
+                "Run it as a systemd service, and plan again.",
             );
         }
         if options.get("wal-dir").is_some_and(|path| !path.is_empty()) {
             return refuse(
-                "it keeps its log apart from its data (wal-dir)",
+                "the member keeps its write-ahead log outside its data directory (wal-dir)",
                 BY_SNAPSHOT,
             );
         }
@@ -155,10 +157,11 @@ impl Origin {
             let others: Vec<&str> = urls(options, "advertise-client-urls").collect();
             return refuse(
                 format!(
-                    "clients know it as {}, and would have to find it as {url}",
+                    "the member advertises the client URLs {}, but the configuration would change \
+                     them to {url}",
                     others.join(", ")
                 ),
-                "Set client_port, and address or advertise of the node, to what it has.",
+                "Set client_port and the node's address or advertise to match the current URL.",
             );
         }
         let pair = |side: &str, prefix: &str| {
@@ -181,8 +184,10 @@ impl Origin {
             (pair("peer", "peer-"), pair("client", ""))
         else {
             return refuse(
-                "it does not name a certificate, a key and a CA by absolute paths, for members and for clients",
-                "Set cert-file, key-file and trusted-ca-file, and the three of peers, restart it, and plan again.",
+                "the member does not set absolute paths for a certificate, a key and a CA for \
+                 both peer and client connections",
+                "Set cert-file, key-file, trusted-ca-file and their peer equivalents, restart the \
+                 member, and plan again.",
             );
         };
         let verifies = options
@@ -190,14 +195,16 @@ impl Origin {
             .or_else(|| options.get("client-cert-auth"));
         if !verifies.is_some_and(|value| value.is_empty() || value.eq_ignore_ascii_case("true")) {
             return refuse(
-                "it lets clients in without a certificate, and the members of this provider never do",
-                "Give all clients certificates of its CA, set client-cert-auth to true, restart it, and plan again.",
+                "the member accepts clients without a certificate, which this provider does not \
+                 support",
+                "Give all clients certificates from the cluster's CA, set client-cert-auth to \
+                 true, restart the member, and plan again.",
             );
         }
         let Some(data) = options.get("data-dir").filter(|path| path.starts_with('/')) else {
             return refuse(
-                "its data directory is no absolute path",
-                "Set data-dir to the absolute path, restart it, and plan again.",
+                "the member's data directory is not an absolute path",
+                "Set data-dir to the absolute path, restart the member, and plan again.",
             );
         };
         let mut roots = vec![peer_root, server_root];

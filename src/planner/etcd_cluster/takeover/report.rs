@@ -66,18 +66,18 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
             .member(key)
             .filter(|etcd| etcd.version != desired.version.to_string());
         options.extend(
-            other.map(|etcd| format!("version is {}, then {}", etcd.version, desired.version)),
+            other.map(|etcd| format!("version from {} to {}", etcd.version, desired.version)),
         );
     }
     let accepted = format!(
-        "until take_over is taken out, the members accept every certificate of {issuer}, also those of its other \
-         clusters and their clients."
+        "until take_over is removed, the members accept every certificate from {issuer}, \
+         including those of its other clusters and their clients."
     );
     if lines.is_empty() {
         if observed.bootstrapped() {
             let detail = format!(
-                "Those of the older tool do not name the cluster. So {accepted}\nHint: Let that CA serve no cluster \
-                 that this one does not trust."
+                "The certificates of the previous tool do not contain the cluster name. As a \
+                 result, {accepted}\nHint: Do not share that CA with untrusted clusters."
             );
             problems.warning(
                 &["take_over"],
@@ -98,21 +98,22 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
             .map(|description| format!("Clients lose {description}.")),
     );
     lines.push(format!(
-        "Each is restarted once, one at a time, the leader last, and runs as {} then. Data, advertised URLs and \
-         certificates stay as they are. From then on, and {accepted}",
+        "Each member is restarted once, one at a time with the leader last, and then runs as the \
+         user {}. Data, advertised URLs and certificates do not change. From then on, and \
+         {accepted}",
         desired.user
     ));
     let summary = if desired.converges() || (observed.bootstrapped() && !observed.is_adopted()) {
-        format!("Cluster {name} takes over members of another tool")
+        format!("Cluster {name} takes over members from another tool")
     } else {
         lines.insert(
             0,
             format!(
-                "They accept no certificate of {issuer} yet. With converge = \"now\", or with the next change of an \
-             option or the version:"
+                "The members do not accept certificates from {issuer} yet. Setting converge = \
+                 \"now\", or changing an option or the version, has these effects:"
             ),
         );
-        format!("Members of {name} run as another tool set them up")
+        format!("Members of {name} still run as the previous tool configured them")
     };
     problems.warning(&["take_over"], summary, lines.join("\n"));
 }
@@ -121,7 +122,7 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
 fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Process>) -> String {
     let change = |is: &str, becomes: String| {
         if is == becomes {
-            format!("{is} stays")
+            format!("{is} is kept")
         } else {
             format!("{is} becomes {becomes}")
         }
@@ -136,10 +137,10 @@ fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Pr
             &process.environment_files,
         ]
         .concat();
-        parts.push(format!("it stops using {}", files.join(" and ")));
+        parts.push(format!("the member stops using {}", files.join(" and ")));
         parts.extend(
             (!process.is_enabled)
-                .then(|| "and it starts at boot, which it does not now".to_owned()),
+                .then(|| "and it is enabled to start at boot (currently disabled)".to_owned()),
         );
     }
     format!("{}: {}.", desired.called(key), parts.join(", "))
@@ -154,8 +155,9 @@ fn jobs(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     }
     if !lines.is_empty() {
         let detail = format!(
-            "They go on, and may serve other clusters too:\n{}\nHint: Copy each that you no longer need into retire = [...]. \
-             Keep a backup job until an etcd_backup_schedule has taken its place.",
+            "These jobs keep running, and may also serve other clusters:\n{}\nHint: To disable a \
+             job, copy its line into retire = [...]. Keep a backup job until an \
+             etcd_backup_schedule replaces it.",
             lines.join("\n")
         );
         problems.warning(
@@ -196,9 +198,9 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
         let wanted = wanted.iter().find(|(other, _)| *other == bare(&name));
         match wanted.map(|(_, value)| value.trim_matches('"')) {
             Some(should) if items(should) == items(&is) || is.is_empty() => None,
-            Some(should) => Some(format!("{name} is {is}, then {should}")),
+            Some(should) => Some(format!("{name} from {is} to {should}")),
             None if is_switched_off(&name, &is) => None,
-            None => Some(format!("{name} is {is}, then its default")),
+            None => Some(format!("{name} from {is} to its default")),
         }
     };
     options.filter_map(differs).collect()

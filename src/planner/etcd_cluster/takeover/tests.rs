@@ -199,7 +199,7 @@ fn a_plan_says_what_changes() {
         2 (10.0.1.12): etcd-k8s-2.service stays, /var/lib/etcd/etcd-k8s-2 stays, it stops using /opt/bin/etcd.
         3 (10.0.1.13): etcd-k8s-3.service stays, /var/lib/etcd/etcd-k8s-3 stays, it stops using /opt/bin/etcd.
         Options that change: auto-compaction-retention is 0, then 8; election-timeout is 1000, then 5000; quota-backend-bytes is 8589934592, then 2147483648; snapshot-count is 100000, then 10000.
-        Each is restarted once, one at a time, the leader last, and runs as etcd then. Data, advertised URLs and certificates stay as they are. From then on, and until take_over is taken out, the members accept every certificate of main, also those of its other clusters and their clients.
+        Each is restarted once, one at a time, the leader last, and runs as etcd then. Data, advertised URLs and certificates stay as they are. From then on, and until take_over is taken out, the members accept every certificate from main, also those of its other clusters and their clients.
         Other tools run jobs on the hosts of k8s
         They go on, and may serve other clusters too:
           "2: etcd-backup.timer",
@@ -323,7 +323,7 @@ fn what_cannot_be_taken_over_is_refused_with_the_way() {
         &expect![[r#"
         The etcd on 10.0.1.11 cannot be taken over
         For node "1", it runs etcd 3.6.9, and would run 3.5.35. Nothing was changed.
-        Hint: Set version = "3.6.16". Another minor version is the next change, when it is taken over.
+        Hint: Set version = "3.6.16". You can change the minor version after the takeover, when it is taken over.
     "#]],
     );
     refused(
@@ -413,17 +413,17 @@ fn nothing_else_changes_while_certificates_are_kept() {
     assert_eq!(said(&kept, &kept), "");
     assert_eq!(
         said(&desired(3), &kept),
-        "This provider has the cluster already"
+        "This provider already manages the cluster"
     );
     assert_eq!(
         said(&kept, &wanted(4)),
-        "A new member has no certificate of the older tool"
+        "A member cannot be added while take_over is set"
     );
     assert_eq!(said(&kept, &wanted(2)), "");
     let mut own = desired(3);
     assert_eq!(
         said(&kept, &own),
-        "Members of k8s stop serving the gRPC gateway; Members of k8s go to certificates of main"
+        "Members of k8s stop serving the gRPC gateway; Members of k8s will switch to certificates from main"
     );
     own.version.patch -= 1;
     assert!(said(&kept, &own).starts_with("version cannot change together with take_over"));
@@ -499,7 +499,7 @@ fn a_kept_certificate_that_ends_soon_is_told() {
     assert_eq!(told(31), "");
     assert_eq!(
         told(12),
-        "Cluster k8s: certificates of the older tool end in 12 days"
+        "Cluster k8s: certificates of the previous tool expire in 12 days"
     );
 }
 
@@ -511,8 +511,8 @@ fn listeners_and_limits_that_go_are_told_and_a_taken_port_is_refused() {
         "  allowed-cn: member\nlisten-client-urls: https://0.0.0.0:2379\n";
     let said = told(&desired, &seen);
     assert!(
-        said.contains("listen-client-urls is https://0.0.0.0:2379, then https://10.0.1.11")
-            && said.contains("allowed-cn is member"),
+        said.contains("listen-client-urls from https://0.0.0.0:2379 to https://10.0.1.11")
+            && said.contains("allowed-cn from member"),
         "{said}"
     );
     host_mut(&mut seen, "1")
@@ -520,7 +520,7 @@ fn listeners_and_limits_that_go_are_told_and_a_taken_port_is_refused() {
         .entry(9100)
         .or_default()
         .listening = true;
-    assert!(told(&desired, &seen).contains("port 9100 is taken"));
+    assert!(told(&desired, &seen).contains("port 9100 is already in use"));
 }
 
 #[test]
@@ -596,7 +596,7 @@ fn other_changes_wait_until_members_have_converged() {
     assert!(said(&wanted(1)).starts_with("nodes cannot change"));
     let mut newer = wanted(3);
     newer.version.minor += 1;
-    assert!(said(&newer).contains("Another minor version is the next change"));
+    assert!(said(&newer).contains("You can change the minor version after the takeover"));
 }
 
 #[test]
@@ -627,7 +627,7 @@ fn a_lost_copy_is_drift_also_after_converging() {
         planned(&desired, &seen),
         "copy the certificates of etcd-k8s-2.service on node 2\n"
     );
-    assert!(told(&desired, &seen).contains("accept every certificate of main"));
+    assert!(told(&desired, &seen).contains("accept every certificate from main"));
 }
 
 #[test]
@@ -640,7 +640,7 @@ fn two_members_and_files_under_our_names_are_refused_at_plan() {
         .entry(path)
         .or_default()
         .present = true;
-    assert!(told(&wanted(3), &seen).contains("etcd-k8s-1-peer.crt is another tool's"));
+    assert!(told(&wanted(3), &seen).contains("etcd-k8s-1-peer.crt belongs to another tool"));
 }
 
 #[test]

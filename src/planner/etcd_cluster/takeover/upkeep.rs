@@ -64,7 +64,7 @@ pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey
     };
     if origin.is_untouched && observed.origin(key).as_ref() != Some(&origin) {
         found.push(format!(
-            "{} was set up anew since it was adopted",
+            "{} was reconfigured after it was adopted",
             origin.unit
         ));
     }

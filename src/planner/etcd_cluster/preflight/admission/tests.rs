@@ -125,7 +125,7 @@ fn refuses_ports_of_others() {
     };
     assert_eq!(
         port(2380, listening.clone()),
-        ["error peer_port: Port 2380 on 10.0.1.12 is taken"]
+        ["error peer_port: Port 2380 on 10.0.1.12 is already in use"]
     );
     assert_eq!(port(2381, listening), [""; 0]);
 }
@@ -189,7 +189,7 @@ fn a_member_without_its_ledger_is_nobodys_left_over() {
         panic!("{problems:?}");
     };
     assert!(problem.detail.contains("ledger.json"), "{problem:?}");
-    assert!(!problem.detail.contains("move it away"), "{problem:?}");
+    assert!(!problem.detail.contains("move it aside"), "{problem:?}");
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn refuses_what_another_tool_made() {
     };
     assert_eq!(
         put(path, FileFact::default()),
-        ["error name: /etc/etcd/etcd-k8s-2-conf.yaml on 10.0.1.12 is not ours"]
+        ["error name: /etc/etcd/etcd-k8s-2-conf.yaml on 10.0.1.12 is not managed by this provider"]
     );
     let directory = |populated| FileFact {
         kind: FileKind::Directory,
@@ -212,7 +212,7 @@ fn refuses_what_another_tool_made() {
     };
     assert_eq!(
         put(data, directory(true)),
-        ["error name: /var/lib/etcd/etcd-k8s-2 on 10.0.1.12 is not ours"]
+        ["error name: /var/lib/etcd/etcd-k8s-2 on 10.0.1.12 is not managed by this provider"]
     );
     // A disk that was mounted for it.
     assert_eq!(put(data, directory(false)), [""; 0]);
@@ -279,7 +279,7 @@ fn a_finished_cluster_is_imported_and_an_unfinished_one_goes_on() {
     assert_eq!(admitted(&observed, Some(&desired.id)), [""; 0]);
     let exists = admitted(&observed, Some("another"));
     // Once for all hosts, and no word of ports that are its own.
-    let summary = "error name: Cluster k8s exists already on 10.0.1.11, 10.0.1.12, 10.0.1.13";
+    let summary = "error name: Cluster k8s already exists on 10.0.1.11, 10.0.1.12, 10.0.1.13";
     assert_eq!(exists, [summary]);
     let mut problems = Problems::default();
     admit(&desired, &observed, None, &mut problems);
@@ -310,13 +310,13 @@ fn remains_of_a_deleted_cluster_are_named_with_the_command() {
         };
         assert_eq!(
             problem.summary,
-            "Remains of a deleted cluster k8s are on 10.0.1.13"
+            "Leftovers of a deleted cluster k8s are on 10.0.1.13"
         );
         let command = format!("etcd-node leave etcd_cluster/k8s {}", desired.id);
         assert!(problem.detail.ends_with(&command), "{}", problem.detail);
     }
     // Two of three may be a cluster that lives.
-    let exists = ["error name: Cluster k8s exists already on 10.0.1.12, 10.0.1.13"];
+    let exists = ["error name: Cluster k8s already exists on 10.0.1.12, 10.0.1.13"];
     assert_eq!(admitted(&left_on(&["2", "3"]), None), exists);
     // So may one whose others were not seen.
     let mut observed = left_on(&["3"]);
@@ -324,6 +324,6 @@ fn remains_of_a_deleted_cluster_are_named_with_the_command() {
     let said = admitted(&observed, None);
     assert_eq!(
         said.last().map(String::as_str),
-        Some("error name: Cluster k8s exists already on 10.0.1.13")
+        Some("error name: Cluster k8s already exists on 10.0.1.13")
     );
 }

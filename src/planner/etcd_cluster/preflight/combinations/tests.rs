@@ -46,7 +46,7 @@ fn refuses_another_name() {
 
 #[test]
 fn other_ports_and_names_are_changed_by_an_apply_of_their_own() {
-    const CLIENTS: &str = "warning client_port: Clients of cluster k8s need other endpoints";
+    const CLIENTS: &str = "warning client_port: The client endpoints of cluster k8s will change";
     assert_eq!(check(|wanted| wanted.client_port = 1), [CLIENTS]);
     assert_eq!(check(|wanted| wanted.peer_port = 1), [""; 0]);
     let named = check(|wanted| node(wanted).advertise = "db2.example".to_owned());
@@ -75,8 +75,8 @@ fn members_do_not_exchange_their_names() {
     assert_eq!(
         exchanged[..2],
         [
-            "nodes.2: https://10.0.1.13:2380 is the member of node \"3\"",
-            "nodes.3: https://10.0.1.12:2380 is the member of node \"2\"",
+            "nodes.2: https://10.0.1.13:2380 is the current peer URL of node \"3\"",
+            "nodes.3: https://10.0.1.12:2380 is the current peer URL of node \"2\"",
         ]
     );
 }
@@ -87,6 +87,6 @@ fn refuses_another_ca() {
     let other = check(|wanted| wanted.issuer.name = name.clone());
     assert_eq!(
         other,
-        ["warning issuer: Cluster k8s goes from the CA main to other"]
+        ["warning issuer: Cluster k8s will rotate its CA from main to other"]
     );
 }

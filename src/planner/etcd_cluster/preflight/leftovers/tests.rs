@@ -66,7 +66,7 @@ fn one_host_that_saw_the_quorum_saves_all() {
         "{said}"
     );
     assert!(
-        said.contains("3 (10.0.1.13) recorded that it had its quorum"),
+        said.contains("3 (10.0.1.13) recorded that the cluster had quorum"),
         "{said}"
     );
     assert!(said.contains("client_port 2379, peer_port 2380"), "{said}");
@@ -82,7 +82,7 @@ fn a_member_with_a_leader_saves_all_whatever_was_written_down() {
     };
     let said = said(&with_ports(), &left(&[]), &leader, true);
     assert!(
-        said.contains("its member on 1 (10.0.1.11) has a leader"),
+        said.contains("the member on 1 (10.0.1.11) has a leader"),
         "{said}"
     );
 }
@@ -92,7 +92,9 @@ fn what_had_no_quorum_is_announced_and_removed() {
     let silent = EtcdFact::default();
     let said = said(&with_ports(), &left(&[]), &silent, true);
     assert!(
-        said.starts_with("warning: What an earlier creation of cluster k8s left is removed"),
+        said.starts_with(
+            "warning: Leftovers of an earlier creation of cluster k8s will be removed"
+        ),
         "{said}"
     );
     assert!(
@@ -112,7 +114,7 @@ fn a_host_that_cannot_be_asked_may_have_seen_a_quorum() {
     let silent = EtcdFact::default();
     let started = said(&moved, &observed, &silent, true);
     assert!(
-        started.contains("its node 3 on 10.0.1.13 is none of these nodes"),
+        started.contains("its peer \"3\" on 10.0.1.13 cannot be checked"),
         "{started}"
     );
     let never = said(&moved, &observed, &silent, false);

@@ -42,7 +42,7 @@ fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
 #[test]
 fn refuses_versions_that_let_clients_of_other_clusters_in() {
     for version in ["3.5.0", "3.5.13", "3.5.14"] {
-        let wrong = format!("error version: etcd {version} lets clients of other clusters in");
+        let wrong = format!("error version: etcd {version} accepts clients of other clusters");
         assert_eq!(check(version, &[]), [wrong]);
     }
     for version in ["3.5.15", "3.5.35", "3.6.0", "3.7.3"] {

@@ -59,16 +59,16 @@ fn counts_members() {
             8,
             &[
                 "warning nodes: Even number of members",
-                "warning nodes: Many members",
+                "warning nodes: More than seven members",
             ],
         ),
-        (9, &["warning nodes: Many members"]),
+        (9, &["warning nodes: More than seven members"]),
         (11, &["error nodes: Too many members"]),
     ] {
         assert_eq!(said(&config(members)), expected, "{members}");
     }
     let detail = &problems(&config(4))[0].detail;
-    assert!(detail.contains("4 members tolerate 1 failures, as 3 would"));
+    assert!(detail.contains("4 members has a fault tolerance of 1, the same as a cluster of 3"));
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn knows_versions() {
         let mut config = config(3);
         config.version = Some(bad.to_owned());
         let detail = &problems(&config)[0].detail;
-        assert!(detail.ends_with(&format!("Write \"{meant}\".")), "{detail}");
+        assert!(detail.ends_with(&format!("Use \"{meant}\".")), "{detail}");
     }
     for unknown in ["3.4.45", "3.8.0", "4.5.35", "2.3.8"] {
         assert_eq!(version(unknown), ["error version: Unsupported version"]);
@@ -106,7 +106,7 @@ fn knows_versions() {
     for old in ["3.5.32", "3.6.13", "3.7.0"] {
         assert_eq!(
             version(old),
-            ["warning version: Version has known security faults"]
+            ["warning version: Version has known vulnerabilities"]
         );
     }
     for new in ["3.5.36", "3.6.17", "3.7.4"] {

@@ -140,7 +140,7 @@ fn a_rotation_skips_a_lost_host() {
     .assert_eq(&announced(&wanted, &seen));
     assert_eq!(
         warned(&wanted, &seen),
-        ["Cluster k8s stops for seconds at each restart"]
+        ["Cluster k8s will be unavailable for a few seconds at each restart"]
     );
     let stages = configurations(&wanted, &seen);
     let plan = plan_without_ca(&stages[0], &seen);
