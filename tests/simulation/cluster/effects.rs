@@ -136,8 +136,13 @@ impl World {
             // Without quorum, a rotation restarts all members at once. That interrupts nothing.
             return Ok(());
         }
-        // Two members cannot rotate their CA without an outage, and the plan warns of it.
-        let accepts_outage = self.voters() == 1 || (self.is_rotating_ca() && self.voters() == 2);
+        // A rotation needs an outage if only a bare quorum has certificates, and the plan warns of it.
+        let equipped = self
+            .voters()
+            .saturating_sub(self.nodes_without_certificates());
+        let is_bare_quorum = equipped == self.voters() / 2 + 1;
+        let accepts_outage =
+            self.voters() == 1 || (self.is_rotating_ca() && (self.voters() == 2 || is_bare_quorum));
         if !accepts_outage && !self.has_quorum_without(key) {
             return violation(format!("{what} {key}: the other voters have no quorum"));
         }

@@ -266,6 +266,19 @@ impl World {
         groups.max_by_key(size).unwrap_or_default()
     }
 
+    /// The number of nodes that lack a usable certificate.
+    pub(super) fn nodes_without_certificates(&self) -> usize {
+        let lacks = |key: &&NodeKey| {
+            Role::ALL.into_iter().any(|role| {
+                let certificate = self.hosts[*key]
+                    .certificates
+                    .get(&names::certificate(key, role));
+                !certificate.is_some_and(Certificate::is_usable)
+            })
+        };
+        self.desired.nodes.keys().filter(lacks).count()
+    }
+
     /// Installs a certificate. That must not make the other members reject a voter.
     pub(crate) fn install_certificate(
         &mut self,
@@ -275,10 +288,15 @@ impl World {
         let before = self.voting().len();
         let had_quorum = self.has_quorum();
         let path = certificate.fact.path.clone();
-        self.host(key)
+        let replaced = self
+            .host(key)
             .certificates
             .insert(path.clone(), certificate);
-        if had_quorum && self.voting().len() < before && !self.is_excused() {
+        // A member whose peer certificate was unusable could not have reconnected before either.
+        let was_unusable = path == names::certificate(key, Role::Peer)
+            && replaced.is_some_and(|old| !old.is_usable());
+        let after = self.voting().len() + usize::from(was_unusable);
+        if had_quorum && after < before && !self.is_excused() {
             return violation(format!("installing {path} on {key} disconnects a voter"));
         }
         self.check_ownership()

@@ -93,25 +93,34 @@ pub(super) fn certificates(
 
 /// Whether a member can run with the certificates that it has, however old they are.
 pub(super) fn are_valid(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
-    Role::ALL.iter().all(|role| {
-        let stem = names::certificate_stem(&desired.name, key, role.as_str());
-        let certificate = host.certificates.get(&format!("{stem}.crt"));
-        certificate.is_some_and(|fact| {
-            // The others look for it under this name from its next start on.
-            let (names, addresses) = split_sans([desired.nodes[key].advertise.clone()]);
-            let is_named = names.iter().all(|name| fact.dns_names.contains(name))
-                && addresses
-                    .iter()
-                    .all(|name| fact.ip_addresses.contains(name));
-            (is_named || *role == Role::Client)
-                && fact.present
-                && fact.error.is_empty()
-                && fact.chain_error.is_empty()
-                && fact.key_matches
-                && fact.key_mode & KEY_MODE != 0
-                && fact.key_user == desired.user
-                && (fact.not_before_ms..fact.ends_ms()).contains(&host.now_ms)
-        })
+    Role::ALL.into_iter().all(|role| {
+        intact(desired, key, host, role).is_some_and(|fact| fact.chain_error.is_empty())
+    })
+}
+
+/// The certificate of a role, if the member can load it and it is valid now. Its issuer is not checked.
+pub(super) fn intact<'a>(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &'a HostFacts,
+    role: Role,
+) -> Option<&'a CertificateFact> {
+    let stem = names::certificate_stem(&desired.name, key, role.as_str());
+    let certificate = host.certificates.get(&format!("{stem}.crt"));
+    certificate.filter(|fact| {
+        // The others look for it under this name from its next start on.
+        let (names, addresses) = split_sans([desired.nodes[key].advertise.clone()]);
+        let is_named = names.iter().all(|name| fact.dns_names.contains(name))
+            && addresses
+                .iter()
+                .all(|name| fact.ip_addresses.contains(name));
+        (is_named || role == Role::Client)
+            && fact.present
+            && fact.error.is_empty()
+            && fact.key_matches
+            && fact.key_mode & KEY_MODE != 0
+            && fact.key_user == desired.user
+            && (fact.not_before_ms..fact.ends_ms()).contains(&host.now_ms)
     })
 }
 

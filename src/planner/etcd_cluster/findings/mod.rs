@@ -25,7 +25,7 @@ use crate::{
         state::cluster::ClusterState,
     },
     name::NodeKey,
-    observation::facts::HostFacts,
+    observation::{facts::HostFacts, observed::Observed},
 };
 
 /// Something on a host that is not as it should be.
@@ -137,6 +137,18 @@ impl<'a> Findings<'a> {
     pub(crate) fn needs_restart(&self, key: &NodeKey) -> bool {
         self.has(key, Remedy::Restart) || self.has(key, Remedy::WriteAndRestart)
     }
+}
+
+/// Whether a member can load its certificate of a role and that is valid now, whichever CA has issued it.
+pub(crate) fn has_intact_certificate(
+    desired: &Desired,
+    observed: &Observed,
+    key: &NodeKey,
+    role: Role,
+) -> bool {
+    let desired = as_it_runs(desired, observed, key);
+    let host = observed.host(key);
+    host.is_some_and(|host| certificates::intact(&desired, key, host, role).is_some())
 }
 
 /// Whether the programs of a cluster are not on a host as they should be.

@@ -4,7 +4,7 @@ use formats::role::Role;
 
 use crate::{
     etcd_cluster::{
-        findings::{Findings, Remedy},
+        findings::{Findings, Remedy, has_intact_certificate},
         names,
         phases::{
             draft::Draft,
@@ -39,6 +39,19 @@ pub(crate) fn skip_futile_repairs(state: &ClusterState<'_>, plan: &mut Draft<'_>
         Remedy::Start | Remedy::Await if moving.contains(&key) => false,
         _ => !idle.contains(&key),
     });
+}
+
+/// In a CA rotation, keeps the peer certificates of the former CA while a member needs a restart. Until then that member
+/// may trust only the former CA, and would reject its peers at the next reconnect.
+pub(crate) fn defer_peer_certificates(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
+    let (desired, findings) = (state.desired, plan.findings());
+    let is_reissuing = desired.change.overlap.is_some() && !desired.is_leaving_its_ca();
+    if is_reissuing && findings.nodes().any(|key| findings.needs_restart(key)) {
+        plan.retain_findings(|key, remedy| {
+            remedy != Remedy::Issue(Role::Peer)
+                || !has_intact_certificate(desired, &state.observed, key, Role::Peer)
+        });
+    }
 }
 
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {

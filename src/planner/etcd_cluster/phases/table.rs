@@ -52,6 +52,7 @@ pub(crate) const PHASES: &[Phase] = &[
 
     // Users, binaries, certificates and files. No client notices these steps.
     Phase::Steps(When::Existing, prepare_hosts::skip_futile_repairs),
+    Phase::Steps(When::Existing, prepare_hosts::defer_peer_certificates),
     Phase::Steps(When::Always,   prepare_hosts::plan),
 
     Phase::Gate(When::Creation,  bootstrap::require_ca),

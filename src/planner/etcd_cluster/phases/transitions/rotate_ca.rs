@@ -18,6 +18,7 @@ use crate::{
             Desired,
             ca_rotation::{BOTH, Overlap, QuorumExceptions},
         },
+        findings::has_intact_certificate,
         names,
         phases::{
             draft::Ca,
@@ -147,9 +148,12 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
                 let blockers = forecast.phases(stage, observed, Ca::Unavailable);
                 forecast.report(&blockers);
             }
-            Some(_) => forecast.note(format!(
-                "reissue all certificates from {next}, without a restart"
-            )),
+            Some(_) => {
+                announce_repairs(desired, stage, observed, forecast);
+                forecast.note(format!(
+                    "reissue all certificates from {next}, without a restart"
+                ));
+            }
             None if stage.trusted_roots.is_set() => {
                 forecast.note(format!(
                     "reissue all certificates from {next}, which the members already trust"
@@ -196,14 +200,11 @@ pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desi
         return vec![wanted];
     }
     let issued = wanted.with(|next| next.change.overlap = Some(overlap.clone()));
-    let expired = desired.nodes.keys().filter(|key| {
-        let host = observed.host(key);
-        host.is_some_and(|host| has_expired(desired, key, host))
-    });
-    let without: BTreeSet<NodeKey> = silent.into_iter().chain(expired.cloned()).collect();
-    let trusts_both = |key: &NodeKey| trusted(desired, observed, key).contains(&overlap.path());
+    let mut without = silent;
+    without.extend(stranded_nodes(desired, observed).cloned());
+    let trusts_both = |key: &NodeKey| runs_with_both_roots(desired, observed, key);
     let mut others = desired.nodes.keys().filter(|key| !without.contains(*key));
-    if without.len() < desired.nodes.len() && others.all(trusts_both) {
+    if desired.nodes.keys().any(trusts_both) && others.all(trusts_both) {
         return vec![issued, wanted];
     }
     let prepared = issued.with(|next| {
@@ -246,13 +247,48 @@ fn trusts_only_next(desired: &Desired, observed: &Observed) -> bool {
     keys.any(|key| trusted(desired, observed, key).contains(&next))
 }
 
-/// Whether peers reject a member because its certificates have expired.
-fn has_expired(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
-    [Role::Peer, Role::Server].into_iter().any(|role| {
-        let stem = names::certificate_stem(&desired.name, key, role.as_str());
-        let certificate = host.certificates.get(&format!("{stem}.crt"));
-        certificate.is_some_and(|fact| fact.not_after_ms != 0 && fact.ends_ms() <= host.now_ms)
+/// Whether a member trusts both CAs. Its configuration file alone is no proof, because etcd reads it only when it starts.
+fn runs_with_both_roots(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    let text = trusted(desired, observed, key);
+    overlap(desired).is_some_and(|overlap| text.contains(&overlap.path()))
+        && !owes_restart(observed, key)
+}
+
+/// Whether a certificate of a member is missing, damaged or expired.
+fn lacks_certificate(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
+    !Role::ALL
+        .into_iter()
+        .all(|role| has_intact_certificate(desired, observed, key, role))
+}
+
+/// Reachable nodes that the first stage cannot restart, because it issues no certificates. The second stage repairs them.
+fn stranded_nodes<'a>(
+    desired: &'a Desired,
+    observed: &'a Observed,
+) -> impl Iterator<Item = &'a NodeKey> {
+    desired.nodes.keys().filter(move |key| {
+        observed.host(key).is_some_and(|host| {
+            // An apply was interrupted while it repaired this member.
+            let is_half_repaired = !runs_with_both_roots(desired, observed, key)
+                && Role::ALL
+                    .into_iter()
+                    .any(|role| is_from_next(desired, key, host, role));
+            is_half_repaired || lacks_certificate(desired, observed, key)
+        })
     })
+}
+
+/// Announces how the second stage repairs the members that the first one leaves out.
+fn announce_repairs(
+    desired: &Desired,
+    stage: &Desired,
+    observed: &Observed,
+    forecast: &mut Forecast,
+) {
+    let stranded: Vec<&NodeKey> = stranded_nodes(desired, observed).collect();
+    let mut steps = (forecast.plan)(stage, observed, Ca::Available).steps;
+    steps.retain(|step| step.node().is_some_and(|node| stranded.contains(&node)));
+    forecast.announce(steps);
 }
 
 /// Whether quorum is impossible with the members' current certificates and trusted roots.
@@ -265,14 +301,14 @@ fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
         };
         seen += 1;
         let text = trusted(desired, observed, key);
-        if has_expired(desired, key, host) {
+        if lacks_certificate(desired, observed, key) {
             continue;
         }
         if text.contains(BOTH) && !text.contains(trusted_roots::FILE_END) {
             of_former += 1;
             of_next += 1;
         } else if !text.contains(&next) {
-            of_former += usize::from(!is_from_next(desired, key, host));
+            of_former += usize::from(!is_from_next(desired, key, host, Role::Peer));
         } else if !owes_restart(observed, key) {
             of_next += 1;
         }
@@ -288,8 +324,8 @@ pub(crate) fn owes_restart(observed: &Observed, key: &NodeKey) -> bool {
 }
 
 /// Whether a member has a certificate from the next CA.
-fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
-    let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
+fn is_from_next(desired: &Desired, key: &NodeKey, host: &HostFacts, role: Role) -> bool {
+    let stem = names::certificate_stem(&desired.name, key, role.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
     let chain_error = certificate.map_or("", |fact| &fact.chain_error);
     // The chain was verified against the root named in the query, which at plan time is the old CA's.

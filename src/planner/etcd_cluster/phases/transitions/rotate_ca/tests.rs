@@ -3,7 +3,10 @@ use expect_test::expect;
 use super::*;
 use crate::{
     etcd_cluster::{
-        fixture::{desired, edit, forecast, host_mut, id, key, lines, lose, observed, silence},
+        apply::notes::{Note, Notes},
+        fixture::{
+            bare, desired, edit, forecast, host_mut, id, key, lines, lose, observed, silence,
+        },
         lint::lint,
         phases::plan::{plan, plan_without_ca},
         preflight::ca_rotation::{check_roots, is_ahead, warn},
@@ -357,4 +360,115 @@ fn a_ca_is_free_only_when_no_member_has_a_certificate_from_it() {
     assert!(!has_left(&desired(3), &seen), "it is still their issuer");
     lose(&mut seen, "3");
     assert!(!has_left(&registered, &seen));
+}
+
+/// An apply has written the configuration of `stage` for a member, and has not restarted it.
+fn owe_restart(stage: &Desired, seen: &mut Observed, node: &str) {
+    let mut notes = Notes::default();
+    notes.take(seen);
+    let manifest = notes.manifest(stage, &key(node), Note::OwesRestart);
+    host_mut(seen, node)
+        .owner
+        .as_mut()
+        .expect("an owner")
+        .manifest = manifest.to_json();
+}
+
+fn certificate<'a>(
+    seen: &'a mut Observed,
+    node: &str,
+    role: Role,
+) -> &'a mut crate::observation::facts::CertificateFact {
+    let stem = names::certificate_stem(&desired(1).name, &key(node), role.as_str());
+    let certificates = &mut host_mut(seen, node).certificates;
+    certificates
+        .get_mut(&format!("{stem}.crt"))
+        .expect("a certificate")
+}
+
+fn restarted(steps: &[Step]) -> Vec<&str> {
+    let restarts = steps
+        .iter()
+        .filter(|step| matches!(step, Step::RestartMember { .. }));
+    restarts
+        .filter_map(Step::node)
+        .map(NodeKey::as_str)
+        .collect()
+}
+
+#[test]
+fn first_stage_is_resumed_while_a_member_owes_its_restart() {
+    let wanted = moving();
+    let prepared = configurations(&wanted, &observed(&desired(3))).swap_remove(0);
+    let mut seen = observed(&prepared);
+    assert_eq!(configurations(&wanted, &seen).len(), 2);
+    owe_restart(&prepared, &mut seen, "3");
+    let first = &configurations(&wanted, &seen)[0];
+    assert!(first.is_leaving_its_ca());
+    assert_eq!(restarted(&plan_without_ca(first, &seen).steps), ["3"]);
+}
+
+#[test]
+fn peer_certificates_are_reissued_only_after_the_last_restart() {
+    let issued = configurations(&moving(), &observed(&desired(3))).swap_remove(1);
+    let mut seen = observed(&issued);
+    for node in ["1", "2", "3"] {
+        "not signed by next".clone_into(&mut certificate(&mut seen, node, Role::Peer).chain_error);
+    }
+    let reissued = |seen: &Observed| {
+        let steps = plan(&issued, seen).steps.into_iter();
+        steps
+            .filter(|step| matches!(step, Step::IssueCertificate { .. }))
+            .count()
+    };
+    assert_eq!(reissued(&seen), 3);
+    owe_restart(&issued, &mut seen, "3");
+    assert_eq!(reissued(&seen), 0);
+    assert_eq!(restarted(&plan(&issued, &seen).steps), ["3"]);
+    certificate(&mut seen, "3", Role::Peer).key_matches = false;
+    assert_eq!(
+        reissued(&seen),
+        1,
+        "it cannot start with a damaged certificate"
+    );
+}
+
+#[test]
+fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
+    let (wanted, mut seen) = (moving_with(5), observed(&desired(5)));
+    "not PEM".clone_into(&mut certificate(&mut seen, "2", Role::Client).error);
+    silence(&mut seen, "2");
+    let prepared = configurations(&wanted, &seen).swap_remove(0);
+    let first = plan_without_ca(&prepared, &seen);
+    assert_eq!(first.blocked, []);
+    assert_eq!(restarted(&first.steps), ["3", "4", "5", "1"]);
+
+    let damaged = host_mut(&mut seen, "2").clone();
+    let mut seen = observed(&prepared);
+    *host_mut(&mut seen, "2") = damaged;
+    let issued = configurations(&wanted, &seen).swap_remove(0);
+    assert!(!issued.is_leaving_its_ca());
+    assert_eq!(restarted(&plan(&issued, &seen).steps), ["2"]);
+
+    // The apply is interrupted between the new certificate and the restart.
+    let client = certificate(&mut seen, "2", Role::Client);
+    client.error.clear();
+    "not signed by main".clone_into(&mut client.chain_error);
+    assert_eq!(configurations(&wanted, &seen).len(), 2);
+}
+
+#[test]
+fn rejoin_of_a_wiped_host_is_announced() {
+    let (wanted, mut seen) = (moving(), observed(&desired(3)));
+    *host_mut(&mut seen, "3") = bare(&wanted, &key("3"));
+    let outlook = forecast(announce, &wanted, &seen);
+    assert_eq!(outlook.blocked, [""; 0]);
+    let join = Step::AddLearner { node: key("3") };
+    let needed = join.grant().expect("a disruption").disruption;
+    assert!(
+        outlook.consent.grant(&needed).is_some(),
+        "{:?}",
+        outlook.steps
+    );
+    assert_eq!(warned(&wanted, &seen).len(), 1, "the outage is announced");
 }
