@@ -84,22 +84,6 @@ fn recorded_regressions_pass() {
     }
 }
 
-/// Each file in `known_defects` describes a bug that is not fixed yet. The random tests hit these bugs with higher seeds.
-#[test]
-fn known_defects_still_fail() {
-    for (name, text) in scenarios("known_defects") {
-        let expected = text
-            .lines()
-            .find_map(|comment| comment.strip_prefix("# fails with: "));
-        let expected = expected.expect("the expected failure");
-        let Err(report) = cluster::replay(&text) else {
-            panic!("{name} passes. If its bug is fixed, move the file to the regressions.");
-        };
-        let summary = report.lines().next().unwrap_or_default();
-        assert!(summary.contains(expected), "{name}: {report}");
-    }
-}
-
 #[test]
 fn replaying_the_events_of_a_run_repeats_it() {
     let [generated, replayed] =

@@ -81,6 +81,12 @@ fn prepare(state: &ClusterState<'_>) -> Plan {
                 }
             }
         }
+        if state.desired.converges()
+            && let Some(why) = takeover::why_unfit(state.desired, state.observed.as_ref(), key)
+        {
+            let node = Location::of(state.desired, key);
+            plan.blocked.push(Blocker::CannotAdopt { node, why });
+        }
         if lacks_programs(state.desired, host) {
             let version = state.desired.version.to_string();
             plan.steps.push(Step::InstallPrograms {

@@ -21,6 +21,7 @@ use crate::{
             find::BY_SNAPSHOT,
             losses::{self, Losses},
             report::report,
+            upkeep::stale_copies,
         },
     },
     name::NodeKey,
@@ -73,9 +74,9 @@ pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Probl
             continue;
         };
         let refusal = match Origin::find(desired, key, host) {
-            Ok(origin) => {
-                name_taken(desired, key, host).or_else(|| unfit(desired, key, host, &origin))
-            }
+            Ok(origin) => name_taken(desired, key, host)
+                .or_else(|| conflict(desired, key, host, &origin))
+                .or_else(|| unfit(desired, key, host, &origin)),
             Err(Refusal { why, hint }) => Some((why, hint)),
         };
         if let Some((why, hint)) = refusal {
@@ -142,7 +143,13 @@ pub(crate) fn check_change(
             .err()
             .filter(|_| !host.processes.is_empty());
         let refusal = refusal.map(|Refusal { why, hint }| (why, hint));
-        if let Some((why, hint)) = refusal.or_else(|| unfit(wanted, key, host, &origin)) {
+        // The helper queries the member with the copies. The apply renews them, and stops no member before it has an answer.
+        let awaits_copies =
+            observed.member(key).is_none() && !stale_copies(wanted, observed, key).is_empty();
+        let refusal = refusal.or_else(|| conflict(wanted, key, host, &origin));
+        let refusal =
+            refusal.or_else(|| unfit(wanted, key, host, &origin).filter(|_| !awaits_copies));
+        if let Some((why, hint)) = refusal {
             refused(wanted, key, &why, &hint, problems);
         }
     }
@@ -200,8 +207,8 @@ fn refused(desired: &Desired, key: &NodeKey, why: &str, hint: &str, problems: &m
     );
 }
 
-/// Why a member that was found cannot be taken over as it is.
-fn unfit(
+/// What on the host is in the way of the member's new unit.
+fn conflict(
     desired: &Desired,
     key: &NodeKey,
     host: &HostFacts,
@@ -229,6 +236,28 @@ fn unfit(
             "Choose another metrics_port.".to_owned(),
         ));
     }
+    None
+}
+
+/// Why an adopted member cannot converge. An apply checks this again, because its plan may not have reached the member.
+pub(crate) fn why_unfit(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<String> {
+    let is_known = observed.is_adopted()
+        && observed.bootstrapped()
+        && stale_copies(desired, observed, key).is_empty();
+    let (host, origin) = observed
+        .host(key)
+        .zip(observed.origin(key))
+        .filter(|_| is_known)?;
+    unfit(desired, key, host, &origin).map(|(why, _)| why)
+}
+
+/// Why a member that was found cannot be taken over as it is.
+fn unfit(
+    desired: &Desired,
+    key: &NodeKey,
+    host: &HostFacts,
+    origin: &Origin,
+) -> Option<(String, String)> {
     let Some(etcd) = host.etcd.as_ref().filter(|etcd| etcd.reachable) else {
         let why = host
             .etcd

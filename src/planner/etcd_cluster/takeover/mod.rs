@@ -13,7 +13,7 @@ mod report;
 mod upkeep;
 
 pub(crate) use check::warn;
-pub(crate) use check::{announce, check, check_change, refuse};
+pub(crate) use check::{announce, check, check_change, refuse, why_unfit};
 pub use find::options_of;
 pub(crate) use report::report;
 pub(crate) use upkeep::{stale_copies, upkeep};

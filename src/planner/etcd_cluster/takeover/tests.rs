@@ -738,3 +738,38 @@ fn the_gateway_stays_without_restarting_members_that_converged_without_it() {
     let view = crate::lifecycle::on_hosts::View::of(on, Observed::default());
     assert!(!Desired::check(crate::lifecycle::check::Stage::PlanCreation, &view).has_errors());
 }
+
+#[test]
+fn missing_certificate_copy_is_renewed_before_members_converge() {
+    use formats::role::Role;
+
+    use crate::etcd_cluster::{blocker::Blocker, plan, spec::trust::stem, step::Step};
+
+    let (before, mut seen) = adopted();
+    let next = wanted(3);
+    silence(&mut seen, "2");
+    assert_ne!(converge_errors(&before, &next, &seen), "");
+    // With its copies in place, a member that does not answer blocks the apply.
+    let blocked = plan(&next, &seen).blocked;
+    assert!(
+        matches!(blocked[..], [Blocker::CannotAdopt { .. }]),
+        "{blocked:?}"
+    );
+
+    let copy = format!("{}.crt", stem(&next.name, &key("2"), Role::Server));
+    host_mut(&mut seen, "2")
+        .certificates
+        .insert(copy, CertificateFact::default());
+    assert_eq!(converge_errors(&before, &next, &seen), "");
+    let plan = plan(&next, &seen);
+    let wave = plan.wave();
+    assert!(
+        matches!(wave[..], [Step::KeepCertificates { .. }]),
+        "{plan:?}"
+    );
+    let takeovers = plan
+        .steps
+        .iter()
+        .filter(|step| matches!(step, Step::TakeOver { .. }));
+    assert_eq!(takeovers.count(), 3, "{plan:?}");
+}
