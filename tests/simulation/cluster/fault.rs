@@ -486,6 +486,16 @@ impl World {
         if self.voters() < 3 || self.spare_voters() == 0 || !self.has_quorum_without(key) {
             return "the cluster cannot lose this member";
         }
+        // The provider cannot tell the removal of a majority from a split brain, and leaves the decision to an operator.
+        let is_removed = |key: &&NodeKey| {
+            self.hosts[*key]
+                .data
+                .is_some_and(|data| !self.votes(data.member_id))
+        };
+        let nodes = &self.desired.nodes;
+        if nodes.keys().filter(is_removed).count() >= (nodes.len() / 2).max(2) {
+            return "a majority would be outside the member list";
+        }
         self.member_list.retain(|member| member.peer_url != url);
         self.commit();
         "the member is removed manually"

@@ -6,7 +6,7 @@ use crate::{
     etcd_cluster::{
         change::Desired,
         names,
-        state::membership::{called, is_of_node},
+        state::membership::{absent, called, is_of_node},
     },
     name::NodeKey,
     observation::{facts::EtcdFact, observed::Observed},
@@ -63,6 +63,62 @@ pub(crate) fn outnumbered(desired: &Desired, observed: &Observed) -> Option<Stri
         .then(|| separate(desired, observed, serving, &others))
 }
 
+/// A minority serves, and nodes outside its member list have data. That is the state after a manual `force-new-cluster` or
+/// snapshot restore on one member, and the other side may have newer writes even if none of its members responds.
+///
+/// `force-new-cluster` keeps the cluster ID, and revisions of two histories cannot be compared, so only the member list tells.
+pub(crate) fn excluded_majority(desired: &Desired, observed: &Observed) -> Option<String> {
+    let serving = desired.nodes.keys().find(|key| observed.is_healthy(key))?;
+    let voters = observed
+        .members()?
+        .iter()
+        .filter(|member| !member.is_learner)
+        .count();
+    let is_established = |key: &&NodeKey| !desired.change.new_nodes.contains(*key);
+    let quorum = Quorum::of(desired.nodes.keys().filter(is_established).count().max(1));
+    if quorum.is_met_by(voters) {
+        return None;
+    }
+    // With a `restore` block, the operator has already given up the data of the hosts that took no part in it.
+    let restore = |key: &NodeKey| {
+        let mark = observed.manifest(key)?.restored?;
+        Some((mark.trigger?, mark.backup))
+    };
+    let chosen = restore(serving);
+    let mut outside = absent(desired, observed);
+    outside.retain(|key| is_established(key) && (chosen.is_none() || restore(key) == chosen));
+    let unobserved = outside
+        .iter()
+        .filter(|key| observed.host(key).is_none())
+        .count();
+    outside.retain(|key| observed.has_data(desired, key));
+    // The provider itself shrinks a cluster to one voter only from two nodes, or while it removes nodes.
+    let is_alone = voters == 1 && quorum.voters() > 2 && desired.change.former.is_empty();
+    let first = outside.first()?;
+    if !is_alone && !quorum.is_met_by(outside.len() + unobserved) {
+        return None;
+    }
+    let others: Vec<String> = outside.iter().map(|key| desired.called(key)).collect();
+    let discard = |key: &NodeKey| {
+        let data = observed.located(desired, key).paths(key).data;
+        let unit = names::unit(&desired.name, key);
+        format!(
+            "`systemctl stop {unit} && mv {data} {data}.before` on {}",
+            desired.called(key)
+        )
+    };
+    Some(format!(
+        "split brain: {} serves as a separate cluster with {voters} of {} members, and its member list excludes {}, whose data \
+         may have newer writes. Decide which side to keep, move the data of every member of the other side aside, and apply. \
+         To keep the serving side, start with {}. To discard it, start with {}",
+        desired.called(serving),
+        quorum.voters(),
+        others.join(", "),
+        discard(first),
+        discard(serving)
+    ))
+}
+
 /// The only member waits for a second voter that never started. etcd refuses such an addition in larger clusters.
 pub(crate) fn outvoted(desired: &Desired, observed: &Observed) -> Option<String> {
     let key = desired
@@ -85,7 +141,14 @@ pub(crate) fn outvoted(desired: &Desired, observed: &Observed) -> Option<String>
 mod tests {
     use super::*;
     use crate::{
-        etcd_cluster::fixture::{desired, etcd_mut, lose, observed, planned, without_quorum},
+        etcd_cluster::{
+            fixture::{
+                desired, etcd_mut, host_mut, key, lose, lose_data, observed, planned, stop, unlist,
+                without_quorum,
+            },
+            spec::restore::Restored,
+            step::Step,
+        },
         etcd_status::{Cluster, Health},
         lifecycle::on_hosts::OnHosts as _,
         observation::facts::MemberFact,
@@ -147,5 +210,83 @@ mod tests {
             plan.starts_with("blocked: ") && plan.contains("may have newer writes"),
             "{plan}"
         );
+    }
+
+    /// Member 1 was started with `force-new-cluster`, and the others are stopped.
+    fn forced() -> Observed {
+        let mut seen = observed(&desired(3));
+        etcd_mut(&mut seen, "1").members.truncate(1);
+        for node in ["2", "3"] {
+            stop(&mut seen, node);
+        }
+        seen
+    }
+
+    #[test]
+    fn data_of_a_stopped_majority_is_not_moved_aside() {
+        let (cluster, mut seen) = (desired(3), forced());
+        let diagnosis = excluded_majority(&cluster, &seen).expect("a split brain");
+        assert!(
+            diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2 "),
+            "{diagnosis}"
+        );
+        assert_eq!(planned(&cluster, &seen), format!("blocked: {diagnosis}\n"));
+        // One remaining copy can have the newer writes too.
+        lose_data(&cluster, &mut seen, "3");
+        assert!(excluded_majority(&cluster, &seen).is_some());
+        lose_data(&cluster, &mut seen, "2");
+        let plan = crate::etcd_cluster::plan(&cluster, &seen);
+        assert_eq!(plan.blocked, []);
+        assert!(
+            plan.steps.contains(&Step::AddLearner { node: key("2") }),
+            "{plan:?}"
+        );
+    }
+
+    #[test]
+    fn unreachable_hosts_count_towards_the_excluded_majority() {
+        let (cluster, mut seen) = (desired(5), observed(&desired(5)));
+        for node in ["4", "5"] {
+            stop(&mut seen, node);
+            unlist(&mut seen, node);
+        }
+        assert_eq!(
+            excluded_majority(&cluster, &seen),
+            None,
+            "a majority serves"
+        );
+        lose(&mut seen, "3");
+        unlist(&mut seen, "3");
+        assert!(excluded_majority(&cluster, &seen).is_some());
+    }
+
+    #[test]
+    fn hosts_that_a_restore_block_gave_up_rejoin() {
+        let (cluster, mut seen) = (desired(3), forced());
+        let mark = |seen: &mut Observed, node: &str| {
+            let mut manifest = seen.manifest(&key(node)).expect("a manifest");
+            manifest.restored = Some(Restored {
+                trigger: Some("fire".to_owned()),
+                backup: "member:1".to_owned(),
+                revision_bump: 0,
+                is_done: true,
+            });
+            host_mut(seen, node)
+                .owner
+                .as_mut()
+                .expect("an owner")
+                .manifest = manifest.to_json();
+        };
+        mark(&mut seen, "1");
+        assert_eq!(excluded_majority(&cluster, &seen), None);
+        // A member that joined after that restore is protected again.
+        mark(&mut seen, "2");
+        assert!(excluded_majority(&cluster, &seen).is_some());
+    }
+
+    #[test]
+    fn data_left_by_a_failed_scale_up_is_no_split_brain() {
+        let growing = desired(3).with(|next| next.change.new_nodes = vec![key("2"), key("3")]);
+        assert_eq!(excluded_majority(&growing, &forced()), None);
     }
 }

@@ -36,7 +36,14 @@ fn the_first_member_was_forced_into_a_cluster_of_its_own(scene: &Scene) -> Outco
     // It tells the others that they were removed, and they end.
     scene.until(2, "test $(systemctl show -P NRestarts $unit) -gt 0")?;
     scene.until(3, "test $(systemctl show -P NRestarts $unit) -gt 0")?;
+    scene.refuses("", &["serves as a separate cluster", "etcd-demo-2.before"])?;
+    for number in [2, 3] {
+        scene.on(number, "systemctl stop $unit; mv $data $data.before")?;
+    }
     scene.converges("")?;
+    for number in [2, 3] {
+        scene.on(number, "rm -r $data.before")?;
+    }
     scene.on(3, "etcdctl get minority | grep x")
 }
 
