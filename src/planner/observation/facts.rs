@@ -343,6 +343,7 @@ fn is_zero(number: &i64) -> bool {
 /// The status of the local member.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "some names need no explanation")]
+#[expect(clippy::struct_excessive_bools, reason = "independent observations")]
 pub struct EtcdFact {
     /// Whether it responded.
     pub reachable: bool,

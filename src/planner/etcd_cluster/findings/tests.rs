@@ -357,7 +357,7 @@ fn finds_certificates() {
         &expect!["2 (10.0.1.12): peer certificate is missing"],
     );
     let torn = |fact: &mut crate::observation::facts::CertificateFact| {
-        "not PEM".clone_into(&mut fact.error)
+        "not PEM".clone_into(&mut fact.error);
     };
     check(
         certificate(torn),
@@ -376,7 +376,7 @@ fn finds_certificates() {
         ],
     );
     let root = |fact: &mut crate::observation::facts::CertificateFact| {
-        "root".clone_into(&mut fact.key_user)
+        "root".clone_into(&mut fact.key_user);
     };
     check(
         certificate(root),
