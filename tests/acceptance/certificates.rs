@@ -69,7 +69,7 @@ fn runs_and_people_get_certificates_for_one_cluster_and_no_more() -> Outcome {
     apply.expect_ok();
     apply.expect_says("/etc/sudoers.d/etcd-issue-main was edited");
     apply.expect_says("etcd-demo-1-peer.crt is not a certificate");
-    apply.expect_says("etcd-demo-1-client.key do not belong together");
+    apply.expect_says("does not match its key /etc/etcd/ssl/etcd-demo-1-client.key");
     expect_refused(host, "ada", &commands, "password is required");
     site.member(1).etcdctl(&["endpoint", "health"])?;
     site.expect_no_change()?;

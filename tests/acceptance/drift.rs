@@ -17,12 +17,15 @@ struct Case {
 const CASES: [Case; 22] = [
     Case {
         script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' /etc/etcd/etcd-demo-2-conf.yaml",
-        says: &["heartbeat-interval is 300, wanted 250"],
+        says: &["heartbeat-interval is 300, expected 250"],
     },
     Case {
         script: "sed -i 's/heartbeat-interval: 250/heartbeat-interval: 300/' /etc/etcd/etcd-demo-2-conf.yaml \
                  && systemctl restart etcd-demo-2",
-        says: &["heartbeat-interval is 300, wanted 250", "restart node 2; "],
+        says: &[
+            "heartbeat-interval is 300, expected 250",
+            "restart node 2; ",
+        ],
     },
     Case {
         script: "echo '# mine' >> /etc/systemd/system/etcd-demo-2.service && systemctl daemon-reload",
@@ -45,13 +48,13 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "printf x >> /opt/etcd/3.5.35/etcdctl",
-        says: &["/opt/etcd/3.5.35/etcdctl is another program than the one installed"],
+        says: &["/opt/etcd/3.5.35/etcdctl differs from the binary that was installed"],
     },
     Case {
         script: "cp /opt/etcd/3.5.35/etcd /root/other && printf x >> /root/other && mv /root/other /opt/etcd/3.5.35/etcd && systemctl restart etcd-demo-2",
         says: &[
-            "/opt/etcd/3.5.35/etcd is another program than the one installed",
-            "etcd-demo-2.service runs another program than the one installed",
+            "/opt/etcd/3.5.35/etcd differs from the binary that was installed",
+            "etcd-demo-2.service is not running the installed binary",
             "restart node 2; ",
         ],
     },
@@ -80,7 +83,7 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "cd /etc/etcd/ssl && chmod 0600 main-root_ca.crt && chown nobody main-root_ca.crt",
-        says: &["main-root_ca.crt has mode 0600 and owner nobody, wanted 0644 and root"],
+        says: &["main-root_ca.crt has mode 0600 and owner nobody, expected 0644 and root"],
     },
     Case {
         script: "chmod 0 /etc/etcd/ssl/etcd-demo-2-server.crt /etc/etcd/issuers/main.json",
@@ -91,7 +94,7 @@ const CASES: [Case; 22] = [
     },
     Case {
         script: "chgrp root /etc/etcd/etcd-demo-2-conf.yaml",
-        says: &["etcd-demo-2-conf.yaml has group root, wanted etcd"],
+        says: &["etcd-demo-2-conf.yaml has group root, expected etcd"],
     },
     Case {
         script: "rm -rf /opt/etcd-node",
@@ -112,20 +115,20 @@ const CASES: [Case; 22] = [
     Case {
         script: "systemctl stop etcd-demo-2 && chown -R root:root /var/lib/etcd/etcd-demo-2",
         says: &[
-            "/var/lib/etcd/etcd-demo-2 has mode 0700 and owner root, wanted 0700 and etcd",
+            "/var/lib/etcd/etcd-demo-2 has mode 0700 and owner root, expected 0700 and etcd",
             "start node 2",
         ],
     },
     Case {
         script: "chown root:root /var/lib/etcd/etcd-demo-2/member/wal && systemctl kill -s KILL etcd-demo-2",
-        says: &["/var/lib/etcd/etcd-demo-2/member/wal does not belong to etcd"],
+        says: &["/var/lib/etcd/etcd-demo-2/member/wal is not owned by etcd"],
     },
     // The crash that it causes comes at the next start; until then only this says so.
     Case {
         script: "chmod 0 /opt/etcd/3.5.35/etcd && chmod 0700 /opt/etcd /etc/etcd /etc/etcd/ssl && \
                  chown nobody /var/lib/etcd",
         says: &[
-            "/opt/etcd/3.5.35/etcd has mode 0000 and owner root, wanted 0755 and root",
+            "/opt/etcd/3.5.35/etcd has mode 0000 and owner root, expected 0755 and root",
             "/opt/etcd has mode 0700",
             "/etc/etcd has mode 0700",
             "/etc/etcd/ssl has mode 0700",
@@ -282,7 +285,7 @@ fn a_ca_that_was_changed_by_hand_is_said_and_mended() -> Outcome {
         ),
         (
             "chmod 0600 /opt/step-ca/*/step-ca",
-            &["/step-ca has mode 0600 and owner root, wanted 0755 and root"],
+            &["/step-ca has mode 0600 and owner root, expected 0755 and root"],
         ),
         (
             "rm /etc/step-ca/secrets/provisioner_key",
@@ -518,7 +521,7 @@ fn changes_that_need_what_is_not_there_yet_are_refused_at_plan() -> Outcome {
     site.write("main.tf", &site.with("quota_backend_bytes = 1048576")?)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
-    plan.expect_says("The database is larger than that");
+    plan.expect_says("Database exceeds the new quota");
     site.write("main.tf", &text)?;
     let mut variables = site.quickstart();
     let hosts = variables["hosts"].clone();

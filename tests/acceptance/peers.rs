@@ -82,7 +82,7 @@ fn what_keeps_members_apart_is_told_soon() -> Outcome {
     let other = call_from_another(host)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says(&format!("it calls the other members from {other}"));
+    plan.expect_says(&format!("the host connects to other members from {other}"));
     plan.expect_says(&format!("its peer certificate is for {}", host.address()));
     site.apply()?.expect_ok();
     site.expect_no_change()?;

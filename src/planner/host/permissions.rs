@@ -27,12 +27,12 @@ pub(crate) fn exposed(
 ) -> Option<String> {
     if fact.mode != mode || fact.user != user {
         return Some(format!(
-            "{path} has mode {:04o} and owner {}, wanted {mode:04o} and {user}",
+            "{path} has mode {:04o} and owner {}, expected {mode:04o} and {user}",
             fact.mode, fact.user
         ));
     }
     (!fact.group.is_empty() && fact.group != group)
-        .then(|| format!("{path} has group {}, wanted {group}", fact.group))
+        .then(|| format!("{path} has group {}, expected {group}", fact.group))
 }
 
 /// The same of root's directory that services pass. One that was there before us keeps its group, and the mode that
@@ -150,7 +150,7 @@ mod tests {
             (0o755, "eve:eve"),
         ] {
             let sentence = said(mode, owner, true).expect("ours is as we made it");
-            assert!(sentence.contains("wanted 0755 and root"), "{sentence}");
+            assert!(sentence.contains("expected 0755 and root"), "{sentence}");
         }
         for (mode, owner) in [
             (0o755, "root:staff"),

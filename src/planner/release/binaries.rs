@@ -26,7 +26,7 @@ pub(crate) fn program_fault(path: &str, host: &HostFacts) -> Option<String> {
         return Some(format!("{path} is missing"));
     };
     if file.is_edited() {
-        return Some(format!("{path} is another program than the one installed"));
+        return Some(format!("{path} differs from the binary that was installed"));
     }
     exposed(path, file, PUBLIC, "root", "root")
 }
@@ -48,7 +48,7 @@ pub(crate) fn other_archive(
     })?;
     (!found.is_empty() && *found != wanted.sha256).then(|| {
         format!(
-            "{directory} came out of an archive with the SHA-256 {found}, wanted {}",
+            "{directory} was extracted from an archive with SHA-256 {found}, expected {}",
             wanted.sha256
         )
     })

@@ -77,7 +77,7 @@ fn a_mirror_gives_no_programs_of_its_own_to_hosts() -> Outcome {
     site.set(&site.quickstart())?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("/opt/etcd/3.5.35 came out of an archive with the SHA-256");
+    plan.expect_says("/opt/etcd/3.5.35 was extracted from an archive with SHA-256");
     for node in ["1", "2", "3"] {
         plan.expect_says(&format!(
             "restart node {node}; 0 further failures tolerated meanwhile"

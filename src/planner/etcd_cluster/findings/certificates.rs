@@ -42,7 +42,7 @@ pub(super) fn certificates(
             ));
         } else if !certificate.key_matches {
             found.push(drifted(
-                format!("{role} certificate and {stem}.key do not belong together"),
+                format!("{role} certificate does not match its key {stem}.key"),
                 remedy,
             ));
         } else if certificate.key_mode & 0o077 != 0
@@ -51,7 +51,7 @@ pub(super) fn certificates(
         {
             found.push(drifted(
                 format!(
-                    "{stem}.key has mode {:04o} and owner {}, wanted {KEY_MODE:04o} and {}",
+                    "{stem}.key has mode {:04o} and owner {}, expected {KEY_MODE:04o} and {}",
                     certificate.key_mode, certificate.key_user, desired.user
                 ),
                 remedy,
@@ -59,8 +59,7 @@ pub(super) fn certificates(
         } else if !unnamed.is_empty() {
             found.push(drifted(
                 format!(
-                    "it calls the other members from {}, and they refuse that: its peer certificate is for \
-                     {}",
+                    "the host connects to other members from {}, which they reject: its peer certificate is for {}",
                     unnamed.join(", "),
                     ip_addresses.join(", ")
                 ),
@@ -79,7 +78,7 @@ pub(super) fn certificates(
         {
             found.push(drifted(
                 format!(
-                    "{path} has mode {:04o} and owner {}, wanted {CERTIFICATE_MODE:04o} and {}",
+                    "{path} has mode {:04o} and owner {}, expected {CERTIFICATE_MODE:04o} and {}",
                     certificate.mode, certificate.user, desired.user
                 ),
                 remedy,

@@ -112,7 +112,7 @@ fn configuration(
     };
     if fact.is_edited() {
         let detail = match (&fact.content, differs) {
-            (None, _) => "was edited and is no text any more".to_owned(),
+            (None, _) => "was edited and is no longer a text file".to_owned(),
             (Some(_), false) => "was edited, no option differs".to_owned(),
             (Some(_), true) => format!("was edited: {}", differences.join(", ")),
         };
@@ -147,10 +147,10 @@ fn differences(fact: &FileFact, desired: &Desired, key: &NodeKey, node: &Node) -
         .into_iter()
         .filter_map(|name| match (there.get(name), wanted.get(name)) {
             (Some(is), Some(should)) if is != should => {
-                Some(format!("{name} is {is}, wanted {should}"))
+                Some(format!("{name} is {is}, expected {should}"))
             }
-            (Some(is), None) => Some(format!("{name} is {is}, wanted nothing")),
-            (None, Some(should)) => Some(format!("{name} is missing, wanted {should}")),
+            (Some(is), None) => Some(format!("{name} is {is}, expected to be unset")),
+            (None, Some(should)) => Some(format!("{name} is missing, expected {should}")),
             _ => None,
         })
         .collect()

@@ -40,7 +40,7 @@ pub(super) fn prepared(
             )),
             Some(fact) if !fact.stranger.is_empty() => found.push(drifted(
                 format!(
-                    "{} does not belong to {}, and the member cannot write it",
+                    "{} is not owned by {}, so the member cannot write to it",
                     fact.stranger, desired.user
                 ),
                 Remedy::Prepare,
@@ -63,7 +63,7 @@ pub(super) fn prepared(
             (None, _) => found.push(drifted(format!("{path} is missing"), Remedy::Prepare)),
             (Some(_), Some((is, should))) if path == root => found.push(drifted(
                 format!(
-                    "{path} is the root {is}, and that of the CA {} is {should}",
+                    "{path} has fingerprint {is}, but the root of CA {} is {should}",
                     desired.issuer.name
                 ),
                 Remedy::Prepare,
@@ -142,7 +142,7 @@ pub(super) fn enabled(
     for name in &idle_timers(desired) {
         let fact = host.units.get(name);
         if fact.is_some_and(|fact| fact.is_up() || fact.is_enabled()) {
-            let sentence = format!("timer {name} ticks or starts at boot, although it should not");
+            let sentence = format!("timer {name} is active or enabled, but should be disabled");
             found.push(drifted(sentence, Remedy::Enable));
         }
     }

@@ -53,7 +53,7 @@ pub(super) fn running(
     }
     if let Some(member) = outdated(desired, &state.observed, key) {
         let sentence = format!(
-            "its peer URL in the member list is {}, wanted {}",
+            "its peer URL in the member list is {}, expected {}",
             member.peer_urls.join(","),
             desired.peer_url(node)
         );
@@ -115,7 +115,7 @@ fn owes(
             !unit.executable_sha256.is_empty() && unit.executable_sha256 != program.recorded_sha256
         });
     if runs_other {
-        let sentence = format!("{name} runs another program than the one installed");
+        let sentence = format!("{name} is not running the installed binary");
         return Some(drifted(sentence, Remedy::Restart));
     }
     // What it runs is exchanged first.
@@ -135,7 +135,7 @@ fn out_of_place(
     let name = names::member(&desired.name, key);
     if state.observed.is_outdated(key) {
         return Some(format!(
-            "{name} has data from before a restore, and the others do not take it in"
+            "{name} has data from before a restore, so the other members reject it"
         ));
     }
     match state.standing(key) {

@@ -179,14 +179,17 @@ fn findings(
         None => host::user(state.desired, host, &mut found),
         Some(user) => {
             let name = names::member(&state.desired.name, key);
-            let sentence = format!("{name} runs as {user}, wanted {}", state.desired.user);
+            let sentence = format!("{name} runs as {user}, expected {}", state.desired.user);
             found.push(drifted(sentence, Remedy::Restart));
         }
     }
     if state.observed.is_on_other_disks(state.desired, key) {
         let now = &state.observed.located(state.desired, key).disks;
         found.push(drifted(
-            format!("its data lies in {now}, wanted {}", state.desired.disks),
+            format!(
+                "its data is stored in {now}, expected {}",
+                state.desired.disks
+            ),
             Remedy::Relocate,
         ));
         // Whether they can be made shows before any member leaves.

@@ -37,12 +37,12 @@ impl Relief {
                 format!("the database of {member} is full, and its history has not been compacted")
             }
             Self::Defragment => {
-                format!(
-                    "the database of {member} is near its quota, and a part of it is free space"
-                )
+                format!("the database of {member} is near its quota and needs defragmentation")
             }
             Self::Disarm => {
-                format!("{member} refuses writes: its database was full, and has room again")
+                format!(
+                    "{member} refuses writes: the NOSPACE alarm is still active, although its database is below the quota"
+                )
             }
         }
     }
@@ -127,7 +127,10 @@ mod tests {
         assert_eq!(loud(&desired, &seen), ["disarm the NOSPACE alarm"]);
         assert_eq!(
             drift(&desired, &seen),
-            ["2 (10.0.1.12): etcd-k8s-2 refuses writes: its database was full, and has room again"]
+            [
+                "2 (10.0.1.12): etcd-k8s-2 refuses writes: the NOSPACE alarm is still active, although its database is \
+             below the quota"
+            ]
         );
     }
 
@@ -159,7 +162,8 @@ mod tests {
         for node in ["1", "2", "3"] {
             etcd_mut(&mut seen, node).alarms.clear();
         }
-        let why = "2 (10.0.1.12): the database of etcd-k8s-2 is near its quota, and a part of it is free space";
+        let why =
+            "2 (10.0.1.12): the database of etcd-k8s-2 is near its quota and needs defragmentation";
         assert_eq!(drift(&desired, &seen)[1], why);
         assert_eq!(loud(&desired, &seen).len(), 4);
     }

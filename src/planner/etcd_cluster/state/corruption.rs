@@ -76,7 +76,7 @@ impl Verdict<'_> {
             return Some("its data differs from that of a quorum, and the cluster refuses writes");
         }
         (self.corrupt.is_empty() && self.sound == key)
-            .then_some("the alarm CORRUPT stands, and all members have the same data")
+            .then_some("the CORRUPT alarm is still active, although all members have the same data")
     }
 
     /// The steps until the cluster takes writes again.

@@ -17,8 +17,8 @@ pub fn healthy_peer<'a>(
     let healthy = others.filter(|other| *other != key && observed.is_healthy(other));
     let other = healthy.min_by_key(|other| !observed.leads(other));
     other.ok_or_else(|| Refusal {
-        why: "no healthy member can be asked for a change of the member list".to_owned(),
-        hint: "bring a majority of the members back first.".to_owned(),
+        why: "no healthy member is available to change the member list".to_owned(),
+        hint: "bring a majority of the members back online first.".to_owned(),
     })
 }
 

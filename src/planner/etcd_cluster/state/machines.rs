@@ -33,7 +33,7 @@ pub(crate) fn check_machines(
             let host = &desired.nodes[key].host;
             let summary = format!("Host {host} still has files of another node");
             let detail = format!(
-                "They are of no member that the cluster has now. Clear the host with\n  {}\nand apply \
+                "The files do not belong to any current member of the cluster. Clear the host with\n  {}\nand apply \
                  again. Nothing was changed.",
                 names::leave_command(&names::owner(&desired.name), &desired.id)
             );
@@ -47,8 +47,8 @@ pub(crate) fn check_machines(
                 desired.nodes[key].host
             ),
             format!(
-                "{}. A member stays on its machine for life: let each node name the host that \
-                 it had. Nothing was changed.",
+                "{}. A member is bound to its machine: set each node's `host` back to its previous value. Nothing was \
+                 changed.",
                 why.to_string().replacen("it", "It", 1)
             ),
         );
@@ -175,7 +175,7 @@ fn twin<'a>(
         Why::Clone(other)
     } else {
         Why::Other(format!(
-            "it is the machine of node \"{other}\" too (machine id {})",
+            "it is also the machine of node \"{other}\" (machine id {})",
             host.machine_id
         ))
     })
@@ -202,10 +202,10 @@ pub(crate) fn clone(
             host(other)
         ),
         format!(
-            "They are clones of one disk: /etc/machine-id says {} on both. systemd, DHCP and this provider \
-             tell machines apart by it. Nothing was changed.\nHint: Run `rm -f /etc/machine-id \
-             /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on {}, and on every \
-             other clone but one.",
+            "The hosts are clones of one disk: /etc/machine-id is {} on both. systemd, DHCP and this provider \
+             identify machines by this ID. Nothing was changed.\nHint: Run `rm -f /etc/machine-id \
+             /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on {}. Only one clone may keep \
+             the ID.",
             observed.machine(other).unwrap_or_default(),
             host(other)
         ),
@@ -220,8 +220,8 @@ fn moved(desired: &Desired, key: &NodeKey, host: &HostFacts, before: &Observed) 
     }
     let is_same = !host.machine_id.is_empty() && before.machine(key) == Some(&host.machine_id);
     is_same.then(|| {
-        "it is the machine that the node had. To give its member another address there, change that and leave host as it \
-         was, apply, and change host after it"
+        "it is the node's previous machine. To give the member a new address on the same machine, first change \
+         `address` and apply, then change `host`"
             .to_owned()
     })
 }
@@ -231,9 +231,8 @@ fn other_machine(key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<S
     let is_other = !host.machine_id.is_empty() && known != host.machine_id;
     is_other.then(|| {
         format!(
-            "its machine id is {}, that of the node's machine was {known}, and nothing there says that it \
-             is the same (a machine that was installed anew is taken over once a plan that refreshes has \
-             seen it under the host name that the node had)",
+            "its machine id is {}, but the node's machine had {known}, and the host has no record of this node (a \
+             reinstalled machine is accepted once a refresh has observed it under the node's previous host name)",
             host.machine_id
         )
     })

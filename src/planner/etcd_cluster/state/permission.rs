@@ -25,15 +25,15 @@ pub(crate) fn denied(desired: &Desired, observed: &Observed) -> Option<[String; 
     Some(if denied.contains("not found") {
         [
             format!(
-                "authentication is on, and etcd has no user {user}, as which this provider calls it"
+                "authentication is enabled, and etcd has no user {user}, which the provider authenticates as"
             ),
             format!("run `etcdctl user add {user} --no-password`, then {grant}"),
         ]
     } else {
         [
             format!(
-                "authentication is on, and etcd's user {user}, as which this provider calls it, lacks the \
-                 role root ({denied})"
+                "authentication is enabled, and the etcd user {user}, which the provider authenticates as, lacks the \
+                 root role ({denied})"
             ),
             format!("run {grant}"),
         ]
@@ -46,12 +46,12 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         problems.warning(
             &[],
             format!(
-                "Cluster {}: etcd lets this provider change no members",
+                "Cluster {}: the provider lacks permission to change members",
                 desired.name
             ),
             format!(
-                "{}. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.\nHint: As a user of etcd \
-                 with the role root, {way}. {GRANT_CAVEAT}",
+                "{}. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot \
+                 can be taken.\nHint: As an etcd user with the root role, {way}. {GRANT_CAVEAT}",
                 why.replacen('a', "A", 1)
             ),
         );

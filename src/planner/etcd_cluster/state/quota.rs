@@ -23,10 +23,10 @@ pub(crate) fn check_quota(
     if let Some((key, size)) = sizes.max_by_key(|(_, size)| *size) {
         problems.error(
             &["quota_backend_bytes"],
-            "The database is larger than that",
+            "Database exceeds the new quota",
             format!(
-                "That of {} has {}, and the quota would be {}: etcd would refuse every write. Compact and \
-                 defragment it first, or set a larger quota. Nothing was changed.",
+                "The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
+                 changed.\nHint: Compact and defragment the database first, or set a larger quota.",
                 wanted.called(key),
                 mebibytes(size),
                 mebibytes(quota)
@@ -64,7 +64,9 @@ mod tests {
         assert_eq!(said(64 << 20), None);
         let said = said(4 << 20).expect("refused");
         assert!(
-            said.starts_with("That of 2 (10.0.1.12) has 16 MiB, and the quota would be 4 MiB"),
+            said.starts_with(
+                "The database of 2 (10.0.1.12) is 16 MiB, and the quota would be 4 MiB"
+            ),
             "{said}"
         );
     }

@@ -117,7 +117,7 @@ fn silent<'a>(desired: &'a Desired, observed: &'a Observed) -> Silent<'a> {
 /// What opens the way.
 pub fn firewall_hint(desired: &Desired) -> String {
     format!(
-        "open TCP port {} between all hosts of the cluster, in their own firewalls and between them.",
+        "open TCP port {} between all hosts of the cluster, in both host and network firewalls.",
         desired.peer_port
     )
 }
@@ -131,7 +131,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
             &["peer_port"],
             "Members will not reach each other",
             format!(
-                "{}. Without this no member starts.\nHint: {}",
+                "{}. No member will be started until this is fixed.\nHint: {}",
                 sentences.join("; "),
                 firewall_hint(desired).replacen('o', "O", 1)
             ),

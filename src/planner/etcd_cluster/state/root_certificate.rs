@@ -46,17 +46,21 @@ pub(crate) fn check_root(
     let roots = match (&desired.issuer.fingerprint, other_root(desired, host)) {
         (Some(_), None) => return,
         (Some(_), Some((found, wanted))) => {
-            format!("{path} there is the root {found}, and this issuer has the root {wanted}")
+            format!(
+                "{path} on that host has fingerprint {found}, but the root of this issuer is {wanted}"
+            )
         }
         // A CA that is still to be made has no root that a host could have already.
-        (None, _) => format!("{path} is there, and the issuer of this cluster is still to be made"),
+        (None, _) => format!(
+            "{path} already exists on that host, but the issuer of this cluster has not been created yet"
+        ),
     };
     problems.error(
         &["issuer"],
         format!("{owner} on {} trusts another CA named {name}", node.host),
         format!(
-            "{roots}. Two CAs of one name cannot serve clusters on the same host (node \"{key}\"): give \
-             this CA another name, or give this cluster the issuer that {owner} has. Nothing was changed."
+            "{roots}. Two CAs with the same name cannot serve clusters on one host (node \"{key}\"). Nothing was \
+             changed.\nHint: Rename this CA, or use the same issuer as {owner}."
         ),
     );
 }
@@ -81,20 +85,20 @@ pub(crate) fn reissued(before: &Desired, wanted: &Desired) -> Option<(String, St
     }
     let (summary, now) = match &wanted.issuer.fingerprint {
         Some(root) => (
-            format!("The CA {name} has another root"),
-            format!("the CA has {} now", short(root)),
+            format!("CA {name} has a different root certificate"),
+            format!("the root of the CA is now {}", short(root)),
         ),
         None => (
-            format!("The CA {name} would be made anew, with another root"),
-            "that of the CA would be a new one".to_owned(),
+            format!("CA {name} would be recreated with a different root certificate"),
+            "the CA would get a new one".to_owned(),
         ),
     };
     let directory = &before.issuer.directory;
     let detail = format!(
-        "The members of {} trust the root {}, and {now}. They would refuse every certificate under it, so no \
-         apply changes this cluster.\nHint: Put {directory} and /etc/etcd-node on the host of the CA back from a \
-         backup. If there is none, make a CA of another name and give it to the clusters as their issuer: they learn to \
-         trust it while they serve.",
+        "The members of {} trust the root {}, but {now}. They would reject every certificate issued under that root, \
+         so this cluster cannot be changed.\nHint: Restore {directory} and /etc/etcd-node on the CA's host from a \
+         backup. If you have no backup, create a CA with a different name and set it as the `issuer` of the clusters. \
+         They then rotate to the new CA while they keep serving.",
         before.name,
         short(trusted)
     );
@@ -117,11 +121,11 @@ mod tests {
         assert_eq!(told(before.issuer.fingerprint.as_deref()), None);
         assert_eq!(
             told(Some("f00d")).as_deref(),
-            Some("The CA main has another root")
+            Some("CA main has a different root certificate")
         );
         assert_eq!(
             told(None).as_deref(),
-            Some("The CA main would be made anew, with another root")
+            Some("CA main would be recreated with a different root certificate")
         );
         let mut problems = Problems::default();
         let mut wanted = before.clone();

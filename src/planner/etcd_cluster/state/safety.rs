@@ -111,7 +111,8 @@ fn check_quorum_without(
         .collect();
     let unknown_members = unknown_members(state.desired, &state.observed);
     let voting = unknown_members.iter().filter(|member| !member.is_learner);
-    reasons.extend(voting.map(|member| format!("{} is no node of this cluster", called(member))));
+    reasons
+        .extend(voting.map(|member| format!("{} is not a node of this cluster", called(member))));
     Err(Unsafe::NoQuorum {
         node: state.desired.called(node),
         healthy: counted.len() + recovering_only.len(),

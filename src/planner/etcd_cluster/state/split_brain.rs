@@ -36,15 +36,16 @@ pub(crate) fn split_brain(desired: &Desired, observed: &Observed) -> Option<Stri
         .iter()
         .filter(|(_, other)| excludes(smallest, other));
     let others: Vec<String> = others.map(|(key, _)| desired.called(key)).collect();
-    let others = format!("{}, and both take writes", others.join(", "));
+    let others = format!("{}, and both accept writes", others.join(", "));
     Some(separate(desired, observed, key, &others))
 }
 
 fn separate(desired: &Desired, observed: &Observed, key: &NodeKey, others: &str) -> String {
     let data = observed.located(desired, key).paths(key).data;
     format!(
-        "{} serves as a separate cluster from {others}. Decide whose data counts, move that of the other side away, and \
-         apply: it joins anew. To give up {key}, run there `systemctl stop {} && mv {data} {data}.before`",
+        "{} serves as a separate cluster from {others}. Decide which side's data to keep, move the other side's data \
+         away, and apply to rejoin its members. To discard the data of node {key}, run `systemctl stop {} && mv \
+         {data} {data}.before` on its host",
         desired.called(key),
         names::unit(&desired.name, key)
     )
@@ -56,7 +57,7 @@ pub(crate) fn outnumbered(desired: &Desired, observed: &Observed) -> Option<Stri
     let serving = keys().find(|key| observed.is_healthy(key))?;
     let other = keys().find(|key| observed.is_outdated(key))?;
     let others = format!(
-        "{}, which waits for its quorum and may have newer writes",
+        "{}, which is waiting for quorum and may have newer writes",
         desired.called(other)
     );
     (observed.members()?.len() < Quorum::of(desired.nodes.len()).size())
@@ -130,8 +131,8 @@ pub(crate) fn outvoted(desired: &Desired, observed: &Observed) -> Option<String>
     let mut unstarted = etcd.members.iter().filter(|member| member.name.is_empty());
     let voter = unstarted.find(|member| !member.is_learner && !is_of_node(desired, member))?;
     Some(format!(
-        "{} has no quorum without {}, which was added by hand and never started. Give the cluster a block restore with \
-         from = \"member:{key}\" and a new trigger, and apply: it keeps its data",
+        "{} has no quorum without {}, which was added manually and never started. Add a `restore` block with from = \
+         \"member:{key}\" and a new trigger, and apply. The member keeps its data",
         desired.called(key),
         called(voter)
     ))

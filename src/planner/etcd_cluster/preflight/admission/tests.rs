@@ -253,7 +253,7 @@ fn refuses_a_second_ca_of_a_name_that_others_trust() {
     let mut problems = Problems::default();
     admit(&later, &observed, None, &mut problems);
     assert_eq!(problems.0.len(), 1);
-    assert!(problems.0[0].detail.contains("still to be made"));
+    assert!(problems.0[0].detail.contains("has not been created yet"));
     // What an earlier try of this creation left is the helper's to judge.
     let owner = |host: &mut HostFacts| {
         other_root(host);

@@ -103,7 +103,7 @@ fn a_move_that_was_cut_off_is_told_and_completed() {
     let state = desired(3);
     let said = drift(&state, &seen);
     assert!(
-        said.contains(&"1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, wanted etcd".to_owned()),
+        said.contains(&"1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, expected etcd".to_owned()),
         "{said:?}"
     );
 }

@@ -74,7 +74,7 @@ fn two_nodes_on_one_machine_are_told_and_nothing_is_done() {
     };
     let lines = said(twins);
     assert_eq!(lines.len(), 1);
-    let line = "nodes.3.host: It is the machine of node \"2\" too (machine id machine-2)";
+    let line = "nodes.3.host: It is also the machine of node \"2\" (machine id machine-2)";
     assert!(lines[0].starts_with(line), "{lines:?}");
     let desired = desired(3);
     let mut seen = observed(&desired);
@@ -110,8 +110,7 @@ fn another_machine_than_before_is_told() {
         host_mut(seen, "2").machine_id = "machine-9".to_owned();
         host_mut(seen, "2").owner = None;
     });
-    let line =
-        "nodes.2.host: Its machine id is machine-9, that of the node's machine was machine-2,";
+    let line = "nodes.2.host: Its machine id is machine-9, but the node's machine had machine-2,";
     assert!(lines.len() == 1 && lines[0].starts_with(line), "{lines:?}");
     // What the node wrote down there counts for more.
     let renewed = said(|_, seen| host_mut(seen, "2").machine_id = "machine-9".to_owned());
