@@ -1,4 +1,4 @@
-//! Clusters for tests: as a user wants them, and as an apply leaves them.
+//! Test clusters: configurations, and the facts that an apply leaves.
 
 use std::collections::BTreeMap;
 
@@ -43,10 +43,10 @@ use crate::{
 
 pub(crate) use crate::fixture::{issuer, key};
 
-/// When everything was made, in milliseconds.
-pub(crate) const MADE_MS: i64 = 1_790_000_000_000;
+/// The creation time of everything, in milliseconds.
+pub(crate) const CREATED_MS: i64 = 1_790_000_000_000;
 /// An hour later.
-pub(crate) const NOW_MS: i64 = MADE_MS + 3_600_000;
+pub(crate) const NOW_MS: i64 = CREATED_MS + 3_600_000;
 
 /// `k8s` on `members` hosts, 10.0.1.11 and so on.
 pub(crate) fn config(members: usize) -> Config {
@@ -57,7 +57,7 @@ pub(crate) fn config(members: usize) -> Config {
     }
 }
 
-/// What is wrong with a configuration.
+/// The diagnostics for a configuration.
 pub(crate) fn problems(config: &Config) -> Vec<Problem> {
     let mut problems = Problems::default();
     let desired = Desired::read(config, issuer(), &mut problems);
@@ -82,7 +82,7 @@ fn file(content: &str, mode: u32, user: &str, group: &str) -> FileFact {
         mode,
         user: user.to_owned(),
         group: group.to_owned(),
-        modified_ms: MADE_MS,
+        modified_ms: CREATED_MS,
         content: Some(content.to_owned()),
         owner: "etcd_cluster/k8s".to_owned(),
         ..written(content)
@@ -115,7 +115,7 @@ fn unit(enabled: bool, executable: &str) -> UnitFact {
         load_state: "loaded".to_owned(),
         active_state: "active".to_owned(),
         unit_file_state: if enabled { "enabled" } else { "disabled" }.to_owned(),
-        active_since_ms: MADE_MS + 1000,
+        active_since_ms: CREATED_MS + 1000,
         executable_sha256: executable.to_owned(),
         ..UnitFact::default()
     }
@@ -141,7 +141,7 @@ pub(crate) fn host(desired: &Desired, key: &NodeKey) -> HostFacts {
     host_in(desired, key, InitialState::Existing)
 }
 
-/// The host of a node whose member votes, in a creation that was cut off before it was written down.
+/// The host of a voter after an interrupted creation, before the bootstrap was recorded.
 pub(crate) fn begun(desired: &Desired, key: &NodeKey) -> HostFacts {
     host_in(desired, key, InitialState::New)
 }
@@ -210,8 +210,8 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
             common_name: subject.common_name,
             dns_names: subject.dns_names,
             ip_addresses: subject.ip_addresses,
-            not_before_ms: MADE_MS,
-            not_after_ms: MADE_MS + i64::from(desired.certificate_lifetime_s) * 1000,
+            not_before_ms: CREATED_MS,
+            not_after_ms: CREATED_MS + i64::from(desired.certificate_lifetime_s) * 1000,
             key_matches: true,
             key_mode: 0o400,
             key_user: desired.user.clone(),
@@ -271,7 +271,7 @@ fn host_in(desired: &Desired, key: &NodeKey, phase: InitialState) -> HostFacts {
     }
 }
 
-/// A host on which nothing was done yet.
+/// A host with nothing installed.
 pub(crate) fn bare(desired: &Desired, key: &NodeKey) -> HostFacts {
     let host = host(desired, key);
     HostFacts {
@@ -355,7 +355,7 @@ pub(crate) fn without_quorum(observed: &mut Observed) {
     }
 }
 
-/// Data directory and all are gone; the member is down.
+/// The member is down and its data is lost.
 pub(crate) fn lose_data(desired: &Desired, observed: &mut Observed, node: &str) {
     stop(observed, node);
     let host = host_mut(observed, node);
@@ -364,7 +364,7 @@ pub(crate) fn lose_data(desired: &Desired, observed: &mut Observed, node: &str) 
     host.files.get_mut(&data).expect("data").populated = false;
 }
 
-/// Changes the member list that every member tells.
+/// Changes the member list that every member returns.
 pub(crate) fn relist(observed: &mut Observed, change: impl Fn(&mut Vec<MemberFact>)) {
     for fact in observed.hosts.values_mut() {
         if let Fact::Known(HostFacts {
@@ -377,15 +377,15 @@ pub(crate) fn relist(observed: &mut Observed, change: impl Fn(&mut Vec<MemberFac
     }
 }
 
-/// Takes a node out of the member list.
+/// Removes a node from the member list.
 pub(crate) fn unlist(observed: &mut Observed, node: &str) {
-    let gone = id(&key(node));
+    let removed = id(&key(node));
     relist(observed, |members| {
-        members.retain(|member| member.id != gone);
+        members.retain(|member| member.id != removed);
     });
 }
 
-/// A person wrote another text over a file.
+/// Simulates a manual edit of a file.
 pub(crate) fn edit(observed: &mut Observed, node: &str, path: &str, from: &str, to: &str) {
     let file = file_mut(observed, node, path);
     let text = file.content.as_deref().expect("a text").replace(from, to);
@@ -395,7 +395,7 @@ pub(crate) fn edit(observed: &mut Observed, node: &str, path: &str, from: &str, 
     file.modified_ms = NOW_MS;
 }
 
-/// How a node stands, in a word.
+/// The role of a node in the member list, as one word.
 pub(crate) fn stands(desired: &Desired, observed: &Observed, node: &str) -> &'static str {
     match standing(desired, observed, &key(node)) {
         Standing::Unknown => "unknown",
@@ -405,22 +405,22 @@ pub(crate) fn stands(desired: &Desired, observed: &Observed, node: &str) -> &'st
     }
 }
 
-/// What a refresh warns of, summary and detail a line each; there is no error among it.
+/// The warnings of a refresh, with one line each for summary and detail. Asserts that there are no errors.
 pub(crate) fn warned(desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
     warnings(desired, observed, &mut problems);
     assert!(!problems.has_errors(), "{problems:?}");
-    let told = problems.0.iter();
-    let told = told.map(|problem| format!("{}\n{}", problem.summary, problem.detail));
-    told.collect::<Vec<_>>().join("\n")
+    let reported = problems.0.iter();
+    let reported = reported.map(|problem| format!("{}\n{}", problem.summary, problem.detail));
+    reported.collect::<Vec<_>>().join("\n")
 }
 
-/// Steps and what is blocked, a line each.
+/// The planned steps and blockers, one per line.
 pub(crate) fn planned(desired: &Desired, observed: &Observed) -> String {
     lines(desired, observed, &plan(desired, observed))
 }
 
-/// The same of any plan, which keeps the rules of safety.
+/// Formats any plan like [`planned`], and asserts that it passes the linter.
 pub(crate) fn lines(desired: &Desired, observed: &Observed, plan: &Plan) -> String {
     assert_eq!(lint(desired, observed, plan), [], "{plan:?}");
     let mut text = String::new();

@@ -1,4 +1,4 @@
-//! Names and paths of a cluster on a host, as today's users have them.
+//! Names and paths of a cluster on a host. Existing installations depend on them.
 
 use crate::{
     host::permissions::PUBLIC,
@@ -11,19 +11,19 @@ pub use formats::member::{HOME, owner};
 
 /// Certificates and keys of members.
 pub const TLS: &str = "/etc/etcd/ssl";
-/// Directories that members share, with their modes. Their service passes them and they are root's: no
-/// member can put a link in the place of a data directory, its own or another's.
+/// Directories that members share, with their modes. Members can traverse them, but root owns them, so no member can
+/// replace a data directory with a symlink.
 pub const DIRECTORIES: [(&str, u32); 4] = [
     (HOME, 0o711),
     ("/etc/etcd", PUBLIC),
     (TLS, PUBLIC),
     ("/etc/etcd/issuers", PUBLIC),
 ];
-/// The group of all members, and the user of those of clusters that an older build made.
+/// The group of all members, and the user of clusters that older releases created.
 pub const GROUP: &str = "etcd";
 pub use crate::pki::renewal::TIMER_HELPER;
 
-/// The command that takes a resource off the host on which it runs, and keeps its data aside.
+/// The command that removes a resource from the host it runs on, and moves its data aside.
 pub fn leave_command(owner: &str, id: &str) -> String {
     format!("sudo {TIMER_HELPER} leave {owner} {id}")
 }
@@ -33,32 +33,32 @@ pub fn user(cluster: &Name) -> String {
     system_user::shortened(format!("etcd-{cluster}"))
 }
 
-/// `etcd-<cluster>-<key>`: name of the member, stem of everything else.
+/// `etcd-<cluster>-<key>`: the member name, from which its other names derive.
 pub fn member(cluster: &Name, key: &NodeKey) -> String {
     format!("etcd-{cluster}-{key}")
 }
 
-/// Its unit.
+/// The member's systemd unit.
 pub fn unit(cluster: &Name, key: &NodeKey) -> String {
     format!("{}.service", member(cluster, key))
 }
 
-/// Where the snapshot lies that it is restored from.
+/// The path of the snapshot during a restore.
 pub(crate) fn restored(cluster: &Name, key: &NodeKey) -> String {
     format!("{HOME}/restore-{}.db", member(cluster, key))
 }
 
-/// Its configuration.
+/// The member's configuration file.
 pub fn configuration(cluster: &Name, key: &NodeKey) -> String {
     format!("/etc/etcd/{}-conf.yaml", member(cluster, key))
 }
 
-/// A file that lets its unit start without data, while it joins a cluster that exists.
+/// The marker that lets the unit start without data while the member joins an existing cluster.
 pub fn joining(cluster: &Name, key: &NodeKey) -> String {
     format!("/etc/etcd/{}-joins", member(cluster, key))
 }
 
-/// Its cluster's rule for systemd-tmpfiles. The name sorts before those of the operating system's rules.
+/// The cluster's systemd-tmpfiles rule. The name sorts before the operating system's rules.
 pub fn tmpfiles_rule(cluster: &Name) -> String {
     format!("/etc/tmpfiles.d/00-etcd-{cluster}.conf")
 }
@@ -66,7 +66,7 @@ pub fn tmpfiles_rule(cluster: &Name) -> String {
 /// Where the operating system keeps its rules for systemd-tmpfiles.
 pub const VENDOR_TMPFILES: &str = "/usr/lib/tmpfiles.d";
 
-/// Path of a certificate of it, without the ending.
+/// The path of a member's certificate, without the extension.
 pub fn certificate_stem(cluster: &Name, key: &NodeKey, role: &str) -> String {
     format!("{TLS}/{}-{role}", member(cluster, key))
 }
@@ -76,20 +76,21 @@ pub fn renewal(cluster: &Name, role: &str) -> String {
     format!("step-renew-{cluster}-{role}")
 }
 
-/// Directory of the programs of a version.
+/// The directory for the binaries of a version.
 pub fn programs(version: &semver::Version) -> String {
     format!("/opt/etcd/{version}")
 }
 
-/// What the links begin with that units start their versions by.
+/// The prefix of the versioned symlinks that units start.
 pub(crate) const PROGRAM: &str = "/opt/bin/etcd-";
 
-/// Where the snapshot lies that was taken before members ran a version.
+/// The path of the snapshot taken before a change to `version`.
 pub fn kept(cluster: &Name, version: &semver::Version) -> String {
     format!("{}{}.db", kept_before(cluster, version), version.patch)
 }
 
-/// What the paths of those begin with that it replaces. One stays for each minor version: an upgrade over several keeps its first.
+/// The prefix of the snapshots that a new one replaces. One is kept per minor version, so an upgrade across several
+/// keeps its first snapshot.
 pub fn kept_before(cluster: &Name, version: &semver::Version) -> String {
     format!(
         "{HOME}/{cluster}-before-etcd-{}.{}.",
@@ -97,13 +98,13 @@ pub fn kept_before(cluster: &Name, version: &semver::Version) -> String {
     )
 }
 
-/// The link that units start a version by, and where it leads.
+/// The symlink that units start for a version, and its target.
 pub fn link(version: &semver::Version) -> (String, String) {
     let program = format!("{}/etcd", programs(version));
     (format!("{PROGRAM}{version}"), program)
 }
 
-/// The directories of programs, with those above them that are made for them.
+/// The directories for binaries, including the parent directories to create.
 pub fn program_directories(version: &semver::Version) -> Vec<String> {
     let step = format!("/opt/step/{}", version::STEP);
     let own = ["/opt", "/opt/bin", "/opt/etcd", "/opt/step"].map(str::to_owned);
@@ -115,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_cluster_has_a_user_that_can_be_made() {
+    fn every_cluster_name_gives_a_valid_user_name() {
         let of = |name: &str| user(&Name::parse(name).expect("a name"));
         assert_eq!(of("k8s"), "etcd-k8s");
         assert_eq!(of(&"a".repeat(27)), format!("etcd-{}", "a".repeat(27)));

@@ -1,4 +1,4 @@
-//! Whether observing a cluster says something new.
+//! Whether a new observation differs meaningfully from the stored one.
 
 use crate::{
     etcd_cluster::{
@@ -11,14 +11,14 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// Whether nothing is different from before that a plan or a person would see.
+/// Whether two observations are equivalent for both the plan and the user.
 pub(crate) fn is_same(desired: &Desired, now: &Observed, before: &Observed) -> bool {
     let agrees = |observed| check_single_leader(&ClusterState::new(desired, observed)).is_ok();
     now.on_same_machines(before)
         && volatile_facts::is_same(&now.hosts, &before.hosts)
         && plan(desired, &now.without_leader()) == plan(desired, &before.without_leader())
         && drift(desired, now) == drift(desired, before)
-        // Members that were asked during an election told two leaders: no later plan may build on that.
+        // An observation taken during an election has two leaders, and must not be kept for later plans.
         && (agrees(before) || !agrees(now))
 }
 
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn what_changes_by_itself_is_the_same() {
+    fn ignores_volatile_facts() {
         let desired = desired(3);
         let before = observed(&desired);
         let later = |change: &dyn Fn(&mut HostFacts)| {
@@ -97,7 +97,7 @@ mod tests {
             }
             host.etcd.as_mut().expect("a member").leader_id += 1;
         }));
-        // Late certificates are drift, and so no longer the same.
+        // Overdue certificates are drift, so the observations differ.
         let years = i64::from(desired.certificate_lifetime_s) * 1000;
         assert!(!later(&|host| host.now_ms += years));
         assert!(!later(&|host| host.users.clear()));
@@ -114,9 +114,9 @@ mod tests {
             .expect("a member")
             .leader_id += 1;
         assert!(is_same(&desired, &torn, &before) && !is_same(&desired, &before, &torn));
-        let mut away = before.clone();
-        lose(&mut away, "2");
-        assert!(!is_same(&desired, &away, &before));
-        assert!(is_same(&desired, &away, &away));
+        let mut unreachable = before.clone();
+        lose(&mut unreachable, "2");
+        assert!(!is_same(&desired, &unreachable, &before));
+        assert!(is_same(&desired, &unreachable, &unreachable));
     }
 }

@@ -5,7 +5,7 @@ use formats::role::Role;
 use crate::{
     etcd_cluster::{
         change::Desired,
-        findings::{Finding, Remedy, drifted, wanted},
+        findings::{Finding, Remedy, drifted, requested},
         names,
         render::certificate::{CERTIFICATE_MODE, KEY_MODE, split_sans, subject},
     },
@@ -32,9 +32,9 @@ pub(super) fn certificates(
             found.push(drifted(format!("{path} is not a certificate"), remedy));
             continue;
         }
-        let wanted_names = subject(desired, key, role, &[]);
+        let expected_names = subject(desired, key, role, &[]);
         let ip_addresses = sorted(&certificate.ip_addresses);
-        let unnamed = unnamed(host, role, &ip_addresses);
+        let unlisted_sources = unlisted_sources(host, role, &ip_addresses);
         if !certificate.chain_error.is_empty() {
             found.push(drifted(
                 format!("{path} was not issued by {}", desired.issuer.name),
@@ -56,23 +56,23 @@ pub(super) fn certificates(
                 ),
                 remedy,
             ));
-        } else if !unnamed.is_empty() {
+        } else if !unlisted_sources.is_empty() {
             found.push(drifted(
                 format!(
                     "the host connects to other members from {}, which they reject: its peer certificate is for {}",
-                    unnamed.join(", "),
+                    unlisted_sources.join(", "),
                     ip_addresses.join(", ")
                 ),
                 remedy,
             ));
-        } else if sorted(&certificate.dns_names) != wanted_names.dns_names
-            || !has_addresses(role, &ip_addresses, &wanted_names.ip_addresses)
+        } else if sorted(&certificate.dns_names) != expected_names.dns_names
+            || !has_addresses(role, &ip_addresses, &expected_names.ip_addresses)
             || lives_otherwise(certificate, desired.certificate_lifetime_s)
             || desired.change.replaced.contains(&certificate.fingerprint)
         {
-            found.push(wanted(remedy));
+            found.push(requested(remedy));
         }
-        // An older build did not tell the owner.
+        // Facts from older releases do not include the owner.
         if !certificate.user.is_empty()
             && (certificate.mode != CERTIFICATE_MODE || certificate.user != desired.user)
         {
@@ -90,7 +90,7 @@ pub(super) fn certificates(
     }
 }
 
-/// Whether a member can run with the certificates that it has, however old they are.
+/// Whether a member can run with its current certificates, even if they are due for renewal.
 pub(super) fn are_valid(desired: &Desired, key: &NodeKey, host: &HostFacts) -> bool {
     Role::ALL.into_iter().all(|role| {
         intact(desired, key, host, role).is_some_and(|fact| fact.chain_error.is_empty())
@@ -107,7 +107,7 @@ pub(super) fn intact<'a>(
     let stem = names::certificate_stem(&desired.name, key, role.as_str());
     let certificate = host.certificates.get(&format!("{stem}.crt"));
     certificate.filter(|fact| {
-        // The others look for it under this name from its next start on.
+        // After its next start, other members connect to it by this name.
         let (names, addresses) = split_sans([desired.nodes[key].advertise.clone()]);
         let is_named = names.iter().all(|name| fact.dns_names.contains(name))
             && addresses
@@ -123,8 +123,8 @@ pub(super) fn intact<'a>(
     })
 }
 
-/// Addresses from which the host calls the other members, and that its certificate does not name.
-fn unnamed<'a>(host: &'a HostFacts, role: Role, named: &[String]) -> Vec<&'a str> {
+/// Source addresses of the host's peer connections that the certificate does not list.
+fn unlisted_sources<'a>(host: &'a HostFacts, role: Role, named: &[String]) -> Vec<&'a str> {
     let sources = host.sources.iter().filter(|_| role == Role::Peer);
     sources
         .filter(|source| !named.contains(source))
@@ -132,11 +132,11 @@ fn unnamed<'a>(host: &'a HostFacts, role: Role, named: &[String]) -> Vec<&'a str
         .collect()
 }
 
-/// A peer may be called by more addresses than it has now: those from which its host once called others.
-fn has_addresses(role: Role, named: &[String], wanted: &[String]) -> bool {
+/// A peer certificate may list extra addresses, which the host once used as source addresses.
+fn has_addresses(role: Role, named: &[String], expected: &[String]) -> bool {
     match role {
-        Role::Peer => wanted.iter().all(|address| named.contains(address)),
-        _ => named == wanted,
+        Role::Peer => expected.iter().all(|address| named.contains(address)),
+        _ => named == expected,
     }
 }
 

@@ -1,4 +1,4 @@
-//! Files that were written: edited, missing, or to say something else now.
+//! Rendered files that are missing, edited or out of date.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,11 +8,11 @@ use crate::{
     config::node::Node,
     etcd_cluster::{
         change::Desired,
-        findings::{Finding, Remedy, drifted, wanted},
+        findings::{Finding, Remedy, drifted, requested},
         names,
         render::{
             defragmentation,
-            files::{self, InitialState, effective, essence},
+            files::{self, InitialState, effective, significant_lines},
         },
     },
     host::{
@@ -40,9 +40,9 @@ pub(super) fn written(
     let unit = host.units.get(&names::unit(&desired.name, key));
     for file in files::files(desired, key, node, phase) {
         let Some(fact) = host.files.get(&file.path) else {
-            // It is unknown what the member read before it went.
-            let owes = !file.unit && bootstrapped && unit.is_some_and(UnitFact::is_up);
-            let remedy = if owes {
+            // The options that the member read from the deleted file are unknown.
+            let needs_restart = !file.unit && bootstrapped && unit.is_some_and(UnitFact::is_up);
+            let remedy = if needs_restart {
                 Remedy::WriteAndRestart
             } else {
                 Remedy::Write
@@ -68,11 +68,12 @@ pub(super) fn written(
         fact.is_some_and(|fact| fact.owner == names::owner(&desired.name))
     };
     if left.any(is_ours) {
-        found.push(wanted(Remedy::Write));
+        found.push(requested(Remedy::Write));
     }
 }
 
-/// `is_up` is whether a member runs that exists: another version is written right before it is restarted with that.
+/// `is_up` is whether the member of a bootstrapped cluster is running. If so, a version change is written immediately
+/// before the restart that applies it.
 fn unit_file(file: &RenderedFile, fact: &FileFact, is_up: bool) -> Option<Finding> {
     if fact.is_edited() {
         return Some(drifted(format!("{} was edited", file.path), Remedy::Write));
@@ -88,7 +89,7 @@ fn unit_file(file: &RenderedFile, fact: &FileFact, is_up: bool) -> Option<Findin
     } else {
         Remedy::Write
     };
-    (essence(content) != essence(&file.content)).then(|| wanted(remedy))
+    (significant_lines(content) != significant_lines(&file.content)).then(|| requested(remedy))
 }
 
 fn configuration(
@@ -103,9 +104,9 @@ fn configuration(
     }
     let differences = differences();
     let differs = !differences.is_empty();
-    // One that is not up reads the file when it starts.
-    let owes = differs && bootstrapped && unit.is_some_and(|unit| has_read(unit, fact));
-    let remedy = if owes {
+    // A stopped member reads the file when it starts.
+    let needs_restart = differs && bootstrapped && unit.is_some_and(|unit| has_read(unit, fact));
+    let remedy = if needs_restart {
         Remedy::WriteAndRestart
     } else {
         Remedy::Write
@@ -120,32 +121,32 @@ fn configuration(
     }
     let state = |text: &str| parse(text).get("initial-cluster-state").cloned();
     let state_differs = state(fact.content.as_deref().unwrap_or_default()) != state(&file.content);
-    (differs || state_differs).then(|| wanted(remedy))
+    (differs || state_differs).then(|| requested(remedy))
 }
 
-/// Whether the member runs with something else than will be written. One that is up and not ready
-/// may have read anything. (That a file was edited, read, and edited again cannot be told.)
+/// Whether the member may be running with the file's current contents. A unit that is still starting may have read any
+/// version. A file that was edited, read and edited again cannot be detected.
 fn has_read(unit: &UnitFact, fact: &FileFact) -> bool {
-    // systemd tells whole seconds.
+    // systemd reports whole seconds.
     let since_edit =
         unit.active_since_ms == 0 || unit.active_since_ms / 1000 >= fact.modified_ms / 1000;
     unit.is_up() && (!fact.is_edited() || since_edit)
 }
 
-/// Options that differ, in words.
+/// Describes each option that differs from the configuration.
 fn differences(fact: &FileFact, desired: &Desired, key: &NodeKey, node: &Node) -> Vec<String> {
     let text = fact.content.as_deref().unwrap_or_default();
-    let mut there = plain(parse(text));
-    there.retain(|name, _| !is_for_first_start(name));
-    let wanted = plain(effective(desired, key, node));
-    let mut names: BTreeSet<&String> = there.keys().chain(wanted.keys()).collect();
+    let mut actual = plain(parse(text));
+    actual.retain(|name, _| !is_for_first_start(name));
+    let expected = plain(effective(desired, key, node));
+    let mut names: BTreeSet<&String> = actual.keys().chain(expected.keys()).collect();
     if desired.adoption.keeps_gateway && !fact.is_edited() {
-        // 0.2.1 wrote the file without the gateway, and a new provider restarts nothing.
+        // 0.2.1 wrote the file without the gateway option, and a provider upgrade must not restart members.
         names.retain(|name| *name != GATEWAY);
     }
     names
         .into_iter()
-        .filter_map(|name| match (there.get(name), wanted.get(name)) {
+        .filter_map(|name| match (actual.get(name), expected.get(name)) {
             (Some(is), Some(should)) if is != should => {
                 Some(format!("{name} is {is}, expected {should}"))
             }
@@ -156,7 +157,7 @@ fn differences(fact: &FileFact, desired: &Desired, key: &NodeKey, node: &Node) -
         .collect()
 }
 
-/// Values without their quotes: both forms say the same.
+/// Unquotes values, so that quoted and unquoted forms compare equal.
 fn plain(options: BTreeMap<String, String>) -> BTreeMap<String, String> {
     options
         .into_iter()

@@ -1,9 +1,9 @@
-//! What a member needs of its host: user, directories, programs, units that start at boot.
+//! Host prerequisites of a member: the user, directories, binaries and enabled units.
 
 use crate::{
     etcd_cluster::{
         change::Desired,
-        findings::{Finding, Remedy, drifted, wanted},
+        findings::{Finding, Remedy, drifted, requested},
         names,
         render::install::{idle_timers, units},
         state::{manifest::Manifest, root_certificate::other_root},
@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// Users are looked at by the name that the members should have.
+/// Checks that the configured service user exists.
 pub(super) fn user(desired: &Desired, host: &HostFacts, found: &mut Vec<Finding>) {
     let user = &desired.user;
     if !host.users.contains(user) {
@@ -51,7 +51,7 @@ pub(super) fn prepared(
             ),
         }
     }
-    // Absent ones show by what is missing in them.
+    // A missing directory is reported through the files that are missing from it.
     for (path, mode) in names::DIRECTORIES {
         let sentence = host.files.get(path).and_then(|fact| shut(path, fact, mode));
         found.extend(sentence.map(|sentence| drifted(sentence, Remedy::Prepare)));
@@ -77,7 +77,7 @@ pub(super) fn prepared(
             ),
         }
     }
-    // Which version it is says nothing; without any no certificate renews itself.
+    // Any version of the helper will do, but certificates are not renewed without one.
     if host.timer_helper == Some(false) {
         let sentence = format!(
             "{}, which renews certificates, is missing or does not start",
@@ -85,11 +85,11 @@ pub(super) fn prepared(
         );
         found.push(drifted(sentence, Remedy::Prepare));
     }
-    // The ports that it has there are claimed with everything else.
+    // Preparing the host also claims the ports.
     let manifest = Manifest::on(host);
     let has_other_ports = manifest.is_some_and(|manifest| manifest.ports() != desired.ports());
     if host.owner.is_none() || has_other_ports || desired.issuer.has_moved(host) {
-        found.push(wanted(Remedy::Prepare));
+        found.push(requested(Remedy::Prepare));
     }
 }
 
@@ -97,7 +97,7 @@ pub(super) fn programs(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
     let directory = names::programs(&desired.version);
     let owner = names::owner(&desired.name);
     let own = ["etcd", "etcdctl", "etcdutl"].map(|name| format!("{directory}/{name}"));
-    // The step CLI is for people who look at certificates.
+    // The step CLI is installed so that operators can inspect certificates.
     for path in own
         .into_iter()
         .chain([format!("/opt/step/{}/step", version::STEP)])
@@ -110,7 +110,7 @@ pub(super) fn programs(desired: &Desired, host: &HostFacts, found: &mut Vec<Find
             .is_some_and(|file| file.owner != owner)
         {
             // The ledger must list this cluster as a user, or the removal of the last other one would delete the binary.
-            found.push(wanted(Remedy::Install));
+            found.push(requested(Remedy::Install));
         }
     }
     for (program, version) in [
@@ -146,10 +146,10 @@ pub(super) fn enabled(
             found.push(drifted(sentence, Remedy::Enable));
         }
     }
-    let wanted_units = units(desired, key);
-    for (name, _) in &wanted_units {
+    let desired_units = units(desired, key);
+    for (name, _) in &desired_units {
         let Some(fact) = host.units.get(name) else {
-            found.push(wanted(Remedy::Enable));
+            found.push(requested(Remedy::Enable));
             continue;
         };
         if !fact.is_enabled() {

@@ -1,4 +1,4 @@
-//! The member itself: in the list, with its data, up, answering, with the options that are wanted.
+//! Findings about the member itself: its membership, data, unit, health and options.
 
 use formats::quorum::Quorum;
 
@@ -6,7 +6,7 @@ use crate::{
     config::node::Node,
     etcd_cluster::{
         change::Desired,
-        findings::{Finding, Remedy, drifted, space::relief, wanted},
+        findings::{Finding, Remedy, drifted, requested, space::relief},
         names,
         render::files::fingerprint,
         state::{
@@ -20,7 +20,7 @@ use crate::{
     release::{archive::Program, binaries::other_archive},
 };
 
-/// A cluster that had its quorum: every member should vote and answer.
+/// Checks a member of a bootstrapped cluster, where every member should be a healthy voter.
 pub(super) fn running(
     state: &ClusterState<'_>,
     desired: &Desired,
@@ -34,19 +34,20 @@ pub(super) fn running(
         .as_ref()
         .is_none_or(|manifest| !manifest.bootstrapped)
     {
-        found.push(wanted(Remedy::Finish));
+        found.push(requested(Remedy::Finish));
     }
     let name = names::unit(&desired.name, key);
     let unit = host.units.get(&name).filter(|unit| unit.is_up());
     let restart = unit.and_then(|unit| {
         let started_with = manifest.map(|manifest| manifest.started_with);
-        let owed = started_with.is_some_and(|hash| hash != fingerprint(desired, key, node));
+        let options_changed =
+            started_with.is_some_and(|hash| hash != fingerprint(desired, key, node));
         let is_another = state.runs_other_version(key);
-        owes(desired, host, unit, &name, owed, is_another)
+        restart_finding(desired, host, unit, &name, options_changed, is_another)
     });
     let corrupt = verdict(state).and_then(|verdict| verdict.drift(key));
     found.extend(corrupt.map(|sentence| drifted(sentence.to_owned(), Remedy::Rebuild)));
-    if let Some(sentence) = out_of_place(state, desired, key, host) {
+    if let Some(sentence) = rejoin_reason(state, desired, key, host) {
         found.push(drifted(sentence, Remedy::Rejoin));
         found.extend(restart);
         return;
@@ -64,7 +65,7 @@ pub(super) fn running(
         return;
     }
     found.extend(restart);
-    // A member that was let in keeps nothing that lets it start without data.
+    // A voter must not keep the marker that allows it to start without data.
     let joining = names::joining(&desired.name, key);
     let votes = matches!(state.standing(key), Standing::Voter(_));
     if votes && host.files.contains_key(&joining) {
@@ -75,7 +76,7 @@ pub(super) fn running(
     }
     let file = host.files.get(&format!("/etc/systemd/system/{name}"));
     let is_overridden = unit.is_some_and(|unit| drop_in::overriding(unit, file).is_some());
-    // One that answers with nothing but a refusal may be as well as any.
+    // A member that denies the request may still be healthy.
     let refuses = host
         .etcd
         .as_ref()
@@ -84,7 +85,7 @@ pub(super) fn running(
         let sentence = relief.sentence(desired, key);
         found.push(drifted(sentence, Remedy::Relieve(relief)));
     }
-    if !state.is_healthy(key) && !refuses && !is_overridden && is_to_blame(state) {
+    if !state.is_healthy(key) && !refuses && !is_overridden && can_attribute_failure(state) {
         let answers = match state.observed.member(key) {
             Some(_) => "sees no quorum",
             None => "does not answer",
@@ -96,18 +97,18 @@ pub(super) fn running(
     }
 }
 
-/// Why a member that is up must be restarted.
-fn owes(
+/// The finding that requires a restart of a running member, if any.
+fn restart_finding(
     desired: &Desired,
     host: &HostFacts,
     unit: &UnitFact,
     name: &str,
-    owed: bool,
+    options_changed: bool,
     runs_another: bool,
 ) -> Option<Finding> {
     let path = format!("{}/etcd", names::programs(&desired.version));
     let program = host.files.get(&path);
-    // No restart makes a unit start ours that a drop-in has start something else.
+    // A restart does not help if a drop-in overrides the command.
     let file = host.files.get(&format!("/etc/systemd/system/{name}"));
     let is_overridden = drop_in::overriding(unit, file).is_some();
     let runs_other = !is_overridden
@@ -118,15 +119,15 @@ fn owes(
         let sentence = format!("{name} is not running the installed binary");
         return Some(drifted(sentence, Remedy::Restart));
     }
-    // What it runs is exchanged first.
-    let exchanged = !is_overridden
+    // The binary is replaced before the restart.
+    let binary_changes = !is_overridden
         && (runs_another
             || other_archive(Program::Etcd, &desired.version, host, &desired.archives).is_some());
-    (owed || exchanged).then(|| wanted(Remedy::Restart))
+    (options_changed || binary_changes).then(|| requested(Remedy::Restart))
 }
 
-/// Why the member cannot simply run: it is not in the list, does not vote, or has no data.
-fn out_of_place(
+/// Why the member must rejoin: it is not in the member list, is a learner, or has missing or outdated data.
+fn rejoin_reason(
     state: &ClusterState<'_>,
     desired: &Desired,
     key: &NodeKey,
@@ -148,31 +149,33 @@ fn out_of_place(
     }
 }
 
-/// Whether a member that does not answer can be at fault itself: without a quorum none answers, and that is for
-/// hosts that were not seen if too few were.
-fn is_to_blame(state: &ClusterState<'_>) -> bool {
-    let seen = |key: &&NodeKey| matches!(state.observed.hosts.get(*key), Some(Fact::Known(_)));
-    let seen = state.nodes().filter(seen).count();
-    state.observed.members().is_some() || seen >= Quorum::of(state.desired.nodes.len()).size()
+/// Whether an unhealthy member should be reported. If fewer than a quorum of hosts were observed, the unreachable hosts
+/// are the likely cause.
+fn can_attribute_failure(state: &ClusterState<'_>) -> bool {
+    let observed_hosts =
+        |key: &&NodeKey| matches!(state.observed.hosts.get(*key), Some(Fact::Known(_)));
+    let observed_hosts = state.nodes().filter(observed_hosts).count();
+    state.observed.members().is_some()
+        || observed_hosts >= Quorum::of(state.desired.nodes.len()).size()
 }
 
-/// A cluster that is being made.
+/// Checks a member of a cluster that is being created.
 pub(super) fn starting(
     state: &ClusterState<'_>,
     key: &NodeKey,
     host: &HostFacts,
     found: &mut Vec<Finding>,
 ) {
-    found.push(wanted(Remedy::Finish));
+    found.push(requested(Remedy::Finish));
     if state.standing(key) == Standing::Absent {
-        // The others are a cluster already, which it joins when that is written down.
+        // The other members already form a cluster. This one joins after the bootstrap is recorded.
         return;
     }
     let unit = host.units.get(&names::unit(&state.desired.name, key));
     if !unit.is_some_and(UnitFact::is_up) {
-        found.push(wanted(Remedy::Start));
+        found.push(requested(Remedy::Start));
     }
     if !state.is_healthy(key) {
-        found.push(wanted(Remedy::Await));
+        found.push(requested(Remedy::Await));
     }
 }

@@ -1,7 +1,6 @@
-//! What is not as it should be on each host, each with what mends it.
+//! Differences between each host and the configuration, each with its remedy.
 //!
-//! Drift and plan are both made from this one list, so every sentence has a step and no step
-//! comes out of nowhere.
+//! Both the drift and the plan derive from this list, so every drift sentence has a step and every step has a cause.
 
 mod certificates;
 pub(crate) mod drift;
@@ -28,10 +27,10 @@ use crate::{
     observation::{facts::HostFacts, observed::Observed},
 };
 
-/// Something on a host that is not as it should be.
+/// One difference between a host and the configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
-    /// The drift, without the node in front. `None` for work that a changed configuration asks for.
+    /// The drift sentence, without the node prefix. `None` for work caused by a configuration change.
     pub(crate) drift: Option<String>,
     pub(crate) remedy: Remedy,
 }
@@ -66,7 +65,7 @@ fn drifted(sentence: String, remedy: Remedy) -> Finding {
     }
 }
 
-fn wanted(remedy: Remedy) -> Finding {
+fn requested(remedy: Remedy) -> Finding {
     Finding {
         drift: None,
         remedy,
@@ -84,8 +83,8 @@ impl<'a> Findings<'a> {
         Self(state.desired.nodes.iter().filter_map(of_node).collect())
     }
 
-    /// The same without what waits for the CA: new certificates, and everything on nodes whose members cannot run
-    /// without them.
+    /// The findings that can be repaired without the CA. Excludes certificate issuance, and all work on nodes whose
+    /// members cannot run without new certificates.
     pub(crate) fn without_ca(state: &ClusterState<'a>) -> Self {
         let mut all = Self::all(state);
         all.0.retain(|key, _| {
@@ -103,10 +102,10 @@ impl<'a> Findings<'a> {
         }
     }
 
-    /// Adds work that is no drift, on a host that was observed.
+    /// Adds work that is not drift. Does nothing if the host was not observed.
     pub(crate) fn request(&mut self, key: &NodeKey, remedy: Remedy) {
         if let Some(found) = self.0.get_mut(key) {
-            found.push(wanted(remedy));
+            found.push(requested(remedy));
         }
     }
 
@@ -151,7 +150,7 @@ pub(crate) fn has_intact_certificate(
     host.is_some_and(|host| certificates::intact(&desired, key, host, role).is_some())
 }
 
-/// Whether the programs of a cluster are not on a host as they should be.
+/// Whether any of the cluster's binaries needs to be installed on a host.
 pub(crate) fn lacks_programs(desired: &Desired, host: &HostFacts) -> bool {
     let mut found = Vec::new();
     host::programs(desired, host, &mut found);
@@ -167,11 +166,11 @@ fn findings(
 ) -> Vec<Finding> {
     let (bootstrapped, mut found) = (state.is_bootstrapped(), Vec::new());
     if !state.desired.converges() && state.observed.is_adopted() {
-        // The older tool looks after its members.
+        // The previous tool still manages the members.
         return found;
     }
     if let Some(origin) = state.observed.origin(key) {
-        // Nothing else is there before.
+        // Nothing else is installed before the takeover.
         let sentence = format!("{} still runs its member", origin.unit);
         return vec![drifted(sentence, Remedy::TakeOver)];
     }
@@ -192,13 +191,13 @@ fn findings(
             ),
             Remedy::Relocate,
         ));
-        // Whether they can be made shows before any member leaves.
+        // Create the directories first, so that a failure occurs before any member is removed.
         if !state.desired.paths(key).directories().iter().all(|path| {
             host.files
                 .get(path)
                 .is_some_and(|file| !file.owner.is_empty())
         }) {
-            found.push(wanted(Remedy::Prepare));
+            found.push(requested(Remedy::Prepare));
         }
     }
     let desired = &*as_it_runs(state.desired, &state.observed, key);
@@ -213,10 +212,10 @@ fn findings(
     } else {
         member::starting(state, key, host, &mut found);
     }
-    // An entry of another creation is not ours to close.
+    // Leave the journal entry of another cluster instance open.
     let ours = |id: &str| id == desired.id;
     if bootstrapped && host.journal.as_ref().is_some_and(|entry| ours(&entry.id)) {
-        found.push(wanted(Remedy::Claim));
+        found.push(requested(Remedy::Claim));
     }
     found
 }

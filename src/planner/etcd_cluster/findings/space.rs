@@ -1,5 +1,4 @@
-//! What keeps databases below their quota, and lets a cluster take writes again whose database was full: etcd refuses
-//! them until its alarm is taken back.
+//! Keeps databases below their quota, and disarms the NOSPACE alarm, during which etcd refuses writes.
 
 use crate::{
     etcd_cluster::{
@@ -14,22 +13,23 @@ use crate::{
     name::NodeKey,
 };
 
-/// Free space that is given back before the alarm, as a part of the quota. etcd's file grows in steps of 16 MiB.
-const WORTH_PERCENT: u64 = 20;
+/// The share of the quota that must be reclaimable to defragment before an alarm. etcd grows the file in steps of 16
+/// MiB.
+const MIN_RECLAIM_PERCENT: u64 = 20;
 
-/// What helps the member of a node.
+/// The remedy for a full database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Relief {
     /// Its database is full, and includes earlier revisions.
     Compact,
-    /// Its database has free space that the file keeps.
+    /// The database file contains reclaimable space.
     Defragment,
-    /// It has raised the alarm, and has room.
+    /// The member raised the alarm, and is below the quota again.
     Disarm,
 }
 
 impl Relief {
-    /// What is wrong with the member.
+    /// The drift sentence.
     pub(crate) fn sentence(self, desired: &Desired, key: &NodeKey) -> String {
         let member = names::member(&desired.name, key);
         match self {
@@ -67,13 +67,14 @@ pub(crate) fn relief(state: &ClusterState<'_>, key: &NodeKey) -> Option<Relief> 
         if !alarms.is_empty() && !has_room(used) && etcd.has_history {
             return Some(Relief::Compact);
         }
-        // Before the alarm it must be worth it, and never stand in the way of anything else.
-        let pays = size.saturating_sub(used) >= state.desired.quota_bytes() / 100 * WORTH_PERCENT
+        // Without an alarm, defragment only if it reclaims enough and cannot block the plan.
+        let is_worthwhile = size.saturating_sub(used)
+            >= state.desired.quota_bytes() / 100 * MIN_RECLAIM_PERCENT
             && may_disrupt(state, key).is_ok();
-        let is_due = has_room(used) && (!alarms.is_empty() || pays);
+        let is_due = has_room(used) && (!alarms.is_empty() || is_worthwhile);
         return is_due.then_some(Relief::Defragment);
     }
-    // A member that has left the cluster leaves its alarm.
+    // An alarm outlives the removal of the member that raised it.
     let answers = |id: u64| {
         let mut members = state.nodes().filter_map(|key| state.observed.member(key));
         members.any(|etcd| etcd.member_id == id)
@@ -103,7 +104,7 @@ mod tests {
         observation::observed::Observed,
     };
 
-    /// A cluster in which member 2 has raised the alarm, with these sizes of all databases in MiB.
+    /// A cluster in which member 2 raised the alarm. The sizes apply to all databases and are in MiB.
     fn full(file: u64, used: u64) -> (Desired, Observed) {
         let desired = desired(3);
         let mut seen = observed(&desired);
@@ -115,16 +116,16 @@ mod tests {
         (desired, seen)
     }
 
-    fn loud(desired: &Desired, seen: &Observed) -> Vec<String> {
+    fn actions(desired: &Desired, seen: &Observed) -> Vec<String> {
         let steps = plan(desired, seen).steps.into_iter();
-        let loud = steps.filter(|step| !matches!(step, Step::AwaitHealthy { .. }));
-        loud.map(|step| step.to_string()).collect()
+        let actions = steps.filter(|step| !matches!(step, Step::AwaitHealthy { .. }));
+        actions.map(|step| step.to_string()).collect()
     }
 
     #[test]
-    fn the_alarm_is_taken_back_when_there_is_room() {
+    fn disarms_the_alarm_below_the_quota() {
         let (desired, seen) = full(100, 100);
-        assert_eq!(loud(&desired, &seen), ["disarm the NOSPACE alarm"]);
+        assert_eq!(actions(&desired, &seen), ["disarm the NOSPACE alarm"]);
         assert_eq!(
             drift(&desired, &seen),
             [
@@ -135,9 +136,9 @@ mod tests {
     }
 
     #[test]
-    fn free_space_is_given_back_first_one_member_after_the_other() {
+    fn defragments_one_member_at_a_time_before_disarming() {
         let (desired, mut seen) = full(2040, 100);
-        let defragments = loud(&desired, &seen);
+        let defragments = actions(&desired, &seen);
         assert_eq!(
             defragments,
             [
@@ -148,16 +149,16 @@ mod tests {
             ]
         );
         etcd_mut(&mut seen, "2").database_size_bytes = 100 << 20;
-        // The others would raise it again at once.
+        // The other members would raise the alarm again immediately.
         assert!(
-            !loud(&desired, &seen)
+            !actions(&desired, &seen)
                 .iter()
                 .any(|step| step.starts_with("disarm"))
         );
     }
 
     #[test]
-    fn free_space_is_given_back_before_the_alarm() {
+    fn defragments_before_the_alarm_is_raised() {
         let (desired, mut seen) = full(2040, 100);
         for node in ["1", "2", "3"] {
             etcd_mut(&mut seen, node).alarms.clear();
@@ -165,13 +166,13 @@ mod tests {
         let why =
             "2 (10.0.1.12): the database of etcd-k8s-2 is near its quota and needs defragmentation";
         assert_eq!(drift(&desired, &seen)[1], why);
-        assert_eq!(loud(&desired, &seen).len(), 4);
+        assert_eq!(actions(&desired, &seen).len(), 4);
     }
 
     #[test]
-    fn a_database_that_is_full_of_data_needs_a_person() {
+    fn plans_nothing_if_no_space_is_reclaimable() {
         let (desired, seen) = full(2040, 2040);
-        assert_eq!(loud(&desired, &seen), [""; 0]);
+        assert_eq!(actions(&desired, &seen), [""; 0]);
         assert_eq!(drift(&desired, &seen), [""; 0]);
     }
 }

@@ -29,7 +29,7 @@ fn check(change: impl Fn(&mut Observed), expected: &Expect) {
     let drift = sentences(&desired, &observed);
     assert_eq!(drift, sentences(&desired, &observed));
     assert!(drift.is_sorted());
-    // Every sentence has a step, or a reason why there is none.
+    // Every drift sentence has a step or a blocker.
     let plan = crate::etcd_cluster::plan(&desired, &observed);
     assert!(drift.is_empty() || !plan.steps.is_empty() || !plan.blocked.is_empty());
     expected.assert_eq(&drift.join("\n"));
@@ -54,7 +54,7 @@ fn finds_nothing_after_an_apply() {
 }
 
 #[test]
-fn time_alone_changes_no_sentence() {
+fn drift_sentences_do_not_change_over_time() {
     let desired = desired(3);
     let mut one = observed(&desired);
     let mut other = observed(&desired);
@@ -79,26 +79,26 @@ fn time_alone_changes_no_sentence() {
 }
 
 #[test]
-fn a_certificate_that_could_not_be_renewed_is_told_on_the_day_its_port_closes() {
+fn reports_a_failing_renewal_within_hours() {
     let desired = desired(3);
-    let told = |hours: i64| {
+    let reported = |hours: i64| {
         let mut seen = observed(&desired);
         let host = host_mut(&mut seen, "2");
         let certificate = host.certificates.get_mut(PEER).expect("a certificate");
         "https://10.0.1.10:9000: connection refused".clone_into(&mut certificate.renewal_error);
         certificate.renewal_fails_since_ms = NOW_MS;
         host.now_ms = NOW_MS + hours * 3_600_000;
-        // No apply opens a port.
+        // An apply cannot open a port.
         let plan = crate::etcd_cluster::plan(&desired, &seen);
         assert_eq!(plan, crate::etcd_cluster::Plan::default());
         sentences(&desired, &seen)
     };
-    assert_eq!(told(1), Vec::<String>::new());
-    expect!["2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21T15:13:20Z: https://10.0.1.10:9000: connection refused"].assert_eq(&told(2).join("\n"));
+    assert_eq!(reported(1), Vec::<String>::new());
+    expect!["2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21T15:13:20Z: https://10.0.1.10:9000: connection refused"].assert_eq(&reported(2).join("\n"));
 }
 
 #[test]
-fn all_certificates_that_have_expired_are_issued_anew_in_one_apply() {
+fn reissues_all_expired_certificates_in_one_apply() {
     let desired = desired(3);
     let mut seen = observed(&desired);
     for node in ["1", "2", "3"] {
@@ -110,7 +110,7 @@ fn all_certificates_that_have_expired_are_issued_anew_in_one_apply() {
             .max()
             .expect("some")
             + 1;
-        // Members refuse each other.
+        // Members reject each other.
         silence(&mut seen, node);
     }
     expect![[r#"
@@ -129,7 +129,7 @@ fn all_certificates_that_have_expired_are_issued_anew_in_one_apply() {
 }
 
 #[test]
-fn an_unreachable_host_is_no_drift() {
+fn an_unreachable_host_is_not_drift() {
     check(|seen| lose(seen, "2"), &expect![[""]]);
     let most = |seen: &mut Observed| {
         lose(seen, "2");
@@ -144,7 +144,7 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
     let desired = desired(3);
     let mut seen = observed(&desired);
     let path = desired.issuer.root_path();
-    // All that our last write recorded is as it was: the other one's root came by a write of ours too.
+    // The ledger matches the file, because this provider also wrote the other CA's root.
     for node in ["1", "2", "3"] {
         let host = host_mut(&mut seen, node);
         let root = host.certificates.get_mut(&path).expect("a root");
@@ -166,7 +166,7 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
         wait until 1, 2, 3 are healthy
     "#]]
     .assert_eq(&planned(&desired, &seen));
-    // A CA whose root is not known yet is no other one.
+    // A root that is not known yet does not count as different.
     let mut unknown = desired.clone();
     unknown.issuer.fingerprint = None;
     assert!(
@@ -177,7 +177,7 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
 }
 
 #[test]
-fn finds_what_the_members_service_can_not_run_or_pass() {
+fn finds_inaccessible_binaries_and_directories() {
     let program = format!("{}/etcd", names::programs(&desired(3).spec.version));
     check(
         |seen| file_mut(seen, "2", &program).mode = 0,
@@ -204,7 +204,7 @@ fn finds_what_the_members_service_can_not_run_or_pass() {
         for path in ["/etc/etcd", "/etc/etcd/ssl", "/var/lib/etcd"] {
             file_mut(seen, "2", path).mode = 0o750;
         }
-        // That of an administrator, which is no tighter than it may be.
+        // An administrator's directory that members can still traverse.
         let issuers = file_mut(seen, "2", "/etc/etcd/issuers");
         (issuers.made, issuers.mode) = (false, 0o775);
         let opt = file_mut(seen, "2", "/opt");
@@ -218,7 +218,7 @@ fn finds_what_the_members_service_can_not_run_or_pass() {
             2 (10.0.1.12): /opt has mode 0700: services cannot pass it
             2 (10.0.1.12): /var/lib/etcd has mode 0750 and owner root, wanted 0711 and root"#]],
     );
-    // Nothing is known of directories from an older build.
+    // Facts from older releases do not include directories.
     let older = |seen: &mut Observed| {
         let directories = names::DIRECTORIES
             .map(|(path, _)| path.to_owned())
@@ -232,8 +232,8 @@ fn finds_what_the_members_service_can_not_run_or_pass() {
 }
 
 #[test]
-fn who_uses_programs_is_written_down() {
-    // They were there already, for another cluster: without an entry they go with that one.
+fn records_each_cluster_that_uses_a_binary() {
+    // The binaries were installed for another cluster. Without a ledger entry, they would be removed with it.
     let desired = desired(3);
     let mut seen = observed(&desired);
     for file in host_mut(&mut seen, "2").files.values_mut() {
@@ -246,7 +246,7 @@ fn who_uses_programs_is_written_down() {
 }
 
 #[test]
-fn finds_what_the_host_lacks() {
+fn finds_missing_host_prerequisites() {
     check(
         |seen| host_mut(seen, "2").users.clear(),
         &expect!["2 (10.0.1.12): user etcd is missing"],
@@ -306,7 +306,7 @@ fn finds_what_the_host_lacks() {
 }
 
 #[test]
-fn finds_programs() {
+fn finds_missing_or_modified_binaries() {
     check(
         remove("/opt/etcd/3.5.35/etcdctl"),
         &expect!["2 (10.0.1.12): /opt/etcd/3.5.35/etcdctl is missing"],
@@ -332,7 +332,7 @@ fn finds_programs() {
 }
 
 #[test]
-fn finds_programs_of_another_archive() {
+fn finds_binaries_from_a_different_archive() {
     let mut desired = desired(3);
     desired.archives = Archives::trusting("").expect("no checksums of one's own");
     let mut seen = observed(&desired);
@@ -411,7 +411,7 @@ fn finds_certificates() {
             "2 (10.0.1.12): /etc/etcd/ssl/etcd-k8s-2-peer.crt has mode 0644 and owner root, wanted 0644 and etcd"
         ],
     );
-    // Two thirds and a day of two years; a minute before it is no drift yet.
+    // One day after two thirds of the two-year lifetime. A minute earlier, it is not drift yet.
     let late = |fact: &mut crate::observation::facts::CertificateFact| {
         let life = fact.not_after_ms - fact.not_before_ms;
         fact.not_before_ms = NOW_MS - life / 3 * 2 - 24 * 3_600_000 - 1;
@@ -438,7 +438,7 @@ fn finds_certificates() {
 }
 
 #[test]
-fn finds_edits_and_says_which_options() {
+fn finds_edits_and_names_the_options() {
     let options = |seen: &mut Observed| {
         edit(
             seen,
@@ -548,7 +548,7 @@ fn finds_units() {
 }
 
 #[test]
-fn finds_members_that_do_not_take_part() {
+fn finds_members_that_do_not_participate() {
     check(
         |seen| silence(seen, "2"),
         &expect!["2 (10.0.1.12): etcd-k8s-2 does not answer"],
@@ -589,7 +589,7 @@ fn finds_members_that_do_not_take_part() {
 }
 
 #[test]
-fn without_a_quorum_those_who_do_not_answer_are_named_if_enough_were_seen() {
+fn without_quorum_reports_members_only_if_enough_hosts_were_observed() {
     let all = |seen: &mut Observed| {
         silence(seen, "2");
         silence(seen, "3");
@@ -616,7 +616,7 @@ fn without_a_quorum_those_who_do_not_answer_are_named_if_enough_were_seen() {
 }
 
 #[test]
-fn facts_that_older_builds_did_not_keep_are_no_drift() {
+fn facts_missing_from_older_releases_are_not_drift() {
     let older = |seen: &mut Observed| {
         let host = host_mut(seen, "2");
         host.timer_helper = None;
@@ -635,7 +635,7 @@ fn facts_that_older_builds_did_not_keep_are_no_drift() {
 }
 
 #[test]
-fn a_unit_that_an_older_build_worded_plans_nothing() {
+fn a_unit_from_an_older_release_is_not_rewritten() {
     let desired = desired(3);
     let mut seen = observed(&desired);
     let unit = file_mut(&mut seen, "2", UNIT);
@@ -653,7 +653,7 @@ fn a_unit_that_an_older_build_worded_plans_nothing() {
 }
 
 #[test]
-fn renewals_of_an_older_build_get_their_sandbox_without_a_restart() {
+fn sandboxes_older_renewal_units_without_a_restart() {
     let desired = desired(3);
     let mut seen = observed(&desired);
     let path = "/etc/systemd/system/step-renew-k8s-peer.service";
@@ -669,7 +669,7 @@ fn renewals_of_an_older_build_get_their_sandbox_without_a_restart() {
 }
 
 #[test]
-fn a_directory_that_members_could_exchange_data_in_becomes_roots() {
+fn the_shared_data_directory_must_be_owned_by_root() {
     let older = |seen: &mut Observed| {
         let home = file_mut(seen, "2", names::HOME);
         (home.mode, home.user, home.group) = (0o700, "etcd".to_owned(), "etcd".to_owned());
@@ -681,7 +681,7 @@ fn a_directory_that_members_could_exchange_data_in_becomes_roots() {
 }
 
 #[test]
-fn a_drop_in_is_no_drift_and_a_restart_does_not_help_against_it() {
+fn a_drop_in_causes_neither_drift_nor_a_restart() {
     let sleeps = |seen: &mut Observed| {
         silence(seen, "2");
         let unit = unit_mut(seen, "2");
@@ -693,7 +693,7 @@ fn a_drop_in_is_no_drift_and_a_restart_does_not_help_against_it() {
 }
 
 #[test]
-fn a_cluster_that_is_being_made_has_no_drift() {
+fn a_cluster_that_is_being_created_has_no_drift() {
     let new = |seen: &mut Observed| {
         for node in ["1", "2", "3"] {
             let host = host_mut(seen, node);
@@ -725,7 +725,7 @@ fn closes_only_its_own_journal() {
 }
 
 #[test]
-fn calls_from_an_address_that_the_peer_certificate_lacks_are_told_and_mended() {
+fn reissues_a_peer_certificate_that_lacks_a_source_address() {
     let desired = desired(3);
     let mut seen = observed(&desired);
     host_mut(&mut seen, "2").sources = vec!["10.0.1.12".to_owned(), "10.9.9.2".to_owned()];
@@ -741,7 +741,7 @@ fn calls_from_an_address_that_the_peer_certificate_lacks_are_told_and_mended() {
     };
     addresses(&mut seen, &["10.9.9.2", "10.0.1.12"]);
     assert_eq!(planned(&desired, &seen), "");
-    // The way back needs no new one.
+    // Reverting the route needs no new certificate.
     host_mut(&mut seen, "2").sources.pop();
     assert_eq!(planned(&desired, &seen), "");
     addresses(&mut seen, &["10.9.9.2"]);

@@ -9,12 +9,12 @@ use crate::{
     name::NodeKey,
 };
 
-/// Mode of a certificate: it is shown to any client.
+/// The mode of a certificate, which is public.
 pub const CERTIFICATE_MODE: u32 = 0o644;
-/// Mode of its key: it is read-only, and the service user alone reads it.
+/// The mode of a private key, which only the service user can read.
 pub const KEY_MODE: u32 = 0o400;
 
-/// What a certificate must say. Renewal never changes it, so it is right from the first day.
+/// The names that a certificate must contain. Renewal preserves them, so they must be correct when it is issued.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
     /// Common name: the role in the cluster.
@@ -25,9 +25,9 @@ pub struct Subject {
     pub ip_addresses: Vec<String>,
 }
 
-/// The name that `allowed-hostname` lets in as `role`: no certificate of another cluster under the same CA holds
-/// it, nor one of a cluster that had the same name before. etcd looks for it among the SANs alone
-/// (`VerifyHostname`), so the common name, which is a user of etcd, stays the same for all of them.
+/// The `allowed-hostname` for `role`. No other cluster under the same CA has this name, including an earlier cluster
+/// with the same `name`. etcd checks only the SANs (`VerifyHostname`), so the common name, which is the etcd user, can
+/// stay the same.
 pub fn admitted(desired: &Desired, role: Role) -> String {
     let name = common_name(&desired.name, role);
     match &desired.certificate_scope {
@@ -36,14 +36,14 @@ pub fn admitted(desired: &Desired, role: Role) -> String {
     }
 }
 
-/// The names for `role` of node `key`, whose host calls the other members from `sources`.
+/// The names for `role` of node `key`. `sources` are the source addresses of its host's peer connections.
 pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String]) -> Subject {
     let node = &desired.nodes[key];
     let common_name = common_name(&desired.name, role);
     let mut sans = vec![admitted(desired, role)];
     match role {
-        // etcd compares the remote address with the IP SANs of a peer (`listener_tls.go`): it is the one that
-        // the host's routes choose, and need not be the one that is listened on.
+        // etcd compares a peer's remote address with its IP SANs (`listener_tls.go`). The host's routes choose that
+        // address, so it can differ from the listen address.
         Role::Peer => {
             sans.extend(sources.iter().cloned());
             sans.extend([
@@ -83,7 +83,7 @@ pub fn subject(desired: &Desired, key: &NodeKey, role: Role, sources: &[String])
     }
 }
 
-/// Addresses that a certificate holds beside names.
+/// Splits SANs into sorted DNS names and IP addresses.
 pub(crate) fn split_sans(sans: impl IntoIterator<Item = String>) -> (Vec<String>, Vec<String>) {
     let (mut names, mut addresses) = (Vec::new(), Vec::new());
     for san in sans {
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn names_say_the_role_in_the_cluster() {
+    fn names_identify_the_role_and_the_cluster() {
         let desired = desired(3);
         check(
             &desired,
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn servers_have_all_names_under_which_they_are_called() {
+    fn server_certificates_list_every_name_and_address() {
         let mut desired = desired(3);
         desired.server_sans = vec!["etcd.kube-system.svc".to_owned(), "10.96.0.9".to_owned()];
         let node = desired.nodes.get_mut(&key("1")).expect("a node");
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_cluster_ever_has_the_names_that_let_in() {
+    fn allowed_hostnames_are_unique_to_a_cluster_instance() {
         let former = desired(3);
         let named = |name: &str| former.with(|next| next.name = Name::parse(name).expect("a name"));
         let scoped =
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scope_is_no_way_to_the_names_of_another_cluster() {
+    fn rejects_foreign_or_malformed_scoped_names() {
         for name in [
             "0123456789abcdef.b.client.etcd.internal",
             "*.k8s.client.etcd.internal",

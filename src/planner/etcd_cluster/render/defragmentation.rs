@@ -1,4 +1,4 @@
-//! The timer with which each host gives free space in its member's database back to the disk.
+//! The timer that defragments each member's database once a day.
 
 use crate::{
     etcd_cluster::{change::Desired, names},
@@ -7,22 +7,22 @@ use crate::{
     pki::renewal::{TIMER_HELPER, sandbox},
 };
 
-/// Minutes between two members: the one before has come back by then, or the next one waits for another day.
-const APART: usize = 6;
+/// Minutes between members. If the previous member has not recovered by then, the next one skips that day.
+const STAGGER_MINUTES: usize = 6;
 
-/// Its timer and service on each host.
+/// The names of the timer and the service.
 pub fn units(cluster: &Name) -> [String; 2] {
     let stem = format!("defragment-etcd-{cluster}");
     [format!("{stem}.timer"), format!("{stem}.service")]
 }
 
-/// Their files; none if it is off.
+/// The unit files. Empty if scheduled defragmentation is disabled.
 pub(crate) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     let Some(hour) = desired.defragmentation_hour else {
         return Vec::new();
     };
     let place = desired.nodes.keys().position(|other| other == key);
-    let minute = place.unwrap_or_default() * APART;
+    let minute = place.unwrap_or_default() * STAGGER_MINUTES;
     let [timer, service] = units(&desired.name);
     let member = names::member(&desired.name, key);
     let timer = RenderedFile::unit(
@@ -59,7 +59,8 @@ pub(crate) fn files(desired: &Desired, key: &NodeKey) -> Vec<RenderedFile> {
     vec![timer, service]
 }
 
-/// Paths of the units that an earlier configuration may have left. The timer comes first: it is stopped with its file.
+/// Paths of the units that an earlier configuration may have left. The timer comes first, because removing its file
+/// stops it.
 pub(crate) fn unwanted(desired: &Desired) -> Vec<String> {
     if desired.defragmentation_hour.is_some() {
         return Vec::new();
@@ -75,7 +76,7 @@ mod tests {
     use crate::etcd_cluster::fixture::{config, desired, key, problems, read};
 
     #[test]
-    fn members_are_defragmented_at_different_minutes_and_only_if_wanted() {
+    fn defragmentation_is_staggered_and_opt_in() {
         assert_eq!(files(&desired(3), &key("1")), []);
         let mut config = config(3);
         config.defragmentation_hour = Some(3);

@@ -1,4 +1,4 @@
-//! Files of a member: configuration for its exact minor version, unit, renewal timers.
+//! A member's files: the configuration for its minor version, the unit and the renewal timers.
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
@@ -26,9 +26,9 @@ use crate::{
 /// Before or after the cluster's first quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InitialState {
-    /// The data directory is made by the start.
+    /// etcd creates the data directory when it starts.
     New,
-    /// The data directory must be there: an unmounted disk must never become an empty database.
+    /// The data directory must exist: an unmounted disk must never become an empty database.
     Existing,
 }
 
@@ -42,7 +42,7 @@ pub fn files(
     files_among(desired, &desired.initial_cluster(), key, node, phase)
 }
 
-/// The same where `initial` are the members that its cluster has.
+/// Like [`files`], with `initial` as the value of `initial-cluster`.
 fn files_among(
     desired: &Desired,
     initial: &str,
@@ -70,8 +70,7 @@ fn files_among(
     files
 }
 
-/// The files of a learner that joins: etcd starts without data only if `initial-cluster` names the very
-/// members of the list.
+/// The files of a joining learner. etcd starts without data only if `initial-cluster` matches the member list exactly.
 pub fn files_to_join(
     desired: &Desired,
     observed: &Observed,
@@ -80,7 +79,7 @@ pub fn files_to_join(
 ) -> Vec<RenderedFile> {
     let entries = desired.nodes.iter().filter_map(|(key, node)| {
         let name = names::member(&desired.name, key);
-        // While members get other addresses one after the other, some are still where they were.
+        // During a rolling address change, some members still have their previous URLs.
         let urls = match standing(desired, observed, key) {
             Standing::Absent => return None,
             Standing::Unknown => vec![desired.peer_url(node)],
@@ -110,7 +109,6 @@ pub fn files_to_join(
     files_among(desired, &initial, key, node, InitialState::Existing)
 }
 
-/// The configuration file.
 fn configuration(
     desired: &Desired,
     initial: &str,
@@ -141,8 +139,8 @@ fn configuration(
     text
 }
 
-/// Options that a member must be restarted for, by name; what the first start alone reads is left
-/// out, because etcd ignores it later.
+/// The options whose change requires a restart. Bootstrap options are excluded, because etcd ignores them after the
+/// first start.
 pub(crate) fn effective(desired: &Desired, key: &NodeKey, node: &Node) -> BTreeMap<String, String> {
     let nested = tls(desired, key).into_iter().flat_map(|(block, values)| {
         values
@@ -152,7 +150,7 @@ pub(crate) fn effective(desired: &Desired, key: &NodeKey, node: &Node) -> BTreeM
     top(desired, key, node).into_iter().chain(nested).collect()
 }
 
-/// SHA-256 of the effective options. Directories do not count: no restart changes them.
+/// SHA-256 of the effective options. Directories are excluded, because a restart does not change them.
 pub fn fingerprint(desired: &Desired, key: &NodeKey, node: &Node) -> String {
     let mut options = effective(desired, key, node);
     options.remove("wal-dir");
@@ -229,7 +227,7 @@ fn tls(desired: &Desired, key: &NodeKey) -> [Block; 2] {
             ("client-cert-auth", "true".to_owned()),
             ("trusted-ca-file", quote(&desired.trusted_path())),
         ];
-        // Certificates of an older tool have no name of this cluster.
+        // The previous tool's certificates do not contain this cluster's names.
         if desired.trust == Trust::Issuer {
             let allowed = format!("[{}]", admitted(desired, allowed));
             options.push(("allowed-hostname", allowed));
@@ -252,7 +250,7 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
     } else {
         format!("RequiresMountsFor={}\n", paths.directories().join(" "))
     };
-    // A member that is to get the data of a backup must not start without, as when its host boots before the restore.
+    // A member that awaits a restore must not start empty, for example if its host reboots first.
     let phase = if desired.restore.is_some() {
         InitialState::Existing
     } else {
@@ -260,14 +258,15 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
     };
     let assertion = match phase {
         InitialState::New => String::new(),
-        // Either is enough: the data, or the word of an apply that the member joins without any.
+        // Either is enough: the data, or the marker that allows a joining member to start without it.
         InitialState::Existing => format!(
             "AssertPathExists=|{}\nAssertPathExists=|{}\n",
             paths.wal(),
             names::joining(&desired.name, key)
         ),
     };
-    // Assertions cannot say "both, or that word". With its log alone etcd would make an empty database beside it.
+    // Assertions cannot express "both directories, or the marker". With only its WAL, etcd would create an empty
+    // database.
     let needs_database = match (phase, paths.contents().get(1)) {
         (InitialState::Existing, Some(database)) => format!(
             "ExecStartPre=test -e {database} -o -e {}\n",
@@ -275,12 +274,11 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
         ),
         _ => String::new(),
     };
-    // After=nss-user-lookup: the user may be in a directory service. UnsetEnvironment: etcd sends what it
-    // says to other members through a proxy that its environment names, and that refuses or reads it.
-    // TimeoutStartSec: READY needs a quorum, and a restore may take long; the apply has a deadline of
-    // its own. TimeoutStopSec: leader transfer plus running requests. RestartSec is short because
-    // members that start side by side miss each other for a moment. RestrictSUIDSGID: the next user that is
-    // made may get the number of this one, and with it whatever its programs were allowed.
+    // After=nss-user-lookup: the user may come from a directory service. UnsetEnvironment: etcd would send peer traffic
+    // through a proxy, which could reject or read it. TimeoutStartSec: readiness needs quorum and a restore can be
+    // slow; the apply has its own deadline. TimeoutStopSec: covers leader transfer and in-flight requests. RestartSec
+    // is short because members that start together can briefly miss each other. RestrictSUIDSGID: a user created later
+    // may reuse this UID, and a leftover setuid binary would run with that user's privileges.
     format!(
         "# Written by terraform-provider-etcd.\n\
          [Unit]\n\
@@ -324,7 +322,7 @@ fn unit(desired: &Desired, key: &NodeKey, phase: InitialState) -> String {
     )
 }
 
-/// What renews the certificate for `role` of a node.
+/// The units that renew a node's certificate for `role`.
 fn renewal(desired: &Desired, key: &NodeKey, role: Role) -> [RenderedFile; 2] {
     let stem = names::certificate_stem(&desired.name, key, role.as_str());
     let renewal = Renewal {
@@ -337,15 +335,15 @@ fn renewal(desired: &Desired, key: &NodeKey, role: Role) -> [RenderedFile; 2] {
     renewal.files(&names::renewal(&desired.name, role.as_str()))
 }
 
-/// The lines of a unit that decide what it does; the rest is wording.
-pub(crate) fn essence(unit: &str) -> Vec<&str> {
+/// The lines of a unit that are compared to decide whether it must be rewritten.
+pub(crate) fn significant_lines(unit: &str) -> Vec<&str> {
     [
         "ExecStart=",
         "AssertPathExists=",
         "RequiresMountsFor=",
         "User=",
         "OnCalendar=",
-        // Renewals had no sandbox once.
+        // Renewal units of older releases have no sandbox.
         "ProtectSystem=",
     ]
     .iter()

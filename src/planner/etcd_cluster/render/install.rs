@@ -1,4 +1,4 @@
-//! What the host of a member gets, and when.
+//! The items that each step installs on a member's host.
 
 use formats::role::Role;
 
@@ -20,9 +20,9 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// What a member needs before it can have programs and certificates. `root` is the certificate of its CA.
+/// The prerequisites for installing binaries and certificates. `root` is the root certificate of the CA.
 pub fn prepared(desired: &Desired, key: &NodeKey, root: &str) -> Vec<Item> {
-    // Names that people and older tools look for; with two CAs on a host the last one has them.
+    // Conventional names for operators and other tools. With two CAs on a host, the last one installed wins.
     let link = |name: &str| Item::Link {
         path: format!("{}/{name}", names::TLS),
         target: desired.trusted_path(),
@@ -67,7 +67,8 @@ pub fn tmpfiles_rule(desired: &Desired) -> Item {
     ))
 }
 
-/// What a host needs before its member is taken over from another tool. Its data may lie where that of others will.
+/// The prerequisites for a takeover. The shared data directory is skipped, because the member's data may be stored
+/// there.
 pub fn before_takeover(desired: &Desired) -> Vec<Item> {
     let directories = names::DIRECTORIES.into_iter();
     let directories = directories.filter(|(path, _)| *path != names::HOME);
@@ -78,7 +79,7 @@ pub fn before_takeover(desired: &Desired) -> Vec<Item> {
     std::iter::once(user(desired)).chain(directories).collect()
 }
 
-/// The certificates and keys that such a member keeps: where each is, where its copy goes, and the mode of that.
+/// The certificates and keys that an adopted member keeps, as source path, destination path and mode.
 pub fn kept_copies(
     desired: &Desired,
     key: &NodeKey,
@@ -109,13 +110,13 @@ pub fn kept_copies(
     copies.collect()
 }
 
-/// Removes the copy that stood for the client certificate of an adopted member: the next one gets a key of its own.
+/// Removes the stand-in for an adopted member's client certificate, so that the new certificate gets its own key.
 pub fn borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
     let stem = names::certificate_stem(&desired.name, key, Role::Client.as_str());
     ["crt", "key"].map(|ending| Item::Absent(format!("{stem}.{ending}")))
 }
 
-/// Files, what makes units start at boot, and one reload for all of it.
+/// A member's files, the links that enable its units, and one daemon reload.
 pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Item> {
     let files = files(desired, key, &desired.nodes[key], phase).into_iter();
     let wanted = units(desired, key)
@@ -132,7 +133,7 @@ pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Ite
     items.chain(unwanted).chain([Item::Reload]).collect()
 }
 
-/// Units of a node that start at boot, and for which target.
+/// The units to enable on a node, each with its target.
 pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
     let timers = timers(desired).map(|timer| (timer, "timers.target"));
     let timers = timers.into_iter().filter(|_| desired.has_timers);
@@ -145,7 +146,7 @@ pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
     units.chain(wanted).collect()
 }
 
-/// Timers that neither tick nor start at boot.
+/// Timers that must be stopped and disabled.
 pub fn idle_timers(desired: &Desired) -> Vec<String> {
     let timers = timers(desired).into_iter();
     timers.filter(|_| !desired.has_timers).collect()
@@ -155,7 +156,7 @@ fn timers(desired: &Desired) -> [String; 3] {
     Role::ALL.map(|role| format!("{}.timer", names::renewal(&desired.name, role.as_str())))
 }
 
-/// What gives a member that is stopped to the user that it should have: data, keys and unit.
+/// Transfers a stopped member's data, keys and unit to the configured user.
 pub fn handed_over(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     let owned = |path: String, mode: u32| Item::Owned {
         path,
@@ -200,7 +201,7 @@ pub fn data(desired: &Desired, key: &NodeKey) -> Vec<Item> {
         .collect()
 }
 
-/// The directories that the data of a member is to move to, for the user that it has now.
+/// The directories that a member's data will move to, owned by its current user.
 pub fn next_disks(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
     if !observed.is_on_other_disks(desired, key) {
         return Vec::new();
@@ -209,7 +210,7 @@ pub fn next_disks(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<
     data(&desired.with(|next| next.user = user), key)
 }
 
-/// What a member needs to start: nothing but its files, unless it comes back to a cluster with an empty data directory.
+/// The items that let a learner start with an empty data directory. Empty for all other members.
 pub fn to_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<Item> {
     let node = &desired.nodes[key];
     let url = desired.peer_url(node);
@@ -227,8 +228,8 @@ pub fn to_start(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<It
     configuration.chain([permission]).map(Item::File).collect()
 }
 
-/// What must be gone before a learner may vote: a voter that could start without its data would do so after its disk went
-/// missing, and break the promise of what it has confirmed.
+/// Removes the join marker before a learner is promoted. Otherwise a voter that lost its disk would start empty and
+/// lose writes that it had acknowledged.
 pub fn to_vote(desired: &Desired, key: &NodeKey) -> Vec<Item> {
     vec![Item::Absent(names::joining(&desired.name, key))]
 }

@@ -8,28 +8,28 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// More revisions than a cluster ever has. A host that lies cannot make the revision overflow.
-const MOST_BEHIND: i64 = 1 << 48;
+/// More revisions than any cluster reaches. Prevents a host's false report from overflowing the revision.
+const MAX_REVISION_GAP: i64 = 1 << 48;
 
-/// What the member of a node is restored with.
+/// The restore parameters of one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restoration {
-    /// Where the snapshot lies meanwhile.
+    /// The temporary path of the snapshot.
     pub snapshot: String,
-    /// The program that makes a data directory of it.
+    /// The binary that creates a data directory from the snapshot.
     pub program: String,
     /// Name of the member.
     pub member: String,
-    /// All members, as `initial-cluster` has them.
+    /// The value of `initial-cluster`.
     pub initial_cluster: String,
-    /// Another token than the cluster had: what is left of that one cannot join.
+    /// A new cluster token, so that members with data from before the restore cannot join.
     pub token: String,
     /// Peer URL of the member.
     pub peer_url: String,
 }
 
 impl Restoration {
-    /// Of a backup, for a node.
+    /// The parameters for restoring `backup` on a node.
     pub fn new(desired: &Desired, key: &NodeKey, backup: &str) -> Self {
         let name = &desired.name;
         let trigger = desired
@@ -48,20 +48,21 @@ impl Restoration {
     }
 }
 
-/// The backup that a restore which was cut off has begun with: all members get the same data.
+/// The backup that an interrupted restore used. A resumed restore must use it too, so that all members get the same
+/// data.
 pub fn backup_in_progress(desired: &Desired, observed: &Observed) -> Option<String> {
     restore_in_progress(desired, observed).map(|restored| restored.backup)
 }
 
-/// What all members add to the revision of a backup. Clients must meet a higher revision than any that they have seen,
-/// also after an earlier restore has raised it.
+/// The amount that all members add to the backup's revision. Clients must get a higher revision than any they have
+/// seen, even if an earlier restore already raised it.
 pub fn revision_bump(
     desired: &Desired,
     observed: &Observed,
     backup: Option<&backup::Manifest>,
 ) -> i64 {
-    if let Some(begun) = restore_in_progress(desired, observed) {
-        return begun.revision_bump.max(BUMP);
+    if let Some(unfinished) = restore_in_progress(desired, observed) {
+        return unfinished.revision_bump.max(BUMP);
     }
     let reached = desired.nodes.keys().flat_map(|key| {
         // A member that is down has at least what its last restore added.
@@ -75,7 +76,7 @@ pub fn revision_bump(
     });
     let reached = reached.flatten().max().unwrap_or_default();
     let behind = reached.saturating_sub(backup.map_or(0, |backup| backup.revision_at_least));
-    BUMP + behind.clamp(0, MOST_BEHIND)
+    BUMP + behind.clamp(0, MAX_REVISION_GAP)
 }
 
 fn restore_in_progress(desired: &Desired, observed: &Observed) -> Option<Restored> {
@@ -84,7 +85,7 @@ fn restore_in_progress(desired: &Desired, observed: &Observed) -> Option<Restore
         .nodes
         .keys()
         .filter_map(|key| observed.manifest(key)?.restored);
-    // The data of a member that went on alone is no backup that could be found again.
+    // A recovery from quorum loss has no backup to resume from.
     let mut of_trigger =
         restored.filter(|restored| restored.trigger == trigger && !restored.is_of_survivor());
     of_trigger.next()

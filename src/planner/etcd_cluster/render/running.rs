@@ -9,8 +9,7 @@ use crate::{
     observation::{facts::HostFacts, observed::Observed},
 };
 
-/// The user that a member runs as, or is started as again and again, if it is another one than it should be, and
-/// still has the data.
+/// The user that a member runs or crash-loops as, if it differs from the configured user and still owns the data.
 pub(crate) fn former_user<'a>(
     desired: &Desired,
     key: &NodeKey,
@@ -25,27 +24,26 @@ pub(crate) fn former_user<'a>(
         "" if unit.is_up() => unit.user.as_str(),
         user => user,
     };
-    // One that is gone from the host is told by its number, and nothing can be given to it.
+    // A deleted user is reported as a numeric ID, and cannot be given files.
     let is_named = !user.is_empty() && user.parse::<u32>().is_err();
     let has_data = is_named && data.user == user;
-    // No restart makes it another one where a drop-in says so.
+    // A restart does not change the user if a drop-in overrides it.
     let file = host.files.get(&format!("/etc/systemd/system/{name}"));
     let is_overridden = drop_in::overriding(unit, file).is_some();
     (has_data && user != desired.user && !is_overridden).then_some(user)
 }
 
-/// Whether a member cannot start because its unit names another user than has its data by now, or gets it next.
+/// Whether a member cannot start because its unit's user does not match the current or next owner of its data.
 pub(crate) fn is_torn(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let name = names::unit(&desired.name, key);
     let unit = observed.host(key).and_then(|host| host.units.get(&name));
-    let wanted = as_it_runs(desired, observed, key);
-    let is_another = unit.is_some_and(|unit| !unit.user.is_empty() && unit.user != wanted.user);
+    let expected = as_it_runs(desired, observed, key);
+    let is_another = unit.is_some_and(|unit| !unit.user.is_empty() && unit.user != expected.user);
     is_another && !observed.is_healthy(key)
 }
 
-/// The cluster as the host of a node should have it now: a member that runs as another user than it should keeps
-/// that one until it is restarted. Without its data and keys it would end at once, and so would all others. In the same
-/// way it keeps the names that it is called by, and its directories.
+/// The configuration that currently applies to a node's host. A member keeps its previous user, names and directories
+/// until it is restarted. Otherwise all members would lose access to their data and keys at once.
 pub fn as_it_runs<'a>(
     desired: &'a Desired,
     observed: &Observed,
@@ -70,11 +68,11 @@ pub fn as_it_runs<'a>(
     Cow::Owned(now)
 }
 
-/// Whether a member was restarted where it should be.
+/// Whether a member has been restarted with its configured addresses.
 pub(crate) fn has_arrived(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
-    let wanted = fingerprint(desired, key, &desired.nodes[key]);
+    let expected = fingerprint(desired, key, &desired.nodes[key]);
     let manifest = observed.manifest(key);
-    manifest.is_some_and(|manifest| manifest.started_with == wanted)
+    manifest.is_some_and(|manifest| manifest.started_with == expected)
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
-/// What is known of the member of one node.
+/// The observed state of one member.
 #[derive(Clone, Debug)]
 struct Member {
     /// Its entry in the member list.

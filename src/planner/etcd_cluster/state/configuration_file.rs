@@ -1,4 +1,4 @@
-//! What the configuration file on a host says of its member.
+//! Reads options from a member's configuration file as it is on the host.
 
 use crate::{
     etcd_cluster::change::Desired,
@@ -6,7 +6,7 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
-/// Whether the member list has a node by a URL that it was to have by a change before this one: its own file says so.
+/// Whether `member` has the peer URL in the node's configuration file, which an earlier change may have written.
 pub(crate) fn is_written(
     desired: &Desired,
     observed: &Observed,

@@ -1,7 +1,8 @@
-//! The alarm CORRUPT: the data of members differs, and the cluster refuses every write.
+//! The CORRUPT alarm: members have different data, and the cluster refuses all writes.
 //!
-//! etcd 3.5 does not say which member is wrong (`corrupt.go`), so the hashes of all are compared. What a quorum has is the
-//! data of the cluster. The others leave, the alarm is taken back, and they join anew. Their data is kept aside.
+//! etcd 3.5 does not report which member is corrupt (`corrupt.go`), so all hashes are compared, and the data of a
+//! quorum is authoritative. The other members are removed, the alarm is disarmed, and they rejoin. Their data is moved
+//! aside.
 
 use crate::{
     etcd_cluster::{
@@ -19,15 +20,15 @@ use crate::{
 
 const ALARM: &str = "CORRUPT";
 
-/// Which members have the data of the cluster.
+/// Which members have the authoritative data.
 pub(crate) struct Verdict<'a> {
-    /// One of the quorum that has it.
+    /// A member of the quorum that agrees.
     sound: &'a NodeKey,
-    /// Members with other data or with none, each with its id.
+    /// Members with different or no data, with their IDs.
     corrupt: Vec<(&'a NodeKey, u64)>,
 }
 
-/// Compares the members. `None` without the alarm, without a quorum that agrees, and while some member is in doubt.
+/// Compares the members. Returns `None` if there is no alarm, no quorum agrees, or a member's data cannot be checked.
 pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
     if !raised(state.desired, &state.observed)
         .iter()
@@ -58,7 +59,7 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
             Standing::Voter(member) if hash(key).is_some() || is_wiped => {
                 corrupt.push((key, member.id));
             }
-            // It tells no hash, and may have its data from the corrupt one.
+            // A learner reports no hash, and may have received its data from the corrupt member.
             Standing::Learner(member) => corrupt.push((key, member.id)),
             Standing::Voter(_) | Standing::Unknown => return None,
         }
@@ -70,7 +71,7 @@ pub(crate) fn verdict<'a>(state: &ClusterState<'a>) -> Option<Verdict<'a>> {
 }
 
 impl Verdict<'_> {
-    /// What is wrong with the member of a node.
+    /// The drift sentence for a node.
     pub(crate) fn drift(&self, key: &NodeKey) -> Option<&'static str> {
         if self.corrupt.iter().any(|(corrupt, _)| *corrupt == key) {
             return Some("its data differs from that of a quorum, and the cluster refuses writes");
@@ -79,7 +80,7 @@ impl Verdict<'_> {
             .then_some("the CORRUPT alarm is still active, although all members have the same data")
     }
 
-    /// The steps until the cluster takes writes again.
+    /// The steps that make the cluster accept writes again.
     pub(crate) fn steps(&self, observed: &Observed) -> Vec<Step> {
         let mut steps = Vec::new();
         for &(key, member_id) in &self.corrupt {
@@ -120,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn the_member_that_differs_from_a_quorum_joins_anew() {
+    fn the_member_that_differs_from_a_quorum_rejoins() {
         expect![[r#"
             move leadership from 1 to 2
             remove member 8e9e0031 of 1, whose data is corrupt
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alarm_without_a_difference_is_taken_back() {
+    fn disarms_the_alarm_if_all_hashes_match() {
         expect![[r#"
             take back the alarm CORRUPT: all members have the same data
         "#]]
@@ -143,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_done_without_a_quorum_that_agrees_or_with_a_member_in_doubt() {
+    fn plans_nothing_without_a_matching_quorum_or_with_a_missing_hash() {
         for hashes in [
             &["a", "b", "c"][..],
             &["a", "a", ""],

@@ -1,4 +1,4 @@
-//! The member that is asked to change the member list.
+//! Selects the member that receives membership requests.
 
 use crate::{
     etcd_cluster::{change::Desired, refusal::Refusal},
@@ -6,8 +6,8 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// The node whose member is asked for a change of the member list that is about `key`: one that sees a quorum, and the
-/// leader if it can be. Others hand a promotion on to it, in vain if authentication is on (before 3.5.28 and 3.6.6).
+/// A healthy node other than `key`, preferably the leader. Followers forward promotions to the leader, which fails with
+/// authentication enabled before etcd 3.5.28 and 3.6.6.
 pub fn healthy_peer<'a>(
     desired: &'a Desired,
     observed: &Observed,
@@ -22,7 +22,7 @@ pub fn healthy_peer<'a>(
     })
 }
 
-/// The same for a change that its own member can be asked for, if there is no other.
+/// Like [`healthy_peer`], but falls back to `key` itself if it is healthy.
 pub fn healthy_peer_or_self<'a>(
     desired: &'a Desired,
     observed: &Observed,

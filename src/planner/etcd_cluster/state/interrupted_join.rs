@@ -1,7 +1,7 @@
-//! Members that an apply has added and that no state has: the apply was cut off, and the user took their nodes back.
+//! Members that an interrupted apply added, and whose nodes were then removed from the configuration.
 //!
-//! Before a new node joins, the hosts of the others write its peer URL down. That tells its member from one that a person added.
-//! They do the same before a member gets another peer URL, which no state knows either.
+//! Before a new node joins, the other hosts record its peer URL, which distinguishes its member from one that an
+//! operator added. They do the same before a peer URL changes, because the state does not have the new URL either.
 
 use crate::{
     etcd_cluster::{
@@ -13,7 +13,8 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
-/// What the hosts of healthy members write down before this step, if it adds a node that `is_new` or enters another peer URL.
+/// The manifests that healthy members' hosts record before `step`, if it adds a node that `is_new` or changes a peer
+/// URL.
 pub fn notes_before<'a>(
     step: &Step,
     desired: &'a Desired,
@@ -45,7 +46,7 @@ pub fn notes_before<'a>(
     healthy.filter_map(extended).collect()
 }
 
-/// An entry of the member list as a former member, if an apply has added it.
+/// Converts an entry of the member list to a former member, if an apply added it.
 pub(crate) fn as_added(
     desired: &Desired,
     observed: &Observed,
@@ -69,7 +70,7 @@ pub(crate) fn as_added(
     })
 }
 
-/// All such members that `desired` does not know.
+/// The members that an apply added and that `desired` does not contain.
 pub fn added(desired: &Desired, observed: &Observed) -> Vec<Former> {
     let unknown = unknown_members(desired, observed).into_iter();
     unknown

@@ -1,5 +1,5 @@
-//! Is each host the machine that its node's member runs on? Before anything is done there, because a
-//! swapped or mistyped host gets another member's files, and the right member seems to have lost its data.
+//! Verifies that each host is its node's machine. This runs before any change: a swapped or mistyped host would get
+//! another member's files, and the right member would appear to have lost its data.
 
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
@@ -16,8 +16,8 @@ use crate::{
     problem::Problems,
 };
 
-/// Collects, at each node, why its host is not where its member belongs. `before` is what was last known
-/// of the machines; a node of which nothing was known may be on any.
+/// Reports an error for each node whose host is the wrong machine. `before` has the last known machine IDs. A node
+/// without one may be on any machine.
 pub(crate) fn check_machines(
     desired: &Desired,
     observed: &Observed,
@@ -55,7 +55,7 @@ pub(crate) fn check_machines(
     }
 }
 
-/// The same as blockers.
+/// Like [`check_machines`], but returns blockers.
 pub(crate) fn wrong_machine(
     desired: &Desired,
     observed: &Observed,
@@ -71,11 +71,10 @@ pub(crate) fn wrong_machine(
         .collect()
 }
 
-/// Why a host is not where its node's member belongs.
+/// Why a host is the wrong machine for its node.
 enum Why<'a> {
-    /// It is a copy of the machine of this node.
+    /// The host is a clone of this node's machine.
     Clone(&'a NodeKey),
-    /// Anything else, in words.
     Other(String),
 }
 
@@ -99,7 +98,7 @@ fn reasons<'a>(
     let mut machines: BTreeMap<&str, &NodeKey> = desired
         .nodes
         .keys()
-        .filter(|key| is_its_own(observed, key))
+        .filter(|key| has_own_manifest(observed, key))
         .filter_map(|key| Some((observed.host(key)?.machine_id.as_str(), key)))
         .filter(|(id, _)| !id.is_empty())
         .collect();
@@ -108,30 +107,30 @@ fn reasons<'a>(
         let Some(host) = observed.host(key) else {
             continue;
         };
-        // A host on which this node wrote itself down is its machine: an address that is gone is a fault of
-        // this member alone, and a machine id is a file that is copied or made anew.
-        let stranger = || {
-            twin(observed, key, host, &mut machines)
+        // A host with this node's manifest is its machine. A lost address affects only this member, and a machine ID is
+        // just a file that can be copied or regenerated.
+        let mismatch = || {
+            duplicate_machine(observed, key, host, &mut machines)
                 .or_else(|| moved(desired, key, host, before).map(Why::Other))
-                .or_else(|| elsewhere(node, host).map(Why::Other))
+                .or_else(|| missing_address(node, host).map(Why::Other))
         };
-        let why = if is_its_own(observed, key) {
+        let why = if has_own_manifest(observed, key) {
             None
         } else {
-            other_node(key, observed).map(Why::Other).or_else(stranger)
+            other_node(key, observed).map(Why::Other).or_else(mismatch)
         };
         found.extend(why.map(|why| (key, why)));
     }
     found
 }
 
-/// This node wrote itself down there.
-fn is_its_own(observed: &Observed, key: &NodeKey) -> bool {
+/// Whether the host has this node's manifest.
+fn has_own_manifest(observed: &Observed, key: &NodeKey) -> bool {
     let manifest = observed.manifest(key);
     manifest.is_some_and(|manifest| manifest.node == *key)
 }
 
-/// Whether the host has what another node left there: one that was taken back, or removed while the host was away.
+/// Whether the host has files of a node that was reverted, or removed while the host was unreachable.
 fn is_leftover(desired: &Desired, observed: &Observed, before: &Observed, key: &NodeKey) -> bool {
     let is_elsewhere = |node| {
         before
@@ -151,14 +150,14 @@ fn no_member_at(desired: &Desired, before: &Observed, key: &NodeKey) -> bool {
     !members.any(|member| member.peer_urls.contains(&url))
 }
 
-/// Another node wrote itself down there.
+/// Detects the manifest of another node.
 fn other_node(key: &NodeKey, observed: &Observed) -> Option<String> {
     let other = observed.manifest(key)?.node;
     (other != *key).then(|| format!("it has the member of node \"{other}\""))
 }
 
-/// Another node reaches the same machine, or a copy of it.
-fn twin<'a>(
+/// Detects another node on the same machine or on a clone of it.
+fn duplicate_machine<'a>(
     observed: &Observed,
     key: &'a NodeKey,
     host: &'a HostFacts,
@@ -181,12 +180,12 @@ fn twin<'a>(
     })
 }
 
-/// Whether two hosts with one machine id are two machines: one machine has one set of addresses.
+/// Whether two hosts with the same machine ID are separate machines, judging by their addresses.
 pub(crate) fn is_clone(one: &HostFacts, other: &HostFacts) -> bool {
     !one.addresses.is_empty() && !other.addresses.is_empty() && one.addresses != other.addresses
 }
 
-/// Says at the second of two nodes that their hosts are copies of one disk.
+/// Reports, on the second node, that two hosts are clones of one disk.
 pub(crate) fn clone(
     desired: &Desired,
     observed: &Observed,
@@ -212,7 +211,7 @@ pub(crate) fn clone(
     );
 }
 
-/// A node is on the machine that it was on, unless it moves: then it is on another one.
+/// A node must stay on its machine, unless it is being moved, which requires a different machine.
 fn moved(desired: &Desired, key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<String> {
     let mut former = desired.change.former.iter();
     if !former.any(|former| former.key == *key && !former.is_unfinished) {
@@ -238,12 +237,12 @@ fn other_machine(key: &NodeKey, host: &HostFacts, before: &Observed) -> Option<S
     })
 }
 
-/// The member could not listen there.
-fn elsewhere(node: &Node, host: &HostFacts) -> Option<String> {
+/// Detects a host on which the member could not listen.
+fn missing_address(node: &Node, host: &HostFacts) -> Option<String> {
     no_address(node, host).map(|why| format!("it has {why}"))
 }
 
-/// That the host lacks the address of its node.
+/// Describes a host that lacks its node's address.
 pub(crate) fn no_address(node: &Node, host: &HostFacts) -> Option<String> {
     let own = |address: &String| {
         let parsed = address.parse::<IpAddr>();

@@ -1,4 +1,4 @@
-//! What an apply writes down on each host about its member, in the ledger.
+//! The record about its member that an apply stores in each host's ledger.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +16,11 @@ use crate::{
 
 /// The cluster as this host last knew it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "some names need no explanation")]
 pub struct Manifest {
-    /// 1. A newer one is not read.
+    /// The format version, currently 1. Newer formats are not read.
     pub format: u32,
-    /// Uid of the cluster.
+    /// The cluster's UID.
     pub id: String,
     /// Key of the node on this host.
     pub node: NodeKey,
@@ -27,52 +28,48 @@ pub struct Manifest {
     pub nodes: Vec<(NodeKey, String, String, String)>,
     /// Version of etcd.
     pub version: String,
-    /// Client port.
     pub client_port: u16,
-    /// Peer port.
     pub peer_port: u16,
-    /// Metrics port.
     pub metrics_port: Option<u16>,
     /// Name of the CA.
     pub issuer: String,
-    /// SHA-256 of the options with which the member was last started by an apply; empty while a
-    /// restart is owed.
+    /// SHA-256 of the options with which an apply last started the member. Empty while a restart is pending.
     pub started_with: String,
-    /// The cluster had its first quorum: from then on a missing disk is never an empty database.
+    /// The cluster has reached its first quorum. From then on, a member with a missing disk must not start empty.
     pub bootstrapped: bool,
     /// SHA-256 of the configuration that created it.
     #[serde(rename = "wish")]
     pub fingerprint: String,
-    /// What only this creation has in the names in its certificates; none if an older build made it.
+    /// The label in certificate names that is unique to this cluster instance. `None` if an older release created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_scope: Option<String>,
-    /// The backup that its data is from; none if it is from no backup.
+    /// The backup that the data was restored from, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<Restored>,
     /// The member that another tool runs here, until it is taken over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,
-    /// Where the member on this host has its data.
+    /// The member's data directories.
     #[serde(default, skip_serializing_if = "Disks::is_default")]
     pub disks: Disks,
-    /// The same afterwards: lost copies of its certificates are made again from there.
+    /// `origin` after the takeover, used to recreate lost copies of its certificates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_origin: Option<Origin>,
-    /// Nodes that applies have let join, by peer URL.
+    /// Nodes that applies have added, by peer URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub added: BTreeMap<String, NodeKey>,
-    /// Nodes that applies have given another peer URL in the member list, by that URL.
+    /// Nodes whose peer URL an apply has changed, by the new URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub entered: BTreeMap<String, NodeKey>,
     /// The `restart_trigger` that was configured when an apply last started the member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart_trigger: Option<String>,
-    /// What an import wants to find again; opaque here.
+    /// Data for a later import, opaque to the planner.
     #[serde(default)]
     pub record: String,
 }
 
-/// What the steps of a change write down about a member.
+/// The manifest fields that the steps of a change update.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Noted {
     /// As [`Manifest::started_with`].
@@ -85,7 +82,7 @@ pub(crate) struct Noted {
     pub(crate) restored: Option<Restored>,
     /// As [`Manifest::origin`].
     pub(crate) origin: Option<Origin>,
-    /// As [`Manifest::disks`]; none for where the configuration says.
+    /// As [`Manifest::disks`]; `None` for the configured directories.
     pub(crate) disks: Option<Disks>,
     /// As [`Manifest::former_origin`].
     pub(crate) former_origin: Option<Origin>,
@@ -96,7 +93,6 @@ pub(crate) struct Noted {
 }
 
 impl Manifest {
-    /// What steps have written down.
     pub(crate) fn noted(&self) -> Noted {
         Noted {
             started_with: self.started_with.clone(),
@@ -111,7 +107,6 @@ impl Manifest {
         }
     }
 
-    /// For a node of `desired`.
     pub(crate) fn new(desired: &Desired, node: &NodeKey, noted: &Noted) -> Self {
         let nodes = desired.nodes.iter().map(|(key, node)| {
             (
@@ -152,27 +147,27 @@ impl Manifest {
         always.into_iter().chain(self.metrics_port).collect()
     }
 
-    /// Reads what a host has; `None` if it is not there or of a newer format.
+    /// Parses a manifest. Returns `None` if it is missing or has a newer format.
     pub fn parse(text: &str) -> Option<Self> {
         serde_json::from_str::<Self>(text)
             .ok()
             .filter(|manifest| manifest.format == 1)
     }
 
-    /// The one that a host has.
+    /// The manifest on a host.
     pub(crate) fn on(host: &HostFacts) -> Option<Self> {
         Self::parse(&host.owner.as_ref()?.manifest)
     }
 
-    /// As JSON.
+    /// Serializes the manifest.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("texts and numbers are JSON")
     }
 }
 
-/// Where the member on a host has its data now, or will have it at first.
+/// The directories that the member on a host uses, or the configured ones for a new member.
 pub(crate) fn disks_on(desired: &Desired, host: &HostFacts) -> Disks {
-    // One that another tool still runs has its data where that tool put it.
+    // Before a takeover, the data is still where the previous tool put it.
     let own = Manifest::on(host).filter(|manifest| manifest.origin.is_none());
     own.map_or_else(|| desired.disks.clone(), |manifest| manifest.disks)
 }

@@ -1,4 +1,4 @@
-//! How nodes stand in the member list. Matched by id or exact peer URL, never by name.
+//! Maps nodes to entries of the member list, by ID or exact peer URL and never by name.
 
 use crate::{
     etcd_cluster::{
@@ -9,16 +9,14 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
-/// How a node stands in the member list.
+/// The role of a node in the member list.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Standing<'a> {
-    /// No member that sees a quorum told its list.
+    /// No member with quorum returned the list.
     Unknown,
-    /// It is not in the list.
+    /// Not in the list.
     Absent,
-    /// It is in the list and does not vote.
     Learner(&'a MemberFact),
-    /// It votes.
     Voter(&'a MemberFact),
 }
 
@@ -46,7 +44,7 @@ pub fn absent<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey>
     desired.nodes.keys().filter(is_absent).collect()
 }
 
-/// Whether an entry is that of a node by its peer URL.
+/// Whether an entry has the peer URL of any node.
 pub(crate) fn is_of_node(desired: &Desired, member: &MemberFact) -> bool {
     let mut keys = desired.nodes.keys();
     keys.any(|key| is_named(desired, key, member))
@@ -82,7 +80,7 @@ pub(crate) fn listed_former<'a>(
     desired.change.former.iter().filter_map(entry).collect()
 }
 
-/// Members that belong to no node, current or former: a person added them, or changed the peer URL of one of ours.
+/// Members that belong to no current or former node: an operator added them, or changed a member's peer URL.
 pub(crate) fn unknown_members<'a>(
     desired: &Desired,
     observed: &'a Observed,
@@ -98,7 +96,7 @@ pub(crate) fn unknown_members<'a>(
         .collect()
 }
 
-/// A stranger in words: `member 8e9e05c52164694d (https://10.0.1.10:2380)`.
+/// Names an entry in messages: `member 8e9e05c52164694d (https://10.0.1.10:2380)`.
 pub(crate) fn called(member: &MemberFact) -> String {
     format!("member {:x} ({})", member.id, member.peer_urls.join(", "))
 }
@@ -110,11 +108,11 @@ fn is_of(desired: &Desired, observed: &Observed, key: &NodeKey, member: &MemberF
     if is_of_node(desired, member) {
         return false;
     }
-    // An etcd on a host that is not the node's own is not its member.
+    // An entry with another node's peer URL was ruled out above, even if that member answers on this host.
     let answers = observed
         .member(key)
         .is_some_and(|etcd| etcd.member_id == member.id);
-    // A note stays when its node has another member by now, or is about to get one on another host.
+    // A recorded URL is stale if the node has another member by now, or is about to get one on another host.
     let mut listed = observed.members().into_iter().flatten();
     let is_noted = !is_former(desired, member)
         && !listed.any(|other| is_named(desired, key, other))
@@ -133,7 +131,7 @@ mod tests {
     };
 
     #[test]
-    fn knows_voters_learners_and_who_is_in_no_list() {
+    fn distinguishes_voters_learners_and_absent_nodes() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         assert_eq!(stands(&desired, &seen, "2"), "voter");
@@ -147,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_under_another_url_is_known_by_its_id() {
+    fn matches_a_member_with_a_changed_url_by_id() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         relist(&mut seen, |members| {
@@ -162,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn who_answers_on_the_host_of_another_node_is_not_its_member() {
+    fn the_peer_url_takes_precedence_over_the_responding_member_id() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         etcd_mut(&mut seen, "2").member_id = id(&key("3"));
@@ -174,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_matches_whole_and_a_name_never() {
+    fn matches_by_exact_url_and_never_by_name() {
         let desired = desired(1);
         let mut seen = observed(&desired);
         relist(&mut seen, |members| {
@@ -185,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_list_says_nothing() {
+    fn ignores_an_empty_member_list() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         relist(&mut seen, Vec::clear);

@@ -1,4 +1,4 @@
-//! A cluster as it was seen.
+//! Queries on the observed facts of a cluster.
 
 use std::borrow::Cow;
 
@@ -19,13 +19,13 @@ use crate::{
 };
 
 impl Observed {
-    /// What the member of a node answers, if it answers. The answer of another service on its port does not count.
+    /// The status of a node's member, if it is reachable. A response from another service on its port does not count.
     pub fn member(&self, key: &NodeKey) -> Option<&EtcdFact> {
         let etcd = self.host(key)?.etcd.as_ref();
         etcd.filter(|etcd| etcd.reachable && self.port_holder(key).is_none())
     }
 
-    /// Other services that compete for the ports of a member, once a unit of this provider is to run it.
+    /// Other services that compete for a member's ports. Empty while the previous tool still runs the member.
     pub(crate) fn port_conflicts(&self, key: &NodeKey) -> &[PortConflict] {
         let is_ours = || {
             self.manifest(key)
@@ -37,13 +37,13 @@ impl Observed {
         }
     }
 
-    /// The one among them that listens now.
+    /// The conflicting service that is currently listening.
     pub(crate) fn port_holder(&self, key: &NodeKey) -> Option<&PortConflict> {
         let mut conflicts = self.port_conflicts(key).iter();
         conflicts.find(|conflict| conflict.held_address.is_some())
     }
 
-    /// Whether the host of a node was seen, and has the data of its member.
+    /// Whether a node's host was observed and has its member's data.
     pub fn has_data(&self, desired: &Desired, key: &NodeKey) -> bool {
         self.host(key).is_some_and(|host| {
             disks_on(desired, host)
@@ -53,13 +53,13 @@ impl Observed {
         })
     }
 
-    /// Whether the member of a node has its data elsewhere than it should.
+    /// Whether a member's data is not in the configured directories.
     pub fn is_on_other_disks(&self, desired: &Desired, key: &NodeKey) -> bool {
         self.host(key)
             .is_some_and(|host| disks_on(desired, host) != desired.disks)
     }
 
-    /// The cluster with the directories that the member of a node has now.
+    /// The configuration with the directories that a node's member currently uses.
     pub fn located<'a>(&self, desired: &'a Desired, key: &NodeKey) -> Cow<'a, Desired> {
         match self.host(key).map(|host| disks_on(desired, host)) {
             Some(disks) if disks != desired.disks => {
@@ -74,24 +74,24 @@ impl Observed {
         Manifest::on(self.host(key)?)
     }
 
-    /// Whether some host has written down that an apply gives the member of a node this peer URL.
+    /// Whether any host has recorded that an apply assigns this peer URL to a node's member.
     pub(crate) fn is_entered(&self, key: &NodeKey, url: &str) -> bool {
         let mut manifests = self.hosts.keys().filter_map(|host| self.manifest(host));
         manifests.any(|manifest| manifest.entered.get(url) == Some(key))
     }
 
-    /// The text of the configuration file of a member, as its host has it.
+    /// The contents of a member's configuration file on its host.
     pub(crate) fn configuration(&self, cluster: &Name, key: &NodeKey) -> Option<&str> {
         let path = names::configuration(cluster, key);
         self.host(key)?.files.get(&path)?.content.as_deref()
     }
 
-    /// The member that another tool still runs in the place of that of a node.
+    /// The member that another tool still runs on a node.
     pub fn origin(&self, key: &NodeKey) -> Option<Origin> {
         self.manifest(key)?.origin
     }
 
-    /// Whether the cluster is adopted and no more: another tool runs its members, and no apply has begun to stop one.
+    /// Whether the cluster is only adopted: another tool runs its members, and no apply has started to stop one.
     pub(crate) fn is_adopted(&self) -> bool {
         let mut manifests = self
             .hosts
@@ -102,7 +102,7 @@ impl Observed {
             && manifests.all(|manifest| manifest.origin.is_some_and(|origin| origin.is_untouched))
     }
 
-    /// Whether the cluster had its first quorum, by what any host wrote down.
+    /// Whether any host has recorded that the cluster reached its first quorum.
     pub fn bootstrapped(&self) -> bool {
         self.hosts.keys().any(|key| {
             self.manifest(key)
@@ -110,8 +110,7 @@ impl Observed {
         })
     }
 
-    /// The member list, as a member with a quorum sees it. One that sees a quorum and did not tell
-    /// its list has an empty one here, which says nothing.
+    /// The member list, from a member with quorum. An empty list means that the request failed, and is ignored.
     pub fn members(&self) -> Option<&[MemberFact]> {
         self.hosts
             .keys()
@@ -120,8 +119,8 @@ impl Observed {
             .map(|etcd| etcd.members.as_slice())
     }
 
-    /// Whether the member of a node answers for another cluster than the one that has a quorum: it has data from
-    /// before a restore.
+    /// Whether a node's member reports a different cluster ID than the quorum does, because its data predates a
+    /// restore.
     pub(crate) fn is_outdated(&self, key: &NodeKey) -> bool {
         let mut others = self.hosts.keys().filter_map(|other| self.member(other));
         let now = others.find(|etcd| etcd.linearizable);
@@ -130,19 +129,19 @@ impl Observed {
             .is_some_and(|(own, now)| own.cluster_id != now.cluster_id && own.cluster_id != 0)
     }
 
-    /// A member that votes, answers, and sees a quorum.
+    /// Whether a node's member is a reachable voter with quorum.
     pub fn is_healthy(&self, key: &NodeKey) -> bool {
         self.member(key)
             .is_some_and(|etcd| etcd.linearizable && !etcd.is_learner && etcd.leader_id != 0)
     }
 
-    /// Whether the member of a node takes itself for the leader.
+    /// Whether a node's member reports itself as the leader.
     pub fn leads(&self, key: &NodeKey) -> bool {
         self.member(key)
             .is_some_and(|etcd| etcd.leader_id != 0 && etcd.leader_id == etcd.member_id)
     }
 
-    /// The facts after members have left the list, from which the rest of a plan is foreseen.
+    /// The facts expected after members are removed, for previewing the rest of a plan.
     pub(crate) fn without_members(&self, leaves: impl Fn(u64) -> bool) -> Self {
         let mut after = self.clone();
         for etcd in after.answers_mut() {
@@ -152,7 +151,7 @@ impl Observed {
         after
     }
 
-    /// What members have answered, to be changed.
+    /// Mutable access to the members' responses.
     pub(crate) fn answers_mut(&mut self) -> impl Iterator<Item = &mut EtcdFact> {
         self.hosts.values_mut().filter_map(|fact| match fact {
             Fact::Known(host) => host.etcd.as_mut(),
@@ -160,13 +159,13 @@ impl Observed {
         })
     }
 
-    /// What was seen, led by none of the nodes. The leader changes by itself: what is said before a change
-    /// must not depend on it.
+    /// The same facts with no node as the leader. Leadership can change at any time, so a preview must not depend on
+    /// it.
     #[must_use]
     pub fn without_leader(&self) -> Self {
         let mut observed = self.clone();
         for etcd in observed.answers_mut().filter(|etcd| etcd.leader_id != 0) {
-            // Members that agree on a leader still do, and no member has such an id.
+            // Inverting the ID preserves agreement between members, and matches no member.
             etcd.leader_id = !etcd.leader_id;
         }
         observed
@@ -222,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn private_bytes_come_back() {
+    fn private_state_round_trips() {
         let mut seen = observed(&desired(3));
         lose(&mut seen, "2");
         let bytes = seen.store();
@@ -232,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn private_bytes_of_the_largest_cluster_stay_small() {
+    fn private_state_of_the_largest_cluster_stays_small() {
         let size = observed(&read(&config(9))).store().len();
         assert!(size < 32 * 1024, "{size}");
     }

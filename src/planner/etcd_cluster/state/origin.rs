@@ -1,21 +1,22 @@
-//! A member that another tool runs, as far as a takeover must know it.
+//! What a takeover needs to know about a member that another tool runs.
 
 use serde::{Deserialize, Serialize};
 
 /// A member that another tool runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// The service that runs it.
+    /// The systemd unit that runs the member.
     pub unit: String,
-    /// Its data directory.
+    /// The data directory.
     pub data: String,
-    /// What it shows to other members.
+    /// The certificate presented to other members.
     pub peer: Pair,
-    /// What it shows to clients.
+    /// The certificate presented to clients.
     pub server: Pair,
-    /// Files with the roots that it trusts.
+    /// Paths of the trusted root certificates.
     pub roots: Vec<String>,
-    /// No apply has begun to stop it. Older builds began at once.
+    /// No apply has started to stop the member. Always false in records of older releases, which stopped it
+    /// immediately.
     #[serde(default)]
     pub is_untouched: bool,
 }

@@ -14,23 +14,24 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
-/// Whether a member that runs is called by other names or addresses than it should be. Its certificates change right
-/// before its restart: with all at once, no member would let in another one that has to connect again.
+/// Whether a member's names or addresses differ from the configured ones. Its certificates are replaced immediately
+/// before its restart. If all were replaced at once, members would reject any peer that reconnects.
 pub(crate) fn is_renamed(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     fn host(url: &str) -> Option<&str> {
         url.rsplit_once(':').map(|(host, _)| host)
     }
     let node = &desired.nodes[key];
-    let is_other = |option, wanted: &str| {
+    let is_other = |option, configured: &str| {
         let is = written(desired, observed, key, option);
-        is.is_some_and(|is| host(is) != host(wanted))
+        is.is_some_and(|is| host(is) != host(configured))
     };
     let own = crate::config::address::https(&node.address.to_string(), desired.peer_port);
     is_other("listen-peer-urls", &own)
         || is_other("initial-advertise-peer-urls", &desired.peer_url(node))
 }
 
-/// Whether a member must start where it was: the others look for it there, and without a quorum none can be told otherwise.
+/// Whether a member must start at its previous address: its peers expect it there, and the member list cannot change
+/// without quorum.
 pub(crate) fn is_expected_back(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let url = desired.peer_url(&desired.nodes[key]);
     let was = written(desired, observed, key, "initial-advertise-peer-urls");
@@ -45,8 +46,8 @@ pub(crate) fn is_expected_back(desired: &Desired, observed: &Observed, key: &Nod
         && !observed.is_entered(key, &url)
 }
 
-/// The entry of a voter that has another peer URL in the member list than it should. A learner joins anew instead: etcd
-/// forgets what it is when its URL changes (before 3.5.31 and 3.6.12).
+/// The entry of a voter whose peer URL differs from the configured one. A learner rejoins instead, because updating its
+/// URL clears the learner flag before etcd 3.5.31 and 3.6.12.
 pub(crate) fn outdated<'a>(
     desired: &Desired,
     observed: &'a Observed,
@@ -59,7 +60,7 @@ pub(crate) fn outdated<'a>(
     }
 }
 
-/// What mends that.
+/// The step that updates an outdated peer URL.
 pub(crate) fn update(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<Step> {
     let member = outdated(desired, observed, key)?;
     Some(Step::UpdateMember {

@@ -1,7 +1,7 @@
-//! What etcd's own authentication lets this provider do.
+//! The provider's permissions when etcd authentication (RBAC) is enabled.
 //!
-//! Its user is the common name of the client certificate, without a password (`AuthInfoFromTLS`). To change
-//! members or to move the leader it needs the role `root` (`IsAdminPermitted`).
+//! etcd takes the user from the common name of the client certificate (`AuthInfoFromTLS`). Changing members and moving
+//! the leader require the `root` role (`IsAdminPermitted`).
 
 use formats::role::{Role, common_name};
 
@@ -15,7 +15,7 @@ use crate::{
 pub(crate) const GRANT_CAVEAT: &str = "All client certificates of this cluster have that common name, so the grant makes every \
     client that has one an etcd root user, which can read and write all keys and run `auth disable`.";
 
-/// Why members cannot be changed, and the commands that let them; `None` if they can.
+/// Why the provider cannot change members, and the commands that grant access. `None` if it has access.
 pub(crate) fn denied(desired: &Desired, observed: &Observed) -> Option<[String; 2]> {
     let members = observed.hosts.values().filter_map(Fact::known);
     let mut members = members.filter_map(|host| host.etcd.as_ref());
@@ -40,9 +40,9 @@ pub(crate) fn denied(desired: &Desired, observed: &Observed) -> Option<[String; 
     })
 }
 
-/// Warns before a member is lost that it could not be replaced.
+/// Warns in advance that a failed member could not be replaced.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if let Some([why, way]) = denied(desired, observed) {
+    if let Some([why, commands]) = denied(desired, observed) {
         problems.warning(
             &[],
             format!(
@@ -51,7 +51,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
             ),
             format!(
                 "{}. Until this is fixed, members cannot be added, removed or replaced, and no pre-upgrade snapshot \
-                 can be taken.\nHint: As an etcd user with the root role, {way}. {GRANT_CAVEAT}",
+                 can be taken.\nHint: As an etcd user with the root role, {commands}. {GRANT_CAVEAT}",
                 why.replacen('a', "A", 1)
             ),
         );
@@ -76,26 +76,26 @@ mod tests {
     }
 
     #[test]
-    fn the_user_that_is_missing_is_told_with_the_commands() {
+    fn reports_a_missing_user_or_role_with_the_commands_to_fix_it() {
         let desired = desired(3);
-        let told = |why: &str| {
+        let reported = |why: &str| {
             let mut seen = observed(&desired);
             deny(&mut seen, why);
             warned(&desired, &seen)
         };
-        assert_eq!(told(""), "");
+        assert_eq!(reported(""), "");
         expect![[r#"
             Cluster k8s: etcd lets this provider change no members
             Authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it. Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
-            Hint: As a user of etcd with the role root, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&told("etcdserver: user name not found"));
+            Hint: As a user of etcd with the role root, run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&reported("etcdserver: user name not found"));
         expect![[r#"
             Cluster k8s: etcd lets this provider change no members
             Authentication is on, and etcd's user k8s.client.etcd.internal, as which this provider calls it, lacks the role root (etcdserver: permission denied). Until it may, no member can join, leave or be replaced, and no upgrade gets its snapshot.
-            Hint: As a user of etcd with the role root, run `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&told("etcdserver: permission denied"));
+            Hint: As a user of etcd with the role root, run `etcdctl user grant-role k8s.client.etcd.internal root`. All client certificates of this cluster have that common name, so the grant makes every client that has one an etcd root user, which can read and write all keys and run `auth disable`."#]].assert_eq(&reported("etcdserver: permission denied"));
     }
 
     #[test]
-    fn a_member_is_not_replaced_half_way() {
+    fn does_not_start_a_replacement_without_permission() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         deny(&mut seen, "etcdserver: user name not found");
@@ -133,9 +133,9 @@ mod tests {
         .assert_eq(&planned(&wanted, &seen));
     }
 
-    /// 3.5.28 to 3.5.31 and 3.6 below 3.6.12 tell even their state only to root.
+    /// etcd 3.5.28 to 3.5.31, and 3.6 before 3.6.12, return even their status only to root.
     #[test]
-    fn health_that_is_not_told_is_no_drift_and_nothing_is_restarted() {
+    fn a_denied_status_request_is_not_drift_and_blocks_restarts() {
         let desired = desired(1);
         let mut seen = observed(&desired);
         silence(&mut seen, "1");

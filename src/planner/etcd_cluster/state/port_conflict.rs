@@ -9,7 +9,7 @@ use crate::{
     problem::Problems,
 };
 
-/// A conflict on the host of a node, without the node in front.
+/// Describes a conflict, without the node prefix.
 pub(crate) fn describe(desired: &Desired, key: &NodeKey, conflict: &PortConflict) -> String {
     let (service, unit) = (&conflict.service, names::unit(&desired.name, key));
     match &conflict.held_address {
@@ -20,7 +20,7 @@ pub(crate) fn describe(desired: &Desired, key: &NodeKey, conflict: &PortConflict
     }
 }
 
-/// All conflicts, as sentences of drift.
+/// The drift sentences for all conflicts.
 pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
     let of_node = |key| {
         let conflicts = observed.port_conflicts(key).iter();

@@ -1,22 +1,22 @@
-//! The size of the database, and what it may have.
+//! The database size and its quota.
 
 use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
 
-/// From here on a person should know: writes stop at the quota, with an alarm that stays.
+/// The warning threshold. At the quota, etcd raises a persistent alarm and refuses writes.
 const FULL_PERCENT: u64 = 80;
 
-/// Refuses a quota that a member's database is over already: it would start, and refuse every write.
+/// Rejects a quota that a database already exceeds: the member would start, but refuse all writes.
 pub(crate) fn check_quota(
     before: &Desired,
-    wanted: &Desired,
+    after: &Desired,
     observed: &Observed,
     problems: &mut Problems,
 ) {
-    let quota = wanted.quota_bytes();
+    let quota = after.quota_bytes();
     if quota >= before.quota_bytes() {
         return;
     }
-    let sizes = wanted.nodes.keys().filter_map(|key| {
+    let sizes = after.nodes.keys().filter_map(|key| {
         let size = observed.member(key)?.database_size_bytes;
         (size >= quota).then_some((key, size))
     });
@@ -27,7 +27,7 @@ pub(crate) fn check_quota(
             format!(
                 "The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
                  changed.\nHint: Compact and defragment the database first, or set a larger quota.",
-                wanted.called(key),
+                after.called(key),
                 mebibytes(size),
                 mebibytes(quota)
             ),
@@ -35,7 +35,7 @@ pub(crate) fn check_quota(
     }
 }
 
-/// How full the database of a member is, if the user should know.
+/// Whether a database has reached the warning threshold.
 pub(crate) fn is_nearly_full(desired: &Desired, size_bytes: u64) -> bool {
     size_bytes.saturating_mul(100) >= desired.quota_bytes() * FULL_PERCENT
 }
@@ -50,24 +50,24 @@ mod tests {
     use crate::etcd_cluster::fixture::{desired, etcd_mut, observed};
 
     #[test]
-    fn a_quota_below_the_database_is_refused() {
+    fn rejects_a_quota_below_the_database_size() {
         let before = desired(3);
         let mut seen = observed(&before);
         etcd_mut(&mut seen, "2").database_size_bytes = 16 << 20;
-        let said = |quota: u64| {
-            let mut wanted = before.clone();
-            wanted.options.set("quota-backend-bytes", quota.to_string());
+        let error = |quota: u64| {
+            let mut after = before.clone();
+            after.options.set("quota-backend-bytes", quota.to_string());
             let mut problems = Problems::default();
-            check_quota(&before, &wanted, &seen, &mut problems);
+            check_quota(&before, &after, &seen, &mut problems);
             problems.0.into_iter().map(|problem| problem.detail).next()
         };
-        assert_eq!(said(64 << 20), None);
-        let said = said(4 << 20).expect("refused");
+        assert_eq!(error(64 << 20), None);
+        let error = error(4 << 20).expect("refused");
         assert!(
-            said.starts_with(
+            error.starts_with(
                 "The database of 2 (10.0.1.12) is 16 MiB, and the quota would be 4 MiB"
             ),
-            "{said}"
+            "{error}"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Members that cannot call each other, because something between their hosts drops it.
+//! Peer connections that a firewall drops or rejects.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -10,8 +10,8 @@ use crate::{
     problem::Problems,
 };
 
-/// Peer ports of the other nodes, as the host of `key` is to call them. What a name means is known to
-/// resolvers alone: nodes that are advertised by one are left out. Its own port comes last, and shows whether its member listens.
+/// The peer addresses that the host of `key` probes. Nodes that advertise a DNS name are skipped. The node's own
+/// address comes last, to check whether its member is listening.
 pub fn peer_ports(desired: &Desired, key: &NodeKey) -> Vec<String> {
     let others = desired.nodes.iter().filter(|(other, _)| *other != key);
     others
@@ -37,8 +37,8 @@ fn is_rejected(desired: &Desired, observed: &Observed, from: &NodeKey, to: &Node
     listens && dial.is_some_and(|(host, port)| host.refused.contains(&port))
 }
 
-/// Why no further member may move to another port or address: peers cannot reach one that has moved. That could not be known
-/// before something listened there.
+/// Why no further member may move to another port or address: peers cannot reach one that has moved. This can only be
+/// detected once a member listens there.
 pub(crate) fn rejected_move(desired: &Desired, observed: &Observed) -> Option<String> {
     let keys = || desired.nodes.keys();
     let moved = keys()
@@ -61,39 +61,40 @@ fn peer_port(desired: &Desired, node: &Node) -> Option<String> {
     is_address.then(|| host_port(&node.advertise, desired.peer_port))
 }
 
-/// Which of the nodes, and of those that they call or are called by, are cut off from each other, in
-/// sentences. A host that was not seen may be off.
+/// Describes the blocked peer connections to and from `nodes`. Unobserved hosts are skipped, because they may be down.
 pub fn cut_off(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Vec<String> {
-    let silent = silent(desired, observed);
-    let of_nodes = silent.into_iter().filter_map(|(key, (port, callers))| {
-        let callers = callers.into_iter();
-        let callers: Vec<_> = callers
-            .filter(|(caller, _)| nodes.contains(&key) || nodes.contains(caller))
-            .collect();
-        let (_, why) = callers.first()?;
-        let hosts = callers
-            .iter()
-            .map(|(caller, _)| &*desired.nodes[*caller].host);
-        let hosts: Vec<&str> = hosts.collect();
-        Some(format!(
-            "{port} cannot be reached from {} ({why})",
-            hosts.join(", ")
-        ))
-    });
+    let blocked_connections = blocked_connections(desired, observed);
+    let of_nodes = blocked_connections
+        .into_iter()
+        .filter_map(|(key, (port, callers))| {
+            let callers = callers.into_iter();
+            let callers: Vec<_> = callers
+                .filter(|(caller, _)| nodes.contains(&key) || nodes.contains(caller))
+                .collect();
+            let (_, why) = callers.first()?;
+            let hosts = callers
+                .iter()
+                .map(|(caller, _)| &*desired.nodes[*caller].host);
+            let hosts: Vec<&str> = hosts.collect();
+            Some(format!(
+                "{port} cannot be reached from {} ({why})",
+                hosts.join(", ")
+            ))
+        });
     of_nodes.collect()
 }
 
-/// Nodes with their peer port, and which nodes can't reach it and why.
-type Silent<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
+/// For each node, its peer address and the nodes that cannot reach it, with the reason.
+type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
-fn silent<'a>(desired: &'a Desired, observed: &'a Observed) -> Silent<'a> {
+fn blocked_connections<'a>(desired: &'a Desired, observed: &'a Observed) -> BlockedConnections<'a> {
     let seen = || {
         desired
             .nodes
             .iter()
             .filter(|(key, _)| observed.host(key).is_some())
     };
-    let mut silent = Silent::new();
+    let mut blocked_connections = BlockedConnections::new();
     for (key, node) in seen() {
         let Some(port) = peer_port(desired, node) else {
             continue;
@@ -108,13 +109,13 @@ fn silent<'a>(desired: &'a Desired, observed: &'a Observed) -> Silent<'a> {
         });
         let callers: Vec<_> = callers.collect();
         if !callers.is_empty() {
-            silent.insert(key, (port, callers));
+            blocked_connections.insert(key, (port, callers));
         }
     }
-    silent
+    blocked_connections
 }
 
-/// What opens the way.
+/// The hint for blocked peer connections.
 pub fn firewall_hint(desired: &Desired) -> String {
     format!(
         "open TCP port {} between all hosts of the cluster, in both host and network firewalls.",
@@ -122,7 +123,7 @@ pub fn firewall_hint(desired: &Desired) -> String {
     )
 }
 
-/// Warns before a cluster is made: the way may be opened in the same apply.
+/// Warns before a cluster is created. This is not an error, because the same apply may open the port.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let all: Vec<&NodeKey> = desired.nodes.keys().collect();
     let sentences = cut_off(desired, observed, &all);
@@ -154,7 +155,7 @@ mod tests {
     };
 
     #[test]
-    fn a_closed_port_is_told_once_before_anything_is_made() {
+    fn warns_once_about_closed_ports_before_creation() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         for node in ["1", "2", "3"] {
@@ -169,11 +170,11 @@ mod tests {
         close("3", "10.0.1.12:2380");
         let mut problems = Problems::default();
         admit(&desired, &seen, None, &mut problems);
-        let told = problems.0.pop().expect("a warning");
-        assert!(problems.0.is_empty() && !told.is_error);
+        let reported = problems.0.pop().expect("a warning");
+        assert!(problems.0.is_empty() && !reported.is_error);
         expect![[r#"
             10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). Without this no member starts.
-            Hint: Open TCP port 2380 between all hosts of the cluster, in their own firewalls and between them."#]].assert_eq(&told.detail);
+            Hint: Open TCP port 2380 between all hosts of the cluster, in their own firewalls and between them."#]].assert_eq(&reported.detail);
         let about = |node: &str| cut_off(&desired, &seen, &[&key(node)]);
         assert_eq!(
             about("1"),
@@ -185,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_called_and_names_are_not() {
+    fn probes_ip_addresses_but_not_dns_names() {
         let mut config = config(3);
         let node = |config: &mut crate::etcd_cluster::Config, key: &str, name: &str| {
             config.nodes.get_mut(key).expect("a node").advertise = Some(name.to_owned());

@@ -23,8 +23,8 @@ impl Desired {
             .collect()
     }
 
-    /// One sentence for each name that does not resolve. With `about`, only its name and the lookups on its host count. The name
-    /// of a host that is down may have been deleted with it, and is left out.
+    /// One sentence for each name that does not resolve. With `about`, only that node's name and the lookups on its
+    /// host count. Names of unreachable hosts are skipped, because they may have been deleted with the host.
     pub(crate) fn unresolved_names(
         &self,
         observed: &Observed,

@@ -1,4 +1,4 @@
-//! The root certificate on a host: its file is named after the CA, and two CAs may have one name.
+//! The root certificate on a host. Its file is named after the CA, and two CAs can have the same name.
 
 use crate::{
     config::node::Node,
@@ -8,28 +8,28 @@ use crate::{
     problem::Problems,
 };
 
-/// Digits of a fingerprint that tell roots apart for a person.
+/// The number of fingerprint digits shown in messages.
 const DIGITS: usize = 16;
 
-/// The root on a host, if it is not the one of the cluster's CA: fingerprints of both, shortened.
+/// The shortened fingerprints of the installed and the configured root, if they differ.
 pub(crate) fn other_root<'a>(
     desired: &'a Desired,
     host: &'a HostFacts,
 ) -> Option<(&'a str, &'a str)> {
-    let wanted = desired.issuer.fingerprint.as_deref()?;
+    let configured = desired.issuer.fingerprint.as_deref()?;
     let found = &host
         .certificates
         .get(&desired.issuer.root_path())?
         .fingerprint;
-    (!found.is_empty() && found != wanted).then(|| (short(found), short(wanted)))
+    (!found.is_empty() && found != configured).then(|| (short(found), short(configured)))
 }
 
 fn short(fingerprint: &str) -> &str {
     fingerprint.get(..DIGITS).unwrap_or(fingerprint)
 }
 
-/// Refuses to make a cluster where others trust another CA of the same name: with its root in that place
-/// they would trust none of their own certificates any more.
+/// Refuses to create a cluster on a host where another resource trusts a different CA with the same name. Overwriting
+/// the root would invalidate that resource's certificates.
 pub(crate) fn check_root(
     desired: &Desired,
     key: &NodeKey,
@@ -45,12 +45,12 @@ pub(crate) fn check_root(
     let name = &desired.issuer.name;
     let roots = match (&desired.issuer.fingerprint, other_root(desired, host)) {
         (Some(_), None) => return,
-        (Some(_), Some((found, wanted))) => {
+        (Some(_), Some((found, configured))) => {
             format!(
-                "{path} on that host has fingerprint {found}, but the root of this issuer is {wanted}"
+                "{path} on that host has fingerprint {found}, but the root of this issuer is {configured}"
             )
         }
-        // A CA that is still to be made has no root that a host could have already.
+        // A CA that does not exist yet cannot have its root on a host.
         (None, _) => format!(
             "{path} already exists on that host, but the issuer of this cluster has not been created yet"
         ),
@@ -65,7 +65,7 @@ pub(crate) fn check_root(
     );
 }
 
-/// Nodes whose hosts cannot reach the CA, and why: no certificate there can renew itself.
+/// Nodes whose hosts cannot reach the CA to renew certificates, with the reason.
 pub(crate) fn without_ca<'a>(
     desired: &'a Desired,
     observed: &'a Observed,
@@ -75,15 +75,15 @@ pub(crate) fn without_ca<'a>(
     tried.filter(|(_, why)| !why.is_empty()).collect()
 }
 
-/// Says that the CA has another root than the members trust, or will have once it is made anew: summary and
-/// detail. No change can be made under it, but the cluster can be destroyed, so a plan must go on.
-pub(crate) fn reissued(before: &Desired, wanted: &Desired) -> Option<(String, String)> {
+/// The summary and detail to report if the CA has, or would be recreated with, a root that the members do not trust.
+/// This blocks changes but must not fail the plan, so that the cluster can still be destroyed.
+pub(crate) fn reissued(before: &Desired, configured: &Desired) -> Option<(String, String)> {
     let trusted = before.issuer.fingerprint.as_deref()?;
-    let name = &wanted.issuer.name;
-    if before.issuer.name != *name || wanted.issuer.fingerprint.as_deref() == Some(trusted) {
+    let name = &configured.issuer.name;
+    if before.issuer.name != *name || configured.issuer.fingerprint.as_deref() == Some(trusted) {
         return None;
     }
-    let (summary, now) = match &wanted.issuer.fingerprint {
+    let (summary, now) = match &configured.issuer.fingerprint {
         Some(root) => (
             format!("CA {name} has a different root certificate"),
             format!("the root of the CA is now {}", short(root)),
@@ -111,26 +111,26 @@ mod tests {
     use crate::etcd_cluster::fixture::desired;
 
     #[test]
-    fn a_ca_with_another_root_is_told_and_stops_no_destroy() {
+    fn a_changed_root_is_reported_and_does_not_block_destroy() {
         let before = desired(3);
-        let told = |fingerprint: Option<&str>| {
-            let mut wanted = before.clone();
-            wanted.issuer.fingerprint = fingerprint.map(str::to_owned);
-            reissued(&before, &wanted).map(|(summary, _)| summary)
+        let reported = |fingerprint: Option<&str>| {
+            let mut configured = before.clone();
+            configured.issuer.fingerprint = fingerprint.map(str::to_owned);
+            reissued(&before, &configured).map(|(summary, _)| summary)
         };
-        assert_eq!(told(before.issuer.fingerprint.as_deref()), None);
+        assert_eq!(reported(before.issuer.fingerprint.as_deref()), None);
         assert_eq!(
-            told(Some("f00d")).as_deref(),
+            reported(Some("f00d")).as_deref(),
             Some("CA main has a different root certificate")
         );
         assert_eq!(
-            told(None).as_deref(),
+            reported(None).as_deref(),
             Some("CA main would be recreated with a different root certificate")
         );
         let mut problems = Problems::default();
-        let mut wanted = before.clone();
-        wanted.issuer.fingerprint = Some("f00d".to_owned());
-        crate::etcd_cluster::preflight::combinations::refuse(&before, &wanted, &mut problems);
+        let mut configured = before.clone();
+        configured.issuer.fingerprint = Some("f00d".to_owned());
+        crate::etcd_cluster::preflight::combinations::refuse(&before, &configured, &mut problems);
         assert_eq!(problems.0, [], "a destroy plans first");
     }
 }

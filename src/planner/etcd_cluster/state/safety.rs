@@ -1,4 +1,4 @@
-//! May a voting member be disrupted now? Unknown health is never healthy.
+//! Decides whether a voter may be disrupted. Unknown health counts as unhealthy.
 
 use std::collections::BTreeSet;
 
@@ -43,7 +43,7 @@ fn may_disrupt_later(state: &ClusterState<'_>, node: &NodeKey) -> bool {
         && check_single_leader(state).is_ok()
 }
 
-/// The same by the observation alone.
+/// Like [`may_disrupt`], but based on the observation alone.
 pub(crate) fn may_disrupt_now(state: &ClusterState<'_>, node: &NodeKey) -> Result<(), Unsafe> {
     let own = state
         .observed
@@ -70,21 +70,21 @@ fn check_quorum_without(
     let others = state.nodes().filter(|key| *key != node);
     let (healthy, rest): (Vec<&NodeKey>, Vec<&NodeKey>) =
         others.partition(|key| state.is_healthy(key) || recovering.contains(key));
-    // A member that answers for two nodes is one, and one that answers for this node too goes with it.
+    // Count by member ID: one member may answer for two nodes, including the one being disrupted.
     let known = |key: &NodeKey| state.observed.member(key).map(|etcd| etcd.member_id);
     let own = known(node);
     let (counted, recovering_only): (Vec<_>, Vec<_>) = healthy
         .iter()
         .map(|key| known(key))
         .partition(Option::is_some);
-    // Former members vote until they have left. They are counted on only to mend one that does not serve anyway.
+    // Former members vote until they are removed. They count only when repairing a member that is already down.
     let former = healthy_former(state).filter(|_| !state.is_healthy(node));
     let counted: BTreeSet<_> = counted
         .into_iter()
         .chain(former.map(Some))
         .filter(|id| *id != own)
         .collect();
-    // A single member has no stand-in: it is disrupted or never changed.
+    // A single member must be disruptable, or it could never be changed.
     if state
         .quorum()
         .allows_disruption(counted.len() + recovering_only.len())
@@ -92,7 +92,7 @@ fn check_quorum_without(
         return Ok(());
     }
     if let Some(exceptions) = &state.desired.change.exceptions {
-        // Service stops until it is back, and no node could join before: its own return must make the quorum.
+        // This causes an outage, but no node could join before the restart. The member's return must restore quorum.
         let is_expected = |key: &&NodeKey| exceptions.without.contains(*key);
         let mut unknown = unknown_members(state.desired, &state.observed).into_iter();
         let is_enough = counted.len() + recovering_only.len() + 1 >= state.quorum().size();
@@ -135,10 +135,10 @@ fn healthy<'a>(state: &'a ClusterState<'_>) -> impl Iterator<Item = &'a EtcdFact
     keys.filter_map(|key| state.observed.member(key))
 }
 
-/// The list and the alarms are the cluster's, so one whole answer is enough.
+/// The member list and the alarms are cluster-wide, so one complete response is enough.
 pub(crate) fn check_member_list_known(state: &ClusterState<'_>) -> Result<(), Unsafe> {
-    let is_whole = |etcd: &EtcdFact| etcd.error.is_empty() && !etcd.members.is_empty();
-    if healthy(state).any(is_whole) {
+    let is_complete = |etcd: &EtcdFact| etcd.error.is_empty() && !etcd.members.is_empty();
+    if healthy(state).any(is_complete) {
         return Ok(());
     }
     let why = healthy(state).next();
@@ -147,7 +147,7 @@ pub(crate) fn check_member_list_known(state: &ClusterState<'_>) -> Result<(), Un
     })
 }
 
-/// One cluster, one leader, and no doubt about the data.
+/// Requires that all healthy members report the same cluster and leader, and that there is no CORRUPT alarm.
 pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe> {
     let views: BTreeSet<(u64, u64)> = healthy(state)
         .map(|etcd| (etcd.cluster_id, etcd.leader_id))
@@ -162,7 +162,7 @@ pub(crate) fn check_single_leader(state: &ClusterState<'_>) -> Result<(), Unsafe
     Ok(())
 }
 
-/// Whether `id` may leave the list: the others must be a quorum of what is left.
+/// Whether `id` may be removed: the remaining voters must have a healthy quorum.
 ///
 /// # Errors
 /// [`Unsafe`] with the reason.

@@ -1,4 +1,4 @@
-//! What work by hand leaves behind, where only a person can choose the way out.
+//! States left by manual intervention that only an operator can resolve.
 
 use formats::quorum::Quorum;
 
@@ -12,14 +12,14 @@ use crate::{
     observation::{facts::EtcdFact, observed::Observed},
 };
 
-/// Members that each see a quorum, and not the same one: one of them was restored alone, say. Both sides acknowledge
-/// writes, and by the member list of either the data of the other would be moved aside.
+/// Detects members that belong to different quorums, for example after one was restored on its own. Both sides
+/// acknowledge writes, and planning from either member list would move the other side's data aside.
 pub(crate) fn split_brain(desired: &Desired, observed: &Observed) -> Option<String> {
     let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
     let healthy: Vec<(&NodeKey, &EtcdFact)> = healthy
         .filter_map(|key| Some((key, observed.member(key)?)))
         .collect();
-    // Leaders alone differ during an election, and lists alone while a member joins.
+    // Both must differ: leaders differ during an election, and member lists differ while a member joins.
     let excludes = |one: &EtcdFact, other: &EtcdFact| {
         one.leader_id != other.leader_id
             && !one.members.is_empty()
@@ -51,7 +51,8 @@ fn separate(desired: &Desired, observed: &Observed, key: &NodeKey, others: &str)
     )
 }
 
-/// The same while the larger side has no quorum, as when one of its hosts reboots. It may have the newer writes.
+/// Detects a split brain while the larger side has no quorum, for example during a reboot. That side may have newer
+/// writes.
 pub(crate) fn outnumbered(desired: &Desired, observed: &Observed) -> Option<String> {
     let keys = || desired.nodes.keys();
     let serving = keys().find(|key| observed.is_healthy(key))?;
@@ -156,7 +157,7 @@ mod tests {
     };
 
     #[test]
-    fn no_side_of_a_split_is_chosen_or_called_ready() {
+    fn a_split_brain_blocks_the_plan_and_is_critical() {
         let cluster = desired(3);
         for node in ["1", "2", "3"] {
             let mut seen = observed(&cluster);
@@ -164,17 +165,17 @@ mod tests {
             let own = etcd.member_id;
             etcd.members.retain(|member| member.id == own);
             (etcd.members[0].id, etcd.member_id, etcd.leader_id) = (7, 7, 7);
-            let said = split_brain(&cluster, &seen).expect("a split");
-            assert!(said.starts_with(node), "{said}");
-            assert_eq!(planned(&cluster, &seen), format!("blocked: {said}\n"));
-            assert_eq!(cluster.drift(&seen), [said]);
+            let sentence = split_brain(&cluster, &seen).expect("a split");
+            assert!(sentence.starts_with(node), "{sentence}");
+            assert_eq!(planned(&cluster, &seen), format!("blocked: {sentence}\n"));
+            assert_eq!(cluster.drift(&seen), [sentence]);
             assert_ne!(cluster.status(&seen), "ready");
             assert_eq!(Cluster::new(&cluster, &seen, &[]).health, Health::Critical);
         }
     }
 
     #[test]
-    fn an_election_or_a_list_that_lags_is_no_split() {
+    fn an_election_or_a_stale_member_list_is_not_a_split_brain() {
         let (mut election, mut lag) = (observed(&desired(3)), observed(&desired(3)));
         etcd_mut(&mut election, "2").leader_id += 1;
         etcd_mut(&mut lag, "2").members.pop();

@@ -1,4 +1,4 @@
-//! The cluster's state in one line: `ready`, or what is missing.
+//! The `status` attribute: `ready`, or what is wrong.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub(crate) fn status(desired: &Desired, observed: &Observed) -> String {
     let reasons: Vec<String> = others
         .iter()
         .map(|key| match observed.hosts.get(*key) {
-            // The reason differs each time, and a refresh warns of it.
+            // The reason varies between refreshes, so it is reported in a warning instead.
             Some(Fact::Unknown(_)) => format!("{} is unreachable", desired.called(key)),
             _ => why_not_healthy(desired, observed, key),
         })
@@ -50,7 +50,7 @@ pub(crate) fn status(desired: &Desired, observed: &Observed) -> String {
     )
 }
 
-/// Alarms in words.
+/// Describes the active alarms.
 fn alarms(desired: &Desired, observed: &Observed) -> Vec<String> {
     raised(desired, observed)
         .into_iter()
@@ -61,13 +61,13 @@ fn alarms(desired: &Desired, observed: &Observed) -> Vec<String> {
         .collect()
 }
 
-/// Member ids with their alarms, each once: all members know all of them.
+/// The active alarms by member ID, deduplicated because every member reports all of them.
 pub(crate) fn raised(desired: &Desired, observed: &Observed) -> BTreeSet<(u64, String)> {
     let known = desired.nodes.keys().filter_map(|key| observed.member(key));
     known.flat_map(|etcd| etcd.alarms.clone()).collect()
 }
 
-/// An alarm's member, as sentences call it.
+/// Names the member that raised an alarm.
 pub(crate) fn raiser(desired: &Desired, observed: &Observed, id: u64) -> String {
     let is_it = |key: &&NodeKey| {
         observed
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drop_in_is_named_where_the_member_is_not_well() {
+    fn names_the_drop_in_of_an_unhealthy_member() {
         let desired = desired(1);
         let mut seen = observed(&desired);
         let drop_in = "/etc/systemd/system/etcd-k8s-1.service.d/a.conf";
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn alarms_and_strangers_are_not_ready() {
+    fn is_not_ready_with_alarms_or_unmanaged_members() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         for node in ["1", "2", "3"] {
@@ -167,10 +167,10 @@ mod tests {
         );
         let mut seen = observed(&desired);
         relist(&mut seen, |members| {
-            let mut stranger = members[0].clone();
-            stranger.id = 0xabc;
-            stranger.peer_urls = vec!["https://10.0.1.99:2380".to_owned()];
-            members.push(stranger);
+            let mut unmanaged = members[0].clone();
+            unmanaged.id = 0xabc;
+            unmanaged.peer_urls = vec!["https://10.0.1.99:2380".to_owned()];
+            members.push(unmanaged);
         });
         assert_eq!(
             status(&desired, &seen),

@@ -1,4 +1,4 @@
-//! Hosts of which nothing is known.
+//! Hosts that could not be observed.
 
 use crate::{
     etcd_cluster::{
@@ -9,13 +9,13 @@ use crate::{
     observation::{facts::Fact, observed::Observed},
 };
 
-/// Hosts that were not seen.
+/// One blocker for each unobserved host.
 pub(crate) fn unobserved_hosts(desired: &Desired, observed: &Observed) -> Vec<Blocker> {
     let why = |key| why_unobserved(desired, observed, key);
     desired.nodes.keys().filter_map(why).collect()
 }
 
-/// Why a host was not seen; none if it was.
+/// Why a host was not observed; `None` if it was.
 pub(crate) fn why_unobserved(
     desired: &Desired,
     observed: &Observed,

@@ -9,9 +9,9 @@ use crate::{
     release::version,
 };
 
-/// What the member of a node runs, or what its unit starts if it does not answer.
+/// The version that a member reports or, if it is unreachable, that its unit starts.
 pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<Version> {
-    let told = observed.member(key).map(|etcd| etcd.version.as_str());
+    let reported = observed.member(key).map(|etcd| etcd.version.as_str());
     let started = || {
         let unit = names::unit(&desired.name, key);
         let commands = &observed.host(key)?.units.get(&unit)?.exec_start;
@@ -20,11 +20,11 @@ pub(crate) fn running(desired: &Desired, observed: &Observed, key: &NodeKey) -> 
             .find_map(|command| command.strip_prefix(names::PROGRAM))?;
         program.split_whitespace().next()
     };
-    // What others have built may have more in its version than numbers.
-    version::plain(told.or_else(started)?)
+    // Third-party builds may add a suffix to the version.
+    version::plain(reported.or_else(started)?)
 }
 
-/// Whether the member of a node runs another version than it should.
+/// Whether a member runs a version other than the configured one.
 pub(crate) fn runs_another(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     running(desired, observed, key).is_some_and(|running| running != desired.version)
 }

@@ -157,18 +157,18 @@ pub(crate) fn later_restart(
 pub(crate) fn tolerance(desired: &Desired) -> Option<usize> {
     let members = desired.nodes.len();
     let exceptions = desired.change.exceptions.as_ref();
-    let away = 1 + exceptions.map_or(0, |exceptions| exceptions.without.len());
-    Quorum::of(members).spare(members.saturating_sub(away))
+    let down = 1 + exceptions.map_or(0, |exceptions| exceptions.without.len());
+    Quorum::of(members).spare(members.saturating_sub(down))
 }
 
-/// Ids of members that are known to see a quorum.
+/// The IDs of members that are known to have quorum.
 pub(crate) fn healthy_ids(desired: &Desired, observed: &Observed) -> BTreeSet<u64> {
     let ids = |key: &NodeKey| observed.member(key).map(|etcd| etcd.member_id);
     let nodes = desired.nodes.keys();
-    // A node that is gone was still looked at by the refresh, and by others when its time has come.
-    let gone = desired.change.former.iter().map(|former| &former.key);
-    let gone = gone.filter(|key| !desired.nodes.contains_key(*key));
-    let healthy = nodes.chain(gone).filter(|key| observed.is_healthy(key));
+    // A removed node is still observed by the refresh, and later through the other members.
+    let removed = desired.change.former.iter().map(|former| &former.key);
+    let removed = removed.filter(|key| !desired.nodes.contains_key(*key));
+    let healthy = nodes.chain(removed).filter(|key| observed.is_healthy(key));
     let heard = observed.hosts.values().filter_map(|fact| fact.known());
     let heard = heard.flat_map(|host| host.heard.iter().copied());
     healthy.filter_map(ids).chain(heard).collect()

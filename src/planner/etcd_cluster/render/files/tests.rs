@@ -123,7 +123,7 @@ fn reads_its_own_configuration_back() {
 }
 
 #[test]
-fn the_fingerprint_knows_options_and_no_first_start() {
+fn the_fingerprint_excludes_bootstrap_options() {
     let three = desired(3);
     let key = key("1");
     let of = |desired: &Desired| fingerprint(desired, &key, &desired.nodes[&key]);
@@ -136,7 +136,7 @@ fn the_fingerprint_knows_options_and_no_first_start() {
 }
 
 #[test]
-fn who_joins_is_told_the_members_that_are_listed() {
+fn initial_cluster_of_a_joining_member_matches_the_member_list() {
     let desired = desired(5);
     let mut seen = observed(&desired);
     unlist(&mut seen, "4");
@@ -176,18 +176,18 @@ fn seconds(timer: &str, name: &str, default: i64) -> i64 {
 }
 
 #[test]
-fn timers_renew_in_time_though_the_ca_is_away_for_a_quarter_of_an_hour() {
+fn timers_renew_in_time_despite_a_15_minute_ca_outage() {
     let mut desired = desired(1);
     for hours in [1, 2, 5, 6, 24, 17_520] {
         desired.certificate_lifetime_s = hours * 3600;
         let [_, RenderedFile { content: timer, .. }] = renewal(&desired, &key("1"), Role::Peer);
-        // `*:0/15` looks every 15 minutes.
+        // `*:0/15` runs every 15 minutes.
         let every = seconds(&timer, "OnCalendar=*:0/", 0);
         let late =
             every + seconds(&timer, "RandomizedDelaySec=", 0) + seconds(&timer, "AccuracySec=", 60);
         let life = i64::from(desired.certificate_lifetime_s);
         assert!(late + 15 * 60 < life / 3, "{hours} h: {timer}");
-        // Judged late only after the timer had its turn (`findings::certificates`).
+        // Renewal is overdue only after the timer has had a chance to run (`findings::certificates`).
         assert!(late < life / 10, "{hours} h: {timer}");
     }
 }

@@ -16,7 +16,7 @@ use crate::{
     system_user,
 };
 
-/// Three members as `etcd`, and the configuration that they run as a user of their own.
+/// Three members that run as `etcd`, and a configuration with a dedicated user.
 fn moved() -> (Desired, Observed) {
     let former = desired(3);
     let wanted = former.with(|next| next.user = "etcd-k8s".to_owned());
@@ -36,7 +36,7 @@ fn members_move_to_another_user_one_at_a_time() {
         wait until 1 is healthy
     "#]]
     .assert_eq(&planned(&wanted, &seen));
-    // Others are moved only while all are well.
+    // The next member changes user only while all are healthy.
     stop(&mut seen, "2");
     expect![[r#"
         prepare the host of 2
@@ -56,7 +56,7 @@ fn members_move_to_another_user_one_at_a_time() {
 }
 
 #[test]
-fn what_is_mended_before_its_turn_leaves_a_member_its_data() {
+fn repairs_before_the_restart_keep_the_previous_user() {
     let (wanted, mut seen) = moved();
     data_mut(&mut seen, "2").mode = 0o755;
     expect![[r#"
@@ -75,16 +75,16 @@ fn what_is_mended_before_its_turn_leaves_a_member_its_data() {
         (user("1"), user("2")),
         ("etcd".to_owned(), "etcd".to_owned())
     );
-    // Whose data is another one's by now runs no more as it did.
+    // A member whose data has already changed owner does not keep its previous user.
     data_mut(&mut seen, "1").user = "etcd-k8s".to_owned();
     assert_eq!(as_it_runs(&wanted, &seen, &key("1")).user, "etcd-k8s");
 }
 
 #[test]
-fn a_move_that_was_cut_off_is_told_and_completed() {
+fn reports_and_completes_an_interrupted_user_change() {
     let (wanted, mut seen) = moved();
     *host_mut(&mut seen, "1") = host(&wanted, &key("1"));
-    // Stopped, and given only half of its things.
+    // Stopped, with only some of its files transferred.
     stop(&mut seen, "2");
     data_mut(&mut seen, "2").user = "etcd-k8s".to_owned();
     expect![[r#"
@@ -101,15 +101,15 @@ fn a_move_that_was_cut_off_is_told_and_completed() {
     .assert_eq(&planned(&wanted, &seen));
     // The state has the former user until an apply succeeds.
     let state = desired(3);
-    let said = drift(&state, &seen);
+    let messages = drift(&state, &seen);
     assert!(
-        said.contains(&"1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, expected etcd".to_owned()),
-        "{said:?}"
+        messages.contains(&"1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, expected etcd".to_owned()),
+        "{messages:?}"
     );
 }
 
 #[test]
-fn a_unit_that_somebody_changed_moves_nobody() {
+fn an_edited_unit_does_not_change_the_user() {
     let state = desired(3);
     let mut seen = observed(&state);
     let path = "/etc/systemd/system/etcd-k8s-2.service";
@@ -130,7 +130,7 @@ fn a_unit_that_somebody_changed_moves_nobody() {
 }
 
 #[test]
-fn a_user_of_somebody_else_is_refused() {
+fn rejects_a_user_that_belongs_to_another_owner() {
     let wanted = |user: &str| {
         let mut problems = Problems::default();
         system_user::check(user, &mut problems);
@@ -154,8 +154,8 @@ fn a_user_of_somebody_else_is_refused() {
         .map(|(name, account)| (name.to_owned(), account))
         .into();
         check_user(&wanted, &seen, &mut problems);
-        let said = problems.0.into_iter().map(|problem| problem.summary);
-        said.collect::<Vec<_>>().join("; ")
+        let messages = problems.0.into_iter().map(|problem| problem.summary);
+        messages.collect::<Vec<_>>().join("; ")
     };
     for good in ["etcd", "etcd-k8s", "ldap-user", "new", "_etcd"] {
         assert_eq!(wanted(good), "", "{good}");
@@ -172,7 +172,7 @@ fn a_user_of_somebody_else_is_refused() {
 }
 
 #[test]
-fn a_cluster_of_an_older_build_runs_as_etcd() {
+fn a_cluster_from_an_older_release_runs_as_etcd() {
     assert_eq!(config(3).user, None);
     assert_eq!(desired(3).spec.user, "etcd");
 }

@@ -7,8 +7,8 @@ use crate::etcd_cluster::{
     phases::plan::plan,
 };
 
-/// What is said of three members after a change of facts, compared with how they were before.
-fn said(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
+/// The errors for three members after a change of facts.
+fn errors(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
     let desired = desired(3);
     let before = observed(&desired);
     let mut now = before.clone();
@@ -23,10 +23,10 @@ fn said(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
 }
 
 #[test]
-fn members_on_their_machines_are_in_place() {
-    assert_eq!(said(|_, _| {}), [""; 0]);
-    // Of what cannot be told nothing is said.
-    let silent = said(|_, seen| {
+fn accepts_members_on_their_own_machines() {
+    assert_eq!(errors(|_, _| {}), [""; 0]);
+    // Missing facts cause no error.
+    let silent = errors(|_, seen| {
         lose(seen, "1");
         host_mut(seen, "2").machine_id.clear();
         host_mut(seen, "2").addresses.clear();
@@ -41,8 +41,8 @@ fn swap(desired: &Desired, seen: &mut Observed) {
 }
 
 #[test]
-fn swapped_hosts_are_told_and_nothing_is_done() {
-    let lines = said(swap);
+fn rejects_swapped_hosts() {
+    let lines = errors(swap);
     assert_eq!(lines.len(), 2);
     let line = "nodes.2.host: It has the member of node \"3\". ";
     assert!(lines[0].starts_with(line), "{lines:?}");
@@ -55,7 +55,7 @@ fn swapped_hosts_are_told_and_nothing_is_done() {
         blocked: 3 (10.0.1.13): not the machine of this node: it has the member of node "2"
     "#]]
     .assert_eq(&planned(&desired, &seen));
-    // Drift says this alone: what is missing there was never there.
+    // Drift reports only this, and not the files that the wrong machine lacks.
     expect_test::expect![[r#"
         2 (10.0.1.12): not the machine of this node: it has the member of node "3"
         3 (10.0.1.13): not the machine of this node: it has the member of node "2""#]]
@@ -63,16 +63,16 @@ fn swapped_hosts_are_told_and_nothing_is_done() {
 }
 
 #[test]
-fn two_nodes_on_one_machine_are_told_and_nothing_is_done() {
+fn rejects_two_nodes_on_one_machine() {
     let twins = |desired: &Desired, seen: &mut Observed| {
         *host_mut(seen, "3") = host(desired, &key("2"));
-        // A machine on which nothing says whose it is.
+        // A machine without a manifest.
         host_mut(seen, "3").owner = None;
         for node in ["2", "3"] {
             host_mut(seen, node).addresses = vec!["10.0.1.12".to_owned(), "10.0.1.13".to_owned()];
         }
     };
-    let lines = said(twins);
+    let lines = errors(twins);
     assert_eq!(lines.len(), 1);
     let line = "nodes.3.host: It is also the machine of node \"2\" (machine id machine-2)";
     assert!(lines[0].starts_with(line), "{lines:?}");
@@ -83,7 +83,7 @@ fn two_nodes_on_one_machine_are_told_and_nothing_is_done() {
 }
 
 #[test]
-fn clones_are_told_with_the_command_that_makes_new_ids() {
+fn rejects_clones_with_the_command_to_regenerate_the_id() {
     let cloned = |_: &Desired, seen: &mut Observed| {
         host_mut(seen, "3").machine_id = "machine-2".to_owned();
         host_mut(seen, "3").owner = None;
@@ -93,11 +93,11 @@ fn clones_are_told_with_the_command_that_makes_new_ids() {
     cloned(&desired, &mut seen);
     let mut problems = Problems::default();
     check_machines(&desired, &seen, &observed(&desired), &mut problems);
-    let told = problems.0.pop().expect("a problem");
+    let reported = problems.0.pop().expect("a problem");
     expect_test::expect![[r#"
         Hosts 10.0.1.12 and 10.0.1.13 have the same machine id
         They are clones of one disk: /etc/machine-id says machine-2 on both. systemd, DHCP and this provider tell machines apart by it. Nothing was changed.
-        Hint: Run `rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on 10.0.1.13, and on every other clone but one."#]].assert_eq(&format!("{}\n{}", told.summary, told.detail));
+        Hint: Run `rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup && reboot` as root on 10.0.1.13, and on every other clone but one."#]].assert_eq(&format!("{}\n{}", reported.summary, reported.detail));
     assert_eq!(problems.0, []);
     expect_test::expect![[r#"
         blocked: 3 (10.0.1.13): not the machine of this node: it is a clone of the machine of node "2", with the same /etc/machine-id
@@ -105,41 +105,45 @@ fn clones_are_told_with_the_command_that_makes_new_ids() {
 }
 
 #[test]
-fn another_machine_than_before_is_told() {
-    let lines = said(|_, seen| {
+fn rejects_a_changed_machine() {
+    let lines = errors(|_, seen| {
         host_mut(seen, "2").machine_id = "machine-9".to_owned();
         host_mut(seen, "2").owner = None;
     });
     let line = "nodes.2.host: Its machine id is machine-9, but the node's machine had machine-2,";
     assert!(lines.len() == 1 && lines[0].starts_with(line), "{lines:?}");
-    // What the node wrote down there counts for more.
-    let renewed = said(|_, seen| host_mut(seen, "2").machine_id = "machine-9".to_owned());
+    // The node's manifest takes precedence over the machine ID.
+    let renewed = errors(|_, seen| host_mut(seen, "2").machine_id = "machine-9".to_owned());
     assert_eq!(renewed, [""; 0]);
 }
 
 #[test]
-fn a_machine_is_remembered_while_its_host_is_not_seen() {
+fn remembers_the_machine_of_an_unreachable_host() {
     let desired = desired(3);
     let known = observed(&desired);
-    let mut away = known.clone();
-    lose(&mut away, "2");
-    let away = away.remembering(&known).remembering(&Observed::default());
-    assert_eq!(away.machine(&key("2")), Some("machine-2"));
-    let stored = Observed::load(&away.store()).expect("ours").expect("facts");
+    let mut unreachable = known.clone();
+    lose(&mut unreachable, "2");
+    let unreachable = unreachable
+        .remembering(&known)
+        .remembering(&Observed::default());
+    assert_eq!(unreachable.machine(&key("2")), Some("machine-2"));
+    let stored = Observed::load(&unreachable.store())
+        .expect("ours")
+        .expect("facts");
     let mut other = known.clone();
     host_mut(&mut other, "2").machine_id = "machine-9".to_owned();
     host_mut(&mut other, "2").owner = None;
     let mut problems = Problems::default();
     check_machines(&desired, &other, &stored, &mut problems);
     assert_eq!(problems.0.len(), 1, "{problems:?}");
-    // A refresh that sees the host takes its machine for that of the node.
+    // A refresh that observes the host accepts it as the node's machine.
     let seen = other.clone().remembering(&stored);
     assert_eq!(seen.machine(&key("2")), Some("machine-9"));
 }
 
 #[test]
-fn a_host_without_the_address_of_its_member_is_told() {
-    let lines = said(|_, seen| {
+fn rejects_a_host_without_the_address_of_its_member() {
+    let lines = errors(|_, seen| {
         host_mut(seen, "2").owner = None;
         host_mut(seen, "2").addresses = vec!["10.0.1.14".to_owned()];
     });
@@ -148,7 +152,7 @@ fn a_host_without_the_address_of_its_member_is_told() {
 }
 
 #[test]
-fn a_lost_address_and_a_copied_machine_id_keep_nobody_from_being_mended() {
+fn a_lost_address_or_a_copied_machine_id_does_not_block_repairs() {
     let change = |_: &Desired, seen: &mut Observed| {
         host_mut(seen, "3").addresses = vec!["10.0.1.14".to_owned()];
         host_mut(seen, "3").etcd = None;
@@ -166,7 +170,7 @@ fn a_lost_address_and_a_copied_machine_id_keep_nobody_from_being_mended() {
 }
 
 #[test]
-fn a_host_with_files_of_a_node_that_was_taken_back_is_told_how_to_be_cleared() {
+fn explains_how_to_clear_the_files_of_a_reverted_node() {
     let is_told = |other: &str| {
         let (wanted, before) = (desired(4), observed(&desired(3)));
         let (mut now, mut problems) = (observed(&wanted), Problems::default());

@@ -6,7 +6,7 @@ use crate::etcd_cluster::{
     step::Step,
 };
 
-/// Whether node 1 may be disrupted, in a word, after a change of facts.
+/// Whether node 1 may be disrupted after a change of facts.
 fn check(members: usize, change: impl Fn(&mut Observed)) -> &'static str {
     let desired = desired(members);
     let mut observed = observed(&desired);
@@ -23,7 +23,7 @@ fn check(members: usize, change: impl Fn(&mut Observed)) -> &'static str {
 
 #[test]
 fn the_others_must_be_a_quorum() {
-    for (members, away, verdict) in [
+    for (members, down, verdict) in [
         (1, &[][..], "yes"),
         (1, &["1"], "yes"),
         (2, &[], "pair"),
@@ -41,18 +41,18 @@ fn the_others_must_be_a_quorum() {
     ] {
         for take in [lose, stop, silence] {
             let take_all = |seen: &mut Observed| {
-                for node in away {
+                for node in down {
                     take(seen, node);
                 }
             };
             let verdicts = check(members, take_all);
-            assert_eq!(verdicts, verdict, "{members} members without {away:?}");
+            assert_eq!(verdicts, verdict, "{members} members without {down:?}");
         }
     }
 }
 
 #[test]
-fn who_was_not_looked_at_is_not_healthy() {
+fn an_unobserved_member_is_not_healthy() {
     let unlook = |seen: &mut Observed| drop(seen.hosts.remove(&key("3")));
     assert_eq!(check(3, unlook), "no quorum");
     let unasked = |seen: &mut Observed| host_mut(seen, "3").etcd = None;
@@ -73,7 +73,7 @@ fn learners_have_no_vote() {
         etcd_mut(seen, "3").is_learner = true;
         relist(seen, |members| members[2].is_learner = true);
     };
-    // Two voters: the other one is no quorum of two.
+    // With two voters, the other one alone is not a quorum.
     assert_eq!(check(3, learner), "no quorum");
     let learners = |seen: &mut Observed| {
         learner(seen);
@@ -84,19 +84,19 @@ fn learners_have_no_vote() {
 }
 
 #[test]
-fn voters_that_are_no_nodes_count() {
-    let stranger = |seen: &mut Observed| {
+fn unmanaged_voters_count_towards_the_quorum_size() {
+    let unmanaged = |seen: &mut Observed| {
         relist(seen, |members| {
             for index in [7, 8] {
-                let mut stranger = members[0].clone();
-                stranger.id = index;
-                stranger.peer_urls = vec![format!("https://10.0.9.{index}:2380")];
-                members.push(stranger);
+                let mut unmanaged = members[0].clone();
+                unmanaged.id = index;
+                unmanaged.peer_urls = vec![format!("https://10.0.9.{index}:2380")];
+                members.push(unmanaged);
             }
         });
     };
-    // Five voters want three, and two others are known.
-    assert_eq!(check(3, stranger), "no quorum");
+    // Five voters need a quorum of three, and only two others are known to be healthy.
+    assert_eq!(check(3, unmanaged), "no quorum");
     assert_eq!(check(3, |seen| unlist(seen, "1")), "yes");
 }
 
@@ -108,7 +108,7 @@ fn all_must_see_one_cluster_and_one_leader() {
 }
 
 #[test]
-fn a_list_that_nobody_told_is_unknown() {
+fn requires_a_member_list_from_some_member() {
     let mute = |seen: &mut Observed| {
         relist(seen, Vec::clear);
         for node in ["1", "2", "3"] {
@@ -142,12 +142,12 @@ fn corrupt_data_stops_everything() {
 }
 
 #[test]
-fn what_will_be_mended_counts_for_announcing_alone() {
+fn planned_repairs_count_only_in_the_preview() {
     let desired = desired(3);
     let mut observed = observed(&desired);
     stop(&mut observed, "3");
-    let later = |observed: &Observed, mended: &[&str]| {
-        let nodes = mended.iter().map(|node| key(node)).collect();
+    let later = |observed: &Observed, repaired: &[&str]| {
+        let nodes = repaired.iter().map(|node| key(node)).collect();
         let state = ClusterState::new(&desired, observed).after(&Step::AwaitHealthy { nodes });
         may_disrupt_later(&state, &key("1"))
     };
@@ -157,17 +157,17 @@ fn what_will_be_mended_counts_for_announcing_alone() {
     stop(&mut observed, "2");
     assert!(!later(&observed, &["3"]));
     assert!(later(&observed, &["2", "3"]));
-    // Nothing is done before it that could change the verdict.
+    // No earlier step changes the verdict.
     assert!(!later(
         &crate::etcd_cluster::fixture::observed(&desired),
         &[]
     ));
-    // It cannot stand in for itself.
+    // A member's own recovery does not count.
     assert!(!later(&observed, &["1", "3"]));
 }
 
 #[test]
-fn says_who_is_not_healthy_and_why() {
+fn names_unhealthy_members_and_the_reason() {
     let desired = desired(3);
     let mut observed = observed(&desired);
     lose(&mut observed, "3");
