@@ -41,9 +41,11 @@ pub(crate) enum Action {
     Provider,
     /// Builds the provider, with the helper for this machine's architecture, and installs it for this user's CLIs.
     Install,
-    /// Runs a step of a release; see docs/releasing.md.
-    #[command(subcommand)]
-    Release(ReleaseStep),
+    /// Runs a step of a release; see docs/releasing.md. Without a step, writes an unsigned zip for this machine to target/dist.
+    Release {
+        #[command(subcommand)]
+        step: Option<ReleaseStep>,
+    },
     /// Runs the stages format, build, lint, tests, real and acceptance.
     Test {
         /// Stages, or parts of test names such as `acceptance::drift`. A single test shows its output.

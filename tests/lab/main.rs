@@ -89,7 +89,7 @@ fn run(action: Action) -> Outcome {
                 .exec()
                 .into())
         }
-        Action::Release(step) => release_step(&home, step),
+        Action::Release { step } => release_step(&home, step),
         Action::Test { names } => test(&home, &Stage::ALL, &names, Selection::short),
         Action::Soak { names } => test(&home, &Stage::SOAK, &names, Selection::soak),
         Action::Tofu { arguments } => cli(&home, Cli::Tofu, &arguments),
@@ -127,12 +127,13 @@ fn run(action: Action) -> Outcome {
     }
 }
 
-fn release_step(home: &Home, step: ReleaseStep) -> Outcome {
+fn release_step(home: &Home, step: Option<ReleaseStep>) -> Outcome {
     let path = match step {
-        ReleaseStep::Prepare { version } => return done(release::prepare(&version)),
-        ReleaseStep::Helper { arch } => release::build_helper(home, arch)?,
-        ReleaseStep::Provider { arch } => release::build_provider(home, arch)?,
-        ReleaseStep::Pack { sign, .. } => release::pack_parts(home, sign.as_deref())?,
+        None => release::pack_native(home)?,
+        Some(ReleaseStep::Prepare { version }) => return done(release::prepare(&version)),
+        Some(ReleaseStep::Helper { arch }) => release::build_helper(home, arch)?,
+        Some(ReleaseStep::Provider { arch }) => release::build_provider(home, arch)?,
+        Some(ReleaseStep::Pack { sign, .. }) => release::pack_parts(home, sign.as_deref())?,
     };
     say!("{}", path.display());
     Ok(ExitCode::SUCCESS)

@@ -17,7 +17,7 @@ use crate::home::{self, Home};
 use crate::platform::{Architecture, Platform};
 use crate::prerequisite;
 use crate::repository;
-use crate::workspace::PROVIDER;
+use crate::workspace::{self, PROVIDER};
 
 /// The registry manifest in the repository.
 const MANIFEST: &str = "terraform-registry-manifest.json";
@@ -34,6 +34,15 @@ pub fn pack_parts(home: &Home, key: Option<&str>) -> Result<PathBuf, Error> {
     let directory = repository::root().join("target/dist");
     write(&providers, &directory, key)?;
     Ok(directory)
+}
+
+/// Builds an unsigned zip whose provider and only helper are for this machine's architecture, and returns it.
+pub fn pack_native(home: &Home) -> Result<PathBuf, Error> {
+    prerequisite::for_builds(home)?;
+    prerequisite::for_releases(home)?;
+    let helpers = [workspace::released_helper(Architecture::NATIVE)?];
+    let provider = workspace::released_provider(Architecture::NATIVE, &helpers)?;
+    pack(&provider, &repository::root().join("target/dist"), None)
 }
 
 /// Packs one provider for this machine into `directory`, replacing its contents, and returns the zip.
