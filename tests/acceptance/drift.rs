@@ -376,7 +376,7 @@ fn a_certificate_that_is_late_is_said_and_issued_anew() -> Outcome {
         assert_eq!(plan.code, 2, "{plan}");
         let role = arguments[0];
         plan.expect_says(&format!(
-            "1 ({address}): renewal of the {role} certificate is overdue"
+            "node 1 ({address}): renewal of the {role} certificate is overdue"
         ));
         plan.expect_says(&format!("issue the {role} certificate of node 1"));
         site.apply()?.expect_ok();

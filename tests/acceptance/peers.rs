@@ -187,7 +187,7 @@ mod soak {
         for host in &site.hosts()[..2] {
             host.root_text(&["sed", "-i", "/db3.test/d", "/etc/hosts"])?;
         }
-        let cause = "db3.test, the advertised name of 3";
+        let cause = "db3.test, the advertised name of node 3";
         site.plan()?.expect_says(cause);
         let wipe = "systemctl stop etcd-demo-3; rm -r /var/lib/etcd/etcd-demo-3/member";
         site.hosts()[2].root_text(&["sh", "-ec", wipe])?;

@@ -132,7 +132,7 @@ fn unit_failure(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Fi
     let unit = names::unit(&desired.name, key);
     let reason = &host.units.get(&unit)?.reason;
     (!reason.is_empty()).then(|| {
-        let sentence = format!("{}: {unit} logged: {reason}", desired.called(key));
+        let sentence = format!("node {}: {unit} logged: {reason}", desired.called(key));
         let journal = format!("journalctl -u {unit} -n 50 --no-pager");
         warning(sentence, Some(inspect(desired, key, journal)))
     })
@@ -142,7 +142,7 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Findi
     let fsync_ms = host.etcd.as_ref()?.disk_ms;
     (fsync_ms >= SLOW_FSYNC_MS).then(|| {
         let sentence = format!(
-            "{}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
+            "node {}: WAL fsync takes up to {fsync_ms} ms; etcd recommends less than 10 ms",
             desired.called(key)
         );
         warning(sentence, Some(inspect(desired, key, "iostat -x 5 2")))
@@ -152,7 +152,7 @@ fn slow_disk(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Findi
 fn unreachable_ca(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<Finding> {
     (!host.ca_error.is_empty()).then(|| {
         let sentence = format!(
-            "{} cannot renew its certificates: {}",
+            "node {} cannot renew its certificates: {}",
             desired.called(key),
             host.ca_error
         );

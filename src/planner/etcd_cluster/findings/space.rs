@@ -129,7 +129,7 @@ mod tests {
         assert_eq!(
             drift(&desired, &seen),
             [
-                "2 (10.0.1.12): etcd-k8s-2 refuses writes: the NOSPACE alarm is still active, although its database is \
+                "node 2 (10.0.1.12): etcd-k8s-2 refuses writes: the NOSPACE alarm is still active, although its database is \
              below the quota"
             ]
         );
@@ -163,8 +163,7 @@ mod tests {
         for node in ["1", "2", "3"] {
             etcd_mut(&mut seen, node).alarms.clear();
         }
-        let why =
-            "2 (10.0.1.12): the database of etcd-k8s-2 is near its quota and needs defragmentation";
+        let why = "node 2 (10.0.1.12): the database of etcd-k8s-2 is near its quota and needs defragmentation";
         assert_eq!(drift(&desired, &seen)[1], why);
         assert_eq!(actions(&desired, &seen).len(), 4);
     }

@@ -26,7 +26,7 @@ pub(crate) fn drift(desired: &Desired, observed: &Observed) -> Vec<String> {
         let conflicts = observed.port_conflicts(key).iter();
         conflicts.map(move |conflict| {
             format!(
-                "{}: {}",
+                "node {}: {}",
                 desired.called(key),
                 describe(desired, key, conflict)
             )
@@ -117,7 +117,7 @@ mod tests {
              etcd-k8s-2.service and is not a member of this cluster"
         );
         assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Critical);
-        assert!(planned(&desired, &seen).starts_with("blocked: 2 (10.0.1.12): etcd.service"));
+        assert!(planned(&desired, &seen).starts_with("blocked: node 2 (10.0.1.12): etcd.service"));
     }
 
     #[test]
@@ -127,7 +127,9 @@ mod tests {
         host_mut(&mut seen, "1").port_conflicts = conflict(None);
         assert_eq!(
             desired.drift(&seen),
-            ["1 (10.0.1.11): etcd.service is enabled and uses the ports of etcd-k8s-1.service"]
+            [
+                "node 1 (10.0.1.11): etcd.service is enabled and uses the ports of etcd-k8s-1.service"
+            ]
         );
         assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Warning);
         *host_mut(&mut seen, "1") = bare(&desired, &key("1"));

@@ -25,7 +25,7 @@ pub(crate) fn check_quota(
             &["quota_backend_bytes"],
             "Database exceeds the new quota",
             format!(
-                "The database of {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
+                "The database of node {} is {}, and the quota would be {}, so etcd would refuse all writes. Nothing was \
                  changed.\nHint: Compact and defragment the database first, or set a larger quota.",
                 after.called(key),
                 mebibytes(size),
@@ -65,7 +65,7 @@ mod tests {
         let error = error(4 << 20).expect("refused");
         assert!(
             error.starts_with(
-                "The database of 2 (10.0.1.12) is 16 MiB, and the quota would be 4 MiB"
+                "The database of node 2 (10.0.1.12) is 16 MiB, and the quota would be 4 MiB"
             ),
             "{error}"
         );

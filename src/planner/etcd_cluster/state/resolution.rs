@@ -46,7 +46,7 @@ impl Desired {
             let hosts: Vec<&str> = failing.map(|(_, other)| other.host.as_str()).collect();
             (!hosts.is_empty()).then(|| {
                 format!(
-                    "{}, the advertised name of {}, does not resolve on {}",
+                    "{}, the advertised name of node {}, does not resolve on {}",
                     node.advertise,
                     self.called(key),
                     hosts.join(", ")
@@ -102,7 +102,7 @@ mod tests {
         let mut seen = observed(&desired);
         host_mut(&mut seen, "1").unresolved = vec!["db3.example".to_owned()];
         let cause =
-            "db3.example, the advertised name of 3 (10.0.1.13), does not resolve on 10.0.1.11";
+            "db3.example, the advertised name of node 3 (10.0.1.13), does not resolve on 10.0.1.11";
         assert!(warned(&desired, &seen).contains(cause));
         assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Warning);
         assert_eq!(planned(&desired, &seen), "");

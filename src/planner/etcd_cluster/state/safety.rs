@@ -102,7 +102,7 @@ fn check_quorum_without(
     }
     if voters == 2 && rest.is_empty() {
         return Err(Unsafe::Pair {
-            node: state.desired.called(node),
+            node: format!("node {}", state.desired.called(node)),
         });
     }
     let mut reasons: Vec<String> = rest
@@ -114,7 +114,7 @@ fn check_quorum_without(
     reasons
         .extend(voting.map(|member| format!("{} is not a node of this cluster", called(member))));
     Err(Unsafe::NoQuorum {
-        node: state.desired.called(node),
+        node: format!("node {}", state.desired.called(node)),
         healthy: counted.len() + recovering_only.len(),
         others: voters - 1,
         needed: state.quorum().size(),
@@ -172,7 +172,7 @@ pub(crate) fn may_leave(state: &ClusterState<'_>, key: &NodeKey, id: u64) -> Res
     let left = state.quorum().voters().saturating_sub(1);
     if healthy.len() < Quorum::of(left).size() {
         return Err(Unsafe::NoQuorum {
-            node: key.to_string(),
+            node: format!("node {key}"),
             healthy: healthy.len(),
             others: left,
             needed: Quorum::of(left).size(),

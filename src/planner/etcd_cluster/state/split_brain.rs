@@ -4,6 +4,7 @@ use formats::quorum::Quorum;
 
 use crate::{
     etcd_cluster::{
+        blocker::Location,
         change::Desired,
         names,
         state::membership::{absent, called, is_of_node},
@@ -35,7 +36,9 @@ pub(crate) fn split_brain(desired: &Desired, observed: &Observed) -> Option<Stri
     let others = healthy
         .iter()
         .filter(|(_, other)| excludes(smallest, other));
-    let others: Vec<String> = others.map(|(key, _)| desired.called(key)).collect();
+    let others: Vec<String> = others
+        .map(|(key, _)| Location::of(desired, key).to_string())
+        .collect();
     let others = format!("{}, and both accept writes", others.join(", "));
     Some(separate(desired, observed, key, &others))
 }
@@ -46,7 +49,7 @@ fn separate(desired: &Desired, observed: &Observed, key: &NodeKey, others: &str)
         "{} serves as a separate cluster from {others}. Decide which side's data to keep, move the other side's data \
          away, and apply to rejoin its members. To discard the data of node {key}, run `systemctl stop {} && mv \
          {data} {data}.before` on its host",
-        desired.called(key),
+        Location::of(desired, key),
         names::unit(&desired.name, key)
     )
 }
@@ -59,7 +62,7 @@ pub(crate) fn outnumbered(desired: &Desired, observed: &Observed) -> Option<Stri
     let other = keys().find(|key| observed.is_outdated(key))?;
     let others = format!(
         "{}, which is waiting for quorum and may have newer writes",
-        desired.called(other)
+        Location::of(desired, other)
     );
     (observed.members()?.len() < Quorum::of(desired.nodes.len()).size())
         .then(|| separate(desired, observed, serving, &others))
@@ -100,20 +103,23 @@ pub(crate) fn excluded_majority(desired: &Desired, observed: &Observed) -> Optio
     if !is_alone && !quorum.is_met_by(outside.len() + unobserved) {
         return None;
     }
-    let others: Vec<String> = outside.iter().map(|key| desired.called(key)).collect();
+    let others: Vec<String> = outside
+        .iter()
+        .map(|key| Location::of(desired, key).to_string())
+        .collect();
     let discard = |key: &NodeKey| {
         let data = observed.located(desired, key).paths(key).data;
         let unit = names::unit(&desired.name, key);
         format!(
             "`systemctl stop {unit} && mv {data} {data}.before` on {}",
-            desired.called(key)
+            Location::of(desired, key)
         )
     };
     Some(format!(
         "split brain: {} serves as a separate cluster with {voters} of {} members, and its member list excludes {}, whose data \
          may have newer writes. Decide which side to keep, move the data of every member of the other side aside, and apply. \
          To keep the serving side, start with {}. To discard it, start with {}",
-        desired.called(serving),
+        Location::of(desired, serving),
         quorum.voters(),
         others.join(", "),
         discard(first),
@@ -134,7 +140,7 @@ pub(crate) fn outvoted(desired: &Desired, observed: &Observed) -> Option<String>
     Some(format!(
         "{} has no quorum without {}, which was added manually and never started. Add a `restore` block with from = \
          \"member:{key}\" and a new trigger, and apply. The member keeps its data",
-        desired.called(key),
+        Location::of(desired, key),
         called(voter)
     ))
 }
@@ -166,7 +172,7 @@ mod tests {
             etcd.members.retain(|member| member.id == own);
             (etcd.members[0].id, etcd.member_id, etcd.leader_id) = (7, 7, 7);
             let sentence = split_brain(&cluster, &seen).expect("a split");
-            assert!(sentence.starts_with(node), "{sentence}");
+            assert!(sentence.starts_with(&format!("node {node} ")), "{sentence}");
             assert_eq!(planned(&cluster, &seen), format!("blocked: {sentence}\n"));
             assert_eq!(cluster.drift(&seen), [sentence]);
             assert_ne!(cluster.status(&seen), "ready");

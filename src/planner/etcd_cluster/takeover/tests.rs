@@ -180,7 +180,7 @@ fn a_member_that_is_left_to_the_older_tool_is_drift_and_nothing_else() {
     take(&desired, &mut seen, "3");
     assert_eq!(
         drift(&desired, &seen),
-        ["1 (10.0.1.11): etcd-k8s-1.service still runs its member"]
+        ["node 1 (10.0.1.11): etcd-k8s-1.service still runs its member"]
     );
     assert_eq!(
         status(&desired, &seen),
@@ -621,7 +621,7 @@ fn a_lost_copy_is_drift_also_after_converging() {
         .insert(path.to_owned(), CertificateFact::default());
     assert_eq!(
         desired.drift(&seen),
-        [format!("2 (10.0.1.12): {path} is missing")]
+        [format!("node 2 (10.0.1.12): {path} is missing")]
     );
     assert_eq!(
         planned(&desired, &seen),

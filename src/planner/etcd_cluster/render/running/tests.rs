@@ -103,7 +103,8 @@ fn reports_and_completes_an_interrupted_user_change() {
     let state = desired(3);
     let messages = drift(&state, &seen);
     assert!(
-        messages.contains(&"1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, expected etcd".to_owned()),
+        messages
+            .contains(&"node 1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, expected etcd".to_owned()),
         "{messages:?}"
     );
 }

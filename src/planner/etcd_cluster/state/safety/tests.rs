@@ -176,6 +176,6 @@ fn names_unhealthy_members_and_the_reason() {
     assert_eq!(
         reason.to_string(),
         "1 of the other 2 members are known to be healthy, and 2 must be, or the cluster loses \
-         quorum while 1 (10.0.1.11) is down (3 (10.0.1.13) is unreachable: connection timed out)"
+         quorum while node 1 (10.0.1.11) is down (3 (10.0.1.13) is unreachable: connection timed out)"
     );
 }
