@@ -70,13 +70,21 @@ pub fn shown(text: &str) -> String {
     plain(text).unwrap_or_else(|| text.to_owned())
 }
 
+/// Stands for a line break in text from a host, so that no host can print a line that passes for a diagnostic.
+const LINE_SEPARATOR: &str = " / ";
+
+/// Formats a log excerpt from a host with each entry on its own indented line, starting with a line break.
+pub fn indented(excerpt: &str) -> String {
+    format!("\n  {}", shown(excerpt).replace(LINE_SEPARATOR, "\n  "))
+}
+
 fn in_one_line(text: &str, line: impl Fn(&str) -> String) -> String {
     let lines = text.split(['\n', '\r']);
     let lines: Vec<String> = lines
         .map(|found| line(&found.replace(is_control, " ")))
         .filter(|line| !line.is_empty())
         .collect();
-    lines.join(" / ")
+    lines.join(LINE_SEPARATOR)
 }
 
 /// What moves or colours the text around it on a terminal, changes its direction or cannot be seen.
@@ -106,6 +114,12 @@ fn redact(line: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn log_entries_are_indented_on_their_own_lines() {
+        let received = shown("wal: bad crc\nError: forged");
+        assert_eq!(indented(&received), "\n  wal: bad crc\n  Error: forged");
+    }
 
     #[test]
     fn output_is_shown_in_one_line_without_secrets() {

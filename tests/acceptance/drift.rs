@@ -2,7 +2,7 @@
 
 use lab::{Host, HostSpec, Release};
 use serde_json::json;
-use tests::{Outcome, Run, Site, cluster::until};
+use tests::{Outcome, Run, Site, cluster::until, page::code};
 
 mod units;
 
@@ -444,8 +444,18 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
     for key in ["1", "2", "3"] {
         plan.expect_says(&format!("restart node {key}; "));
     }
+    // The README shows this plan for a cluster named k8s.
+    let readme = code("README.md", "## Example", "text")?;
+    let printed: Vec<&str> = plan.text.lines().map(unframed).collect();
+    for line in readme[0].replace("k8s", "demo").lines() {
+        assert!(printed.contains(&line.trim()), "{line:?} is not in {plan}");
+    }
+    let listed = "steps of this change";
+    assert_eq!(plan.text.matches(listed).count(), 1, "{plan}");
     site.apply()?.expect_ok();
     site.expect_no_change()?;
+    let empty = site.plan()?;
+    assert!(!empty.text.contains(listed), "{empty}");
     let conf = site.hosts()[1].root_text(&["cat", "/etc/etcd/etcd-demo-2-conf.yaml"])?;
     assert!(conf.contains("snapshot-count: 20000"), "{conf}");
     site.down()

@@ -1,9 +1,9 @@
-//! `change_plan`: the steps of a change in sentences.
+//! The `change_plan` attribute, and the warning that lists the same steps.
 //!
-//! Each begins with the number of its change. Core folds the elements that a list had before: a step that
-//! the last change took too would not be seen.
+//! Each element starts with the number of its change. The CLI hides list elements that are unchanged, so without the
+//! number a step that the previous change also took would not be shown.
 
-use tf_plugin::Value;
+use tf_plugin::{Diagnostics, Value};
 
 use crate::common::texts;
 
@@ -15,7 +15,24 @@ pub(crate) fn announce(planned: &mut Value, prior: &Value, steps: Vec<String>) {
     set(planned, number(prior) + 1, steps);
 }
 
-/// Records the steps that the last change took in truth.
+/// Lists the steps of an update in one warning, unless there are none or the plan has failed.
+///
+/// The diff of `change_plan` mixes them with the steps of the previous change, and a warning is the only other output
+/// that a provider can add to a plan. `what` names the resource, because the CLI merges warnings with the same summary.
+pub(crate) fn list_steps(what: &str, steps: &[String], diagnostics: &mut Diagnostics) {
+    if steps.is_empty() || diagnostics.has_errors() {
+        return;
+    }
+    // The CLI does not wrap indented lines.
+    let width = steps.len().to_string().len() + 2;
+    let lines: Vec<String> = (1_usize..)
+        .zip(steps)
+        .map(|(number, step)| format!("{number:>width$}. {step}"))
+        .collect();
+    diagnostics.warning(format!("{what}: steps of this change"), lines.join("\n"));
+}
+
+/// Records the steps that the last change actually took.
 pub(crate) fn correct(state: &mut Value, steps: &[String]) {
     set(state, number(state), steps.to_vec());
 }
@@ -48,6 +65,31 @@ mod tests {
 
     fn steps(steps: &[&str]) -> Vec<String> {
         steps.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn lists_the_steps_in_one_warning() {
+        let mut diagnostics = Diagnostics::new();
+        list_steps(
+            "Cluster k8s",
+            &steps(&["write", "restart"]),
+            &mut diagnostics,
+        );
+        let listed: Vec<_> = diagnostics.iter().collect();
+        assert_eq!(listed.len(), 1);
+        assert_eq!(listed[0].severity, tf_plugin::Severity::Warning);
+        assert_eq!(listed[0].summary, "Cluster k8s: steps of this change");
+        assert_eq!(listed[0].detail, "  1. write\n  2. restart");
+    }
+
+    #[test]
+    fn lists_nothing_for_an_empty_or_failed_plan() {
+        let mut diagnostics = Diagnostics::new();
+        list_steps("Cluster k8s", &[], &mut diagnostics);
+        assert_eq!(diagnostics.iter().count(), 0);
+        diagnostics.error("Refused", "");
+        list_steps("Cluster k8s", &steps(&["restart"]), &mut diagnostics);
+        assert_eq!(diagnostics.iter().count(), 1);
     }
 
     #[test]

@@ -213,7 +213,9 @@ async fn plan_change<K: Kind>(
     }
     let has_drift = !texts(prior, "drift").is_empty();
     let has_steps = !outlook.steps.is_empty() || has_drift;
+    let what = titled::<K::Desired>(desired.name().as_str());
     if has_steps {
+        change_plan::list_steps(&what, &outlook.steps, diagnostics);
         change_plan::announce(planned, prior, outlook.steps);
     }
     // What the refresh said was of the prior configuration, even if an apply that was cut off has left nothing to do.
@@ -223,7 +225,6 @@ async fn plan_change<K: Kind>(
         common::unknown(planned, &["status"]);
     }
     if has_drift || planned != prior {
-        let what = titled::<K::Desired>(desired.name().as_str());
         for reason in outlook.blocked {
             diagnostics.warning(
                 format!("{what}: something cannot be done now"),

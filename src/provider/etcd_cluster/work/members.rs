@@ -196,7 +196,7 @@ impl ClusterWork<'_> {
         let reason = unit_fact.map_or("", |unit| &unit.reason);
         let says = match reason {
             "" => String::new(),
-            reason => format!("; etcd says: {}", reason.replace('\n', " / ")),
+            reason => format!(". etcd logged:{}", host::indented(reason)),
         };
         let mut hint = common::journal(&unit, &self.hosts.target(key).host);
         if !self.desired.change.former.is_empty() && held(&self.last).members().is_none() {
