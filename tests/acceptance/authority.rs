@@ -182,7 +182,7 @@ resource "etcd_cluster" "demo" {{
         site.hosts()[0].root_text(&register)?;
         let destroy = site.destroy()?;
         destroy.expect_ok();
-        destroy.expect_says("Cluster demo was taken away too");
+        destroy.expect_says("Cluster demo was also removed");
         for host in site.hosts() {
             host.root_text(&["test", "!", "-e", "/var/lib/etcd-node"])?;
             until("no unit is left", || {

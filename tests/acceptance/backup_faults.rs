@@ -244,6 +244,7 @@ fn a_failed_creation_leaves_nothing_and_unusable_settings_fail_at_plan() -> Outc
     let saved = format!("\u{feff}{}", identity.replace('\n', "\r\n"));
     site.write("identity.txt", &saved)?;
     restore("latest", "identity.txt")?;
-    site.plan()?.expect_says("Cluster demo gets the data of 20");
+    site.plan()?
+        .expect_says("Cluster demo will be restored from 20");
     site.down()
 }

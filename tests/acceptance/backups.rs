@@ -432,7 +432,7 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("stop all members and restore backup 20");
-    plan.expect_says("Cluster demo gets the data of 20");
+    plan.expect_says("Cluster demo will be restored from 20");
     let events = Member {
         cluster: "events",
         port: 2479,
@@ -581,7 +581,7 @@ fn snapshots_are_taken_on_demand_and_before_the_end() -> Outcome {
     site.apply()?.expect_ok();
     let refused = site.destroy()?;
     assert!(!refused.is_ok());
-    refused.expect_says("Cluster demo stays: there is no final snapshot");
+    refused.expect_says("Cluster demo was not destroyed: the final snapshot failed");
     // Neither a copy on this machine nor one of an earlier try makes up for a bucket that refuses.
     let id = site.state("etcd_cluster.demo")?["id"].clone();
     let earlier = BackupName {
@@ -601,7 +601,7 @@ fn snapshots_are_taken_on_demand_and_before_the_end() -> Outcome {
     site.write("main.tf", &site.with(&last("beside").replace('{', &both))?)?;
     site.apply()?.expect_ok();
     let refused = site.destroy()?;
-    refused.expect_says("Cluster demo stays: there is no final snapshot");
+    refused.expect_says("Cluster demo was not destroyed: the final snapshot failed");
     refused.expect_says("AccessDenied");
     site.write("main.tf", &former)?;
     site.write("main.tf", &site.with(&last("kept"))?)?;
@@ -609,8 +609,8 @@ fn snapshots_are_taken_on_demand_and_before_the_end() -> Outcome {
     assert!(member.etcdctl(&["get", "color"])?.ends_with("blue"));
     let gone = site.destroy()?;
     gone.expect_ok();
-    gone.expect_says("The last snapshot of cluster demo is kept");
-    gone.expect_says("It is in /");
+    gone.expect_says("The final snapshot of cluster demo was saved");
+    gone.expect_says("It is stored in /");
     let kept = found(&site.directory().join("kept"), ".db.age")
         .pop()
         .ok_or("a snapshot")?;

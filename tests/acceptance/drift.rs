@@ -480,7 +480,8 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     site.write("main.tf", &without)?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 0, "a host that is down is no change: {plan}");
-    plan.expect_says("was not seen");
+    plan.expect_says("could not be observed");
+    plan.expect_says("Its last known state is used.");
     // What changes there waits, and no apply says that it is done.
     let changed = site.with("server_sans         = [\"etcd.example\"]")?;
     site.write("main.tf", &changed)?;

@@ -187,6 +187,6 @@ fn a_mocked_issuer_is_valid_and_one_that_cannot_be_asked_is_told_at_plan() -> Ou
     site.init()?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
-    plan.expect_says("The CA main cannot be asked now");
+    plan.expect_says("The CA main is unreachable");
     site.down()
 }

@@ -108,7 +108,7 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
     site.write("main.tf", &configuration(&site, &right))?;
     site.apply()?.expect_ok();
     let changed = [
-        "shows another host key than the known one",
+        "presented an unexpected host key",
         "the host was reinstalled",
         "another machine answers at this address",
     ];

@@ -132,8 +132,8 @@ mod soak {
         site.write("main.tf", &text.replace("image 1", "image 2"))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
-        plan.expect_says("Cluster demo could lose its data by this run");
-        plan.expect_says("of 3 members it can lose 1");
+        plan.expect_says("Cluster demo could lose its data in this run");
+        plan.expect_says("has 3 members and can lose 1");
 
         // The way that the refusal names is open.
         plan.expect_says("one machine at a time, and apply without -target");

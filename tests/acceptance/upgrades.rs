@@ -41,7 +41,7 @@ fn a_cluster_goes_over_two_minor_versions_in_one_apply() -> Outcome {
     at("3.7.3")?;
     let failed = site.apply()?;
     assert!(!failed.is_ok());
-    failed.expect_says("all members run etcd 3.5.21 again and serve");
+    failed.expect_says("all members were rolled back to etcd 3.5.21 and are healthy");
     assert_eq!(versions(&site)?, ["3.5.21"]);
     for host in site.hosts() {
         let clean = "rm -r /etc/systemd/system/etcd-demo-*.d && systemctl daemon-reload";

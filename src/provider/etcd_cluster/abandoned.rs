@@ -74,8 +74,8 @@ pub(crate) async fn take_away(
     if !diagnostics.has_errors() {
         diagnostics.extend(certify::forget(ca, desired).await);
         diagnostics.warning(
-            format!("Cluster {} was taken away too", desired.name),
-            "Its creation had failed after the CA signed for it, and it was in no state.",
+            format!("Cluster {} was also removed", desired.name),
+            "Its creation had failed after the CA issued its certificates, so it was not recorded in any state.",
         );
     }
     Some(diagnostics)

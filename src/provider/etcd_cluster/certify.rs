@@ -32,7 +32,7 @@ pub(super) async fn registered(
         return Ok(None);
     }
     let name = &desired.issuer.name;
-    let mut why = "the issuer names no host".to_owned();
+    let mut why = "the issuer has no hosts".to_owned();
     for key in ca.keys() {
         let host = &ca.target(key).host;
         let query = CaQuery {
@@ -51,7 +51,7 @@ pub(super) async fn registered(
                 continue;
             }
             Err(_) => {
-                why = format!("{host} did not answer within {} s", LOOK.as_secs());
+                why = format!("{host} did not respond within {} s", LOOK.as_secs());
                 continue;
             }
         };
@@ -117,12 +117,13 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
     if let Some(Err(error)) = answers.iter().max_by_key(|answer| answer.is_ok()) {
         diagnostics.warning(
             format!(
-                "The CA {} may not have {} in its register",
+                "The CA {} may not have registered {}",
                 desired.issuer.name, desired.name
             ),
             format!(
-                "{} Certificates are valid and renew all the same, but the CA could be destroyed while this cluster needs \
-                 it.\nHint: When the CA answers, change renew_trigger of the cluster and apply.",
+                "{} The certificates are valid and will still renew, but the CA could be destroyed while this \
+                 cluster depends on it.\nHint: When the CA is reachable, change the cluster's renew_trigger \
+                 and apply.",
                 sentence(&error.line())
             ),
         );
@@ -146,11 +147,11 @@ pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Diagnostics {
     for error in answers.into_iter().filter_map(Result::err) {
         diagnostics.warning(
             format!(
-                "The CA {} still has {} in its register",
+                "The CA {} still lists {} as a consumer",
                 desired.issuer.name, desired.name
             ),
             format!(
-                "{} Before another cluster of this name can be made under it, take the name out of \
+                "{} Before you create another cluster with this name under this CA, remove the name from \
                  {}/consumers.json on the CA host.",
                 sentence(&error.line()),
                 desired.issuer.directory

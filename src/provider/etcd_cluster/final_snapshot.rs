@@ -88,18 +88,18 @@ pub(super) async fn take(
     let location = match taken {
         Ok(taken) => taken.location,
         Err(error) => earlier(target, &to, state).await.ok_or_else(|| {
-            let summary = format!("Cluster {name} stays: there is no final snapshot");
+            let summary = format!("Cluster {name} was not destroyed: the final snapshot failed");
             let mut failed = error.diagnostic(summary);
             failed.detail.push_str(
-                "\nNothing was removed. To remove it without one, take the block final_snapshot away and apply that \
-                 first.",
+                "\nNothing was removed. To destroy the cluster without a snapshot, remove the final_snapshot \
+                 block and apply first.",
             );
             Diagnostics::from(failed)
         })?,
     };
     diagnostics.warning(
-        format!("The last snapshot of cluster {name} is kept"),
-        format!("It is in {location}. Delete it when you no longer need it."),
+        format!("The final snapshot of cluster {name} was saved"),
+        format!("It is stored in {location}. Delete it when you no longer need it."),
     );
     Ok(diagnostics)
 }
@@ -119,7 +119,7 @@ async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> O
     let name = newest(&files, &cluster.id, since_s)?;
     let (path, taken) = (store.places().path(&name), instant(name.taken_s * 1000));
     Some(format!(
-        "{path}, and is from {taken}: no member could give a newer one"
+        "{path} (taken at {taken}; no member could provide a newer one)"
     ))
 }
 

@@ -132,15 +132,15 @@ impl Kind for EtcdCluster {
     fn given_up(desired: &Desired) -> String {
         if desired.issuer.is_foreign() {
             return format!(
-                "What was made stays on the hosts; the next apply goes on from there. To give it up, run on each \
-                 host\n  {}",
+                "What was created stays on the hosts, and the next apply continues from there. To abandon the \
+                 cluster, run on each host\n  {}",
                 names::leave_command(&desired.owner(), &desired.id)
             );
         }
         format!(
-            "What was made stays on the hosts; the next apply goes on from there. To give it up, destroy its CA if \
-             that serves no other cluster: it takes this one away too. Else run on each host\n  {}\
-             \nand take {} out of {}/consumers.json on the host of the CA.",
+            "What was created stays on the hosts, and the next apply continues from there. To abandon the \
+             cluster, destroy its CA if no other cluster uses it, which also removes this unfinished cluster. \
+             Otherwise, run on each host\n  {}\nand remove {} from {}/consumers.json on the CA host.",
             names::leave_command(&desired.owner(), &desired.id),
             desired.name,
             desired.issuer.directory
@@ -157,7 +157,7 @@ impl Kind for EtcdCluster {
         for kept in certify::forget(&target.ca, &former).await.iter() {
             tracing::warn!(
                 error = kept.detail,
-                "the CA keeps the name of a former creation"
+                "the CA still lists an earlier cluster with this name"
             );
         }
     }

@@ -79,7 +79,7 @@ async fn of_nodes(
             // Data that was not looked for must not count as lost.
             let fact = again(&observed, key)
                 .await
-                .unwrap_or_else(|| Fact::Unknown("it stopped answering".to_owned()));
+                .unwrap_or_else(|| Fact::Unknown("it stopped responding".to_owned()));
             observed.hosts.insert(key.clone(), fact);
         }
     }

@@ -73,10 +73,10 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> 
         .await
         .unwrap_or_else(|why| {
             let warning = Diagnostic::warning(
-                format!("The CA {} cannot be asked now", desired.issuer.name),
+                format!("The CA {} is unreachable", desired.issuer.name),
                 format!(
-                    "{} Until it answers, no certificate can be issued, and the apply fails.\nHint: See that \
-                     issuer is that of a CA that was applied, and no value that stands for one, such as \
+                    "{} Until it responds, no certificate can be issued and the apply will fail.\nHint: Check \
+                     that issuer refers to a CA that has been applied, and is not a placeholder such as \
                      mock_outputs.",
                     diagnostics::sentence(&why)
                 ),
@@ -198,9 +198,9 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
                 let warning = Diagnostic::warning(
                     format!("Only the mirror's checksum verifies {file}"),
                     format!(
-                        "This provider does not know its SHA-256, so it believes the checksum file of the mirror.\nHint: \
-                         Put a line with the SHA-256 that the project publishes and {file} into a file, and set \
-                         download {{ sha256sums = … }} to it."
+                        "This provider version does not know the SHA-256 of the archive, so it trusts the \
+                         mirror's checksum file.\nHint: Write a line with the SHA-256 that the project \
+                         publishes and {file} to a file, and set download {{ sha256sums = … }} to it."
                     ),
                 );
                 diagnostics.push(warning.at(Path::attribute("version")));
@@ -213,15 +213,16 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
             diagnostics::hint(&error.hint())
         );
         let diagnostic = match error {
-            download::Error::NoSuchRelease { .. } => {
-                Diagnostic::error(format!("There is no archive of etcd {version}"), detail)
-            }
+            download::Error::NoSuchRelease { .. } => Diagnostic::error(
+                format!("No release archive was found for etcd {version}"),
+                detail,
+            ),
             download::Error::Unverified { .. } => {
-                let what = format!("etcd {version} cannot be checked");
+                let what = format!("etcd {version} cannot be verified");
                 Diagnostic::error(what, detail)
             }
             _ => Diagnostic::warning(
-                format!("Whether there is an etcd {version} is not known"),
+                format!("Could not check whether etcd {version} exists"),
                 detail,
             ),
         };
@@ -253,14 +254,14 @@ pub(super) async fn ask_backup(
     let (name, place) = (&view.wanted.name, Path::attribute("restore").member("from"));
     if let Some(survivor) = restore.survivor() {
         let told = if is_new {
-            let detail =
-                "A new cluster has none. Name a backup, or the member of a cluster that exists.";
+            let detail = "A new cluster has no members to recover from. Set restore.from to a backup; member:<key> \
+                 applies only to an existing cluster.";
             Diagnostic::error(format!("There is no member {survivor}"), detail)
         } else {
             Diagnostic::warning(
-                format!("Cluster {name} continues with the data of member {survivor} alone"),
-                "What that member had not got yet is lost, and all others get its data. This is for a quorum that is lost \
-                 for good.",
+                format!("Cluster {name} will be recovered from the data of member {survivor}"),
+                "Writes that this member has not received will be lost, and all other members will rejoin \
+                 with its data. Use this only after a permanent loss of quorum.",
             )
         };
         diagnostics.push(told.at(place));
@@ -273,7 +274,7 @@ pub(super) async fn ask_backup(
         Ok(found) => found,
         Err(error) => {
             let (cause, hint) = (diagnostics::sentence(&error.to_string()), error.hint());
-            let summary = "The backup cannot be used now";
+            let summary = "The backup is not available";
             // The apply that creates a cluster may also create its backup. No user agrees to lose data for a missing one.
             let told = if is_new && !error.is_permanent() {
                 Diagnostic::warning(summary, format!("{cause} {hint}").trim())
@@ -285,11 +286,11 @@ pub(super) async fn ask_backup(
         }
     };
     let mut detail = found.manifest.as_ref().map_or_else(
-        || format!("It has {} bytes.", found.size()),
+        || format!("Its size is {} bytes.", found.size()),
         |manifest| {
             format!(
-                "It was taken on {} of member {} with etcd {}, has {} bytes, and holds revision {} and perhaps later \
-                 ones.",
+                "It was taken at {} from member {} with etcd {}. Its size is {} bytes, and it contains \
+                 revision {} or later.",
                 planner::timestamp::rfc3339(manifest.taken_ms),
                 manifest.member,
                 manifest.etcd_version,
@@ -300,12 +301,12 @@ pub(super) async fn ask_backup(
     );
     if chosen == "latest" && !is_new {
         detail = format!(
-            "{detail} If a timer takes another backup before the apply, the apply stops and changes nothing. \
-             To keep to this one, set from = \"{}\".",
+            "{detail} If a scheduled backup completes before the apply, the apply stops without changing \
+             anything. To pin this backup, set from = \"{}\".",
             found.name
         );
     }
-    let summary = format!("Cluster {name} gets the data of {}", found.name);
+    let summary = format!("Cluster {name} will be restored from {}", found.name);
     diagnostics.push(Diagnostic::warning(summary, host::shown(&detail)).at(place));
     let scope = found
         .manifest

@@ -139,7 +139,7 @@ pub(super) async fn read_roots(
         }
     }
     Err(HostError::Refused {
-        why: format!("{path}, which its member trusts, is no file that can be read"),
+        why: format!("{path}, which the member trusts, is not a readable file"),
         hint: "put a copy of the root certificate there, and apply again.".to_owned(),
     })
 }

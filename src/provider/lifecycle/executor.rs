@@ -94,7 +94,7 @@ pub(crate) enum Retry {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error<S: Debug + Display, E: std::error::Error + 'static> {
     /// The hosts could not be looked at.
-    #[error("looking at what is there failed")]
+    #[error("observing the current state failed")]
     Observe(#[source] E),
     /// A step failed for good.
     #[error("{step} failed")]
@@ -108,13 +108,13 @@ pub(crate) enum Error<S: Debug + Display, E: std::error::Error + 'static> {
         left: Vec<S>,
     },
     /// Everything that is left waits for something.
-    #[error("nothing can be done now: {}", .0.join("; "))]
+    #[error("no step can run now: {}", .0.join("; "))]
     Blocked(Vec<String>),
     /// The same steps were done again and again, and the facts did not change for good.
-    #[error("{0} was done and is still wanted")]
+    #[error("the step \"{0}\" was completed, but it is still needed")]
     Stuck(S),
     /// The time that the configuration gives is over.
-    #[error("the time of {} s was over before this was done: {}", .timeout.as_secs(), .left)]
+    #[error("timed out after {} s before completing: {}", .timeout.as_secs(), .left)]
     Deadline {
         /// The limit.
         timeout: Duration,
@@ -124,7 +124,7 @@ pub(crate) enum Error<S: Debug + Display, E: std::error::Error + 'static> {
         log_hint: Option<String>,
     },
     /// The person asked to stop.
-    #[error("stopped as asked before: {0}")]
+    #[error("interrupted before: {0}")]
     Cancelled(String),
 }
 
@@ -344,7 +344,7 @@ async fn one<W: Work>(
             warn!(step = %step, attempt, error = %error, "deadline");
             return Err(failed(error));
         }
-        debug!(step = %step, attempt, error = %error, "step is tried again");
+        debug!(step = %step, attempt, error = %error, "retrying the step");
         last = Some(error);
         attempt += 1;
         rest(&mut pause, limits).await;

@@ -121,7 +121,7 @@ async fn create_locked<K: Kind>(
             let may_roll_back = rolls_back && !is_cancelled && locked.keep().await.is_ok();
             let next = if may_roll_back && roll_back(target, &desired, change).await {
                 format!(
-                    "The {} was removed from its hosts again, with its credentials. The next apply starts over.",
+                    "The {} and its credentials were removed from its hosts. The next apply starts over.",
                     K::Desired::WHAT
                 )
             } else {

@@ -92,7 +92,7 @@ pub(super) async fn take_off<K: Kind>(
         .map_err(|error| {
             let what = K::Desired::WHAT;
             error.diagnostic(format!(
-                "Removal of {what} {} did not begin",
+                "Removal of {what} {} could not start",
                 desired.name()
             ))
         })?;

@@ -53,7 +53,7 @@ pub(crate) async fn check_joining<K: Kind>(
             Err(cause) => {
                 let warning = Diagnostic::warning(
                     format!(
-                        "Host {} cannot be checked now",
+                        "Host {} cannot be checked yet",
                         target.hosts.target(key).host
                     ),
                     format!(

@@ -26,7 +26,7 @@ pub(crate) async fn probe(
     for error in failures.iter().filter(|error| !hosts.may_be_booting(error)) {
         let Some(key) = error.key() else { continue };
         let host = &hosts.target(key).host;
-        diagnostics.push(error.diagnostic(format!("Host {host} cannot be worked on")));
+        diagnostics.push(error.diagnostic(format!("Cannot manage host {host}")));
         facts.remove(key);
     }
     facts
@@ -58,13 +58,13 @@ pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Di
         let host = error
             .key()
             .map_or("", |key| hosts.target(key).host.as_str());
-        diagnostics.push(error.diagnostic(format!("Host {host} cannot be worked on")));
+        diagnostics.push(error.diagnostic(format!("Cannot manage host {host}")));
     }
     for (key, fact) in facts {
         let is_told = failures.iter().any(|error| error.key() == Some(key));
         if let (Fact::Unknown(why), false) = (fact, is_told) {
             let host = &hosts.target(key).host;
-            diagnostics.error(format!("Host {host} cannot be worked on"), why.clone());
+            diagnostics.error(format!("Cannot manage host {host}"), why.clone());
         }
     }
     diagnostics
@@ -87,14 +87,14 @@ pub(crate) fn warn_unseen(
         let is_broken = error.is_some_and(HostError::is_broken);
         let is_wrong_key = error.is_some_and(HostError::is_wrong_key);
         let came_to = if is_wrong_key {
-            "shows another host key than the known one"
+            "presented an unexpected host key"
         } else if is_broken {
-            "cannot be worked on"
+            "cannot be managed"
         } else {
-            "was not seen"
+            "could not be observed"
         };
         let summary = format!(
-            "{what}: host {} of node {key} {came_to}",
+            "{what}: host {} of node \"{key}\" {came_to}",
             hosts.target(key).host
         );
         let mut diagnostic = match error {
@@ -106,10 +106,7 @@ pub(crate) fn warn_unseen(
             continue;
         }
         diagnostic.severity = Severity::Warning;
-        diagnostic.detail = format!(
-            "What it has is taken to be as it was last seen. {}",
-            diagnostic.detail
-        );
+        diagnostic.detail = format!("Its last known state is used. {}", diagnostic.detail);
         diagnostics.push(diagnostic);
     }
     diagnostics

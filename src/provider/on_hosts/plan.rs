@@ -227,7 +227,7 @@ async fn plan_change<K: Kind>(
     if has_drift || planned != prior {
         for reason in outlook.blocked {
             diagnostics.warning(
-                format!("{what}: something cannot be done now"),
+                format!("{what}: part of the change is blocked"),
                 diagnostics::sentence(&reason),
             );
         }
@@ -249,14 +249,14 @@ fn guard<D: OnHosts>(
         return;
     };
     let (what, count) = (titled::<D>(before.name().as_str()), before.nodes().len());
-    let summary = format!("{what} could lose its data by this run");
+    let summary = format!("{what} could lose its data in this run");
     let detail = format!(
-        "This run may replace or destroy the machines of the nodes {}. That would be done before the cluster is asked, and of \
-         {count} members it can lose {spare}. Nothing was changed.\nHint: Change the image or setting of one machine \
-         at a time, and apply without -target, which skips this check. \
-         If machines are only added, apply with -target=MACHINES first, unless that \
-         plan destroys one. To shrink the cluster or to move it, unset machine on those nodes and apply; change the nodes, with \
-         the ids of new machines, and apply; destroy their former machines last.",
+        "This run may replace or destroy the machines of nodes {}. That would happen before the provider can \
+         protect the cluster, which has {count} members and can lose {spare}. Nothing was changed.\nHint: \
+         Change the image or settings of one machine at a time, and apply without -target, which skips this \
+         check. If you are only adding machines, apply with -target=MACHINES first, unless that plan destroys \
+         one. To shrink or move the cluster, first unset machine on those nodes and apply. Then change the \
+         nodes, with the IDs of the new machines, and apply. Destroy the old machines last.",
         uncertain.join(", "),
     );
     diagnostics.push(Diagnostic::error(summary, detail).at(Path::attribute("nodes")));
@@ -283,7 +283,7 @@ async fn look_behind<K: Kind>(
         if let Fact::Unknown(why) = fact {
             let host = &hosts.target(key).host;
             let warning = Diagnostic::warning(
-                format!("Whether {host} is the machine of node \"{key}\" is not known"),
+                format!("Cannot verify that {host} is the machine of node \"{key}\""),
                 diagnostics::sentence(why),
             );
             diagnostics.push(warning.at(Path::attribute("nodes").key(key.as_str())));

@@ -135,7 +135,7 @@ async fn try_update<K: Kind>(
     lockable.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
     let locked = session::lock(hosts, &desired.owner(), &lockable)
         .await
-        .map_err(|error| error.diagnostic(format!("{what} did not begin")))?;
+        .map_err(|error| error.diagnostic(format!("{what} could not start")))?;
 
     let job = Job {
         target: &target,
@@ -147,7 +147,7 @@ async fn try_update<K: Kind>(
     };
     let mut ran = K::run(job, limits(&context, &change.planned, "update")).await;
     locked.release().await;
-    let next = "What was done stays; the next apply goes on from there.";
+    let next = "Completed steps are kept, and the next apply continues from there.";
     if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
         let mut told = diagnostics::run(&what, &error, next);
         // What is lost for good must not keep a run from storing what lets it be destroyed, here and in what
@@ -185,7 +185,7 @@ async fn leave_behind<K: Kind>(
         if found.severity == Severity::Error {
             found.severity = Severity::Warning;
             found.detail = format!(
-                "{}\nNothing needs that host any more. What is left on it goes by\n  {}",
+                "{}\nThat host is no longer needed. To remove what is left on it, run\n  {}",
                 found.detail,
                 names::leave_command(&desired.owner(), desired.id())
             );

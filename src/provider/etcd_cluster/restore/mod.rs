@@ -107,7 +107,7 @@ impl Error {
     pub(super) fn hint(&self) -> String {
         match self {
             Self::Store(_) if self.is_permanent() => {
-                "Choose another backup, or the identity of this one.".to_owned()
+                "Choose another backup, or set restore.identity to the key of this one.".to_owned()
             }
             Self::Store(error) => error.hint().to_owned(),
             Self::Config(_) | Self::Identity(_) => String::new(),
@@ -145,7 +145,7 @@ async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Back
         s3 => s3,
     };
     let settings = bucket::known(s3)
-        .ok_or_else(|| Error::Config("the block s3 of restore is wrong".to_owned()))?;
+        .ok_or_else(|| Error::Config("the restore.s3 block is invalid".to_owned()))?;
     let credentials = bucket::credentials(s3);
     let bucket = Bucket::open(&settings, credentials.as_ref()).await?;
     let keys = Keys {
@@ -173,7 +173,7 @@ async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Back
         let name = BackupName::parse(path).map(|(name, _)| name);
         name.ok_or_else(|| {
             Error::Config(format!(
-                "\"{from}\" is not the path of a backup below {folder}"
+                "\"{from}\" is not the path of a backup under {folder}"
             ))
         })?
     };
@@ -192,7 +192,7 @@ async fn local(block: &Value, from: &str) -> Result<Backup, Error> {
     if from == "latest" || !path.is_file() {
         let path = local_directory::resolve(from);
         let why = format!(
-            "there is no file {}, and restore has no block s3 to look in",
+            "the file {} does not exist, and restore has no s3 block to search",
             path.display()
         );
         return Err(Error::Config(why));
@@ -222,7 +222,9 @@ fn read_manifest(text: &[u8], name: &str) -> Result<Manifest, Error> {
     })?;
     if manifest.format > MANIFEST_FORMAT {
         let version = &manifest.written_by;
-        let why = format!("{name} was written by version {version}: use that provider");
+        let why = format!(
+            "{name} was written by provider version {version}: use that version to restore it"
+        );
         return Err(Error::Config(why));
     }
     Ok(manifest)
@@ -291,8 +293,8 @@ impl Keys<'_> {
             }
             (_, None) => {
                 let why = format!(
-                    "{name} is encrypted for recipients of age: give the identity of one, by identity = \
-                     file(\"identity.txt\")"
+                    "{name} is encrypted with age: set the private key of one of its recipients, such as \
+                     identity = file(\"identity.txt\")"
                 );
                 return Err(Error::Config(why));
             }
@@ -333,7 +335,8 @@ fn newest(
         several => {
             let paths: Vec<String> = several.iter().map(BackupName::snapshot).collect();
             Err(Error::Config(format!(
-                "{place} has backups of {} clusters of this name: set from to the one that you mean. The newest of each: {}",
+                "{place} has backups of {} clusters with this name: set from to the backup that you want. The \
+                 latest of each cluster: {}",
                 several.len(),
                 paths.join(", ")
             )))

@@ -79,7 +79,7 @@ impl ClusterWork<'_> {
                 if error.failed_with(Kind::DiskFull)
                     || error.failed_with(Kind::PermissionDenied) =>
             {
-                tracing::warn!(%error, "the former data stays where it is");
+                tracing::warn!(%error, "the previous data directory was left in place");
             }
             other => drop(other?),
         }

@@ -200,7 +200,8 @@ impl ClusterWork<'_> {
         };
         let mut hint = common::journal(&unit, &self.hosts.target(key).host);
         if !self.desired.change.former.is_empty() && held(&self.last).members().is_none() {
-            hint.push_str(" No apply repairs a member that leaves: if the quorum needs it, give nodes as they were and apply first.");
+            hint.push_str(" An apply does not repair a member that is being removed. If the quorum needs it, revert nodes \
+             and apply first.");
         }
         if !held(&self.notes).is_bootstrapped() {
             // etcd makes its log before it reads all options, and writes the members into it later.
@@ -212,9 +213,9 @@ impl ClusterWork<'_> {
                 .map(|path| format!("mv {path} {path}.before"));
             let moves = moves.collect::<Vec<_>>().join(" && ");
             hint = format!(
-                "{hint} If an earlier start of this new cluster failed, its data names no members: on each host stop the \
-                 unit, move the data away (here `systemctl stop {unit} && {moves}`), and \
-                 apply again."
+                "{hint} If an earlier start of this new cluster failed, its data has no member list. On each \
+                 host, stop the unit and move the data aside (on this host: `systemctl stop {unit} && \
+                 {moves}`), then apply again."
             );
         }
         HostError::Refused {
@@ -233,8 +234,8 @@ impl ClusterWork<'_> {
         HostError::Refused {
             why: error.line(),
             hint: format!(
-                "{} If it is the data that is damaged, run `mv {data} {data}.before` on {host} as root and \
-                 apply: the member joins anew and gets its data from the others.",
+                "{} If the data is corrupt, run `mv {data} {data}.before` on {host} as root and apply: the \
+                 member rejoins and gets its data from the other members.",
                 sentence(&error.hint())
             ),
         }
@@ -310,7 +311,7 @@ impl ClusterWork<'_> {
             tracing::info!(
                 host = self.hosts.target(key).host,
                 path = response.moved_to,
-                "data set aside"
+                "data moved aside"
             );
         }
         Ok(Ensure::Updated)
@@ -363,7 +364,7 @@ impl ClusterWork<'_> {
                     client.move_leader(request).await
                 });
             if let Err(error) = moved.await {
-                tracing::warn!(%error, "the member that leaves did not hand over");
+                tracing::warn!(%error, "the departing member did not transfer leadership");
             }
         }
         self.remove_member(key, member_id).await
@@ -423,8 +424,8 @@ impl ClusterWork<'_> {
                 }
                 HostError::Refused {
                     why: format!("{}; {}", error.line(), self.desired.status(&held(&self.last))),
-                    hint: "etcd adds a member only while those that run are a quorum of the larger cluster. Bring the \
-                           others back, or replace them first."
+                    hint: "etcd adds a member only if the running members form a quorum of the enlarged cluster. \
+                     Recover or replace the other members first."
                         .to_owned(),
                 }
             })?;

@@ -174,7 +174,7 @@ impl<'a> ClusterWork<'a> {
     fn settles(&self, observed: &Observed) -> Option<HostError> {
         let changed = (*held(&self.changed))?;
         let waits = observed.members().is_none() && changed.elapsed() < ELECTION;
-        waits.then(|| HostError::NotYet("no member sees a quorum yet".to_owned()))
+        waits.then(|| HostError::NotYet("no member reports a quorum yet".to_owned()))
     }
 }
 
@@ -194,7 +194,7 @@ impl Work for ClusterWork<'_> {
             return Err(troubles.swap_remove(0));
         }
         if !is_seen {
-            return Err(HostError::NotYet("no host answers".to_owned()));
+            return Err(HostError::NotYet("no host responds".to_owned()));
         }
         let is_ca_silent = *held(&self.signs_last);
         let plan = self.run.next(self.desired, &observed, is_ca_silent)?;

@@ -111,7 +111,7 @@ impl ClusterWork<'_> {
         let node = self.hosts.node(key).await?;
         let staged = node.stage_snapshot(header, snapshot).await;
         if let Ok(Err(why)) = feeding.await {
-            let hint = "Nothing was changed. Choose another backup, or the identity of this one.";
+            let hint = "Nothing was changed. Choose another backup, or set restore.identity to the key of this one.";
             return Err(refused(
                 format!("backup {} cannot be read: {why}", backup.name),
                 hint.to_owned(),

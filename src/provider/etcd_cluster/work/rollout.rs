@@ -144,13 +144,10 @@ impl<'a, 'b> Apply<'a, 'b> {
         let mut keys = self.job.desired.nodes.keys();
         let state = match rollback {
             _ if keys.all(|key| self.seen.is_healthy(key)) => {
-                format!("all members run etcd {version} again and serve")
+                format!("all members were rolled back to etcd {version} and are healthy")
             }
-            Err(error) => format!(
-                "it could not be put back to etcd {version}: {}",
-                chain(error)
-            ),
-            Ok(()) => format!("it does not serve as etcd {version} yet"),
+            Err(error) => format!("the rollback to etcd {version} failed: {}", chain(error)),
+            Ok(()) => format!("it is not yet healthy on etcd {version}"),
         };
         *source = HostError::Refused {
             why: format!("{}; {state}", source.line()),

@@ -38,7 +38,7 @@ pub(super) async fn install_both(
             overlap.former.name
         ),
         hint: format!(
-            "put {} back on one of them, from any client of the cluster.",
+            "copy {} to one of the hosts from any client of the cluster.",
             overlap.former.root_path()
         ),
     })?;

@@ -39,7 +39,7 @@ pub(super) async fn are_shown(
             let unit = names::unit(&desired.name, key);
             return Err(HostError::Refused {
                 why: format!(
-                    "{} does not show its new certificate at {port}",
+                    "{} does not serve its new certificate at {port}",
                     desired.called(key)
                 ),
                 hint: common::journal(&unit, &hosts.target(key).host),
@@ -67,7 +67,7 @@ impl ClusterWork<'_> {
         if let Err(error @ HostError::Ca { .. }) = &issued {
             *held(&self.signs_last) = true;
             if self.can_wait(&last) {
-                tracing::warn!(node = %key, error = %error.line(), "the certificate waits for the CA");
+                tracing::warn!(node = %key, error = %error.line(), "certificate issuance is waiting for the CA");
                 return Ok(Ensure::NotNeeded);
             }
         }
@@ -83,10 +83,10 @@ impl ClusterWork<'_> {
         let password = text(self.config, "issuer_password");
         let password = password.ok_or_else(|| HostError::Refused {
             why: format!(
-                "the CA {} signs only with the password of its provisioner",
+                "the CA {} requires its provisioner password to sign certificates",
                 issuer.name
             ),
-            hint: "give issuer_password, and apply again.".to_owned(),
+            hint: "set issuer_password, and apply again.".to_owned(),
         })?;
         Ok(Some(ForeignCa {
             urls: issuer.urls.clone(),

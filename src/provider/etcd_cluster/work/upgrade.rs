@@ -53,7 +53,7 @@ impl ClusterWork<'_> {
             if !cluster::has_settled(&etcd, line) {
                 let called = self.desired.called(key);
                 return Err(HostError::NotYet(format!(
-                    "{called} does not work as etcd {line} yet"
+                    "{called} has not switched to etcd {line} yet"
                 )));
             }
         }
