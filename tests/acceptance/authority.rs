@@ -22,7 +22,7 @@ userdel step-ca
 tr -d - < /proc/sys/kernel/random/uuid > /etc/machine-id
 ";
 
-/// An intermediate of the same root that ends soon, as one that somebody brought along.
+/// An imported intermediate of the same root that expires soon.
 const ENDING: &str = "
 cd /etc/step-ca
 /opt/bin/step certificate create 'Short CA' /run/crt /run/key --profile intermediate-ca --not-after 720h \
@@ -35,7 +35,7 @@ systemctl restart step-ca
 ";
 
 #[test]
-fn a_lost_ca_is_never_made_anew_in_silence_and_can_be_put_back_or_destroyed() -> Outcome {
+fn a_lost_ca_is_not_silently_recreated_and_can_be_restored_or_destroyed() -> Outcome {
     let site = Site::running("lost")?;
     let first = &site.hosts()[0];
     let run = |script: &str| first.root_text(&["sh", "-ec", script]);
@@ -51,7 +51,7 @@ fn a_lost_ca_is_never_made_anew_in_silence_and_can_be_put_back_or_destroyed() ->
     apply.expect_says("Restore /etc/step-ca and /etc/etcd-node from a backup");
     run("test ! -e /etc/step-ca")?;
 
-    // With both directories back, one apply mends everything.
+    // With both directories restored, one apply repairs everything.
     run("cp -a /root/kept/step-ca /root/kept/etcd-node /etc/")?;
     site.apply()?.expect_ok();
     assert_eq!(site.state(CA)?["root_fingerprint"], root);
@@ -59,7 +59,7 @@ fn a_lost_ca_is_never_made_anew_in_silence_and_can_be_put_back_or_destroyed() ->
     assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
     site.expect_no_change()?;
 
-    // Without them, everything can go, and begin anew.
+    // Without them, everything can be destroyed and recreated.
     run(INSTALL_ANEW)?;
     site.destroy()?.expect_ok();
     for host in site.hosts() {
@@ -72,7 +72,7 @@ fn a_lost_ca_is_never_made_anew_in_silence_and_can_be_put_back_or_destroyed() ->
 }
 
 #[test]
-fn while_the_host_of_the_ca_is_off_only_what_needs_a_signature_waits() -> Outcome {
+fn an_unreachable_ca_host_blocks_only_signing() -> Outcome {
     let site = Site::running("unsigned")?;
     let [first, second, third] = site.hosts() else {
         return Err("three hosts".into());
@@ -100,7 +100,7 @@ mod soak {
     use super::*;
 
     #[test]
-    fn an_intermediate_that_ends_gets_a_successor_and_no_member_restarts() -> Outcome {
+    fn an_expiring_intermediate_is_rotated_without_member_restarts() -> Outcome {
         let site = Site::new("ending", vec![HostSpec::new(Release::Bookworm)])?;
         let host = &site.hosts()[0];
         let address = host.address();
@@ -147,7 +147,7 @@ resource "etcd_cluster" "demo" {{
     }
 
     #[test]
-    fn a_closed_port_of_the_ca_is_told_and_what_it_stopped_goes_with_the_ca() -> Outcome {
+    fn a_closed_ca_port_is_reported_and_destroy_removes_the_unfinished_cluster() -> Outcome {
         let site = Site::running("closed")?;
         let third = &site.hosts()[2];
         let rule = format!(

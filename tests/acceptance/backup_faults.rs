@@ -1,4 +1,4 @@
-//! What goes wrong around a backup is told, and never passes for one.
+//! Backup failures are reported and never count as a successful backup.
 
 use std::{error::Error, fs, process::Output, thread};
 
@@ -57,7 +57,7 @@ fn disturbed(cloud: &Cloud, host: &Host, command: &[&str]) -> Result<Output, Box
 }
 
 #[test]
-fn no_failure_of_member_helper_or_disk_passes_for_a_backup() -> Outcome {
+fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
     let site = Site::prepared(
         "unlucky",
         vec![HostSpec::new(Release::Bookworm).disk(4 << 30)],

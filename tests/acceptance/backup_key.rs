@@ -5,7 +5,7 @@ use lab::Home;
 use tests::{Desk, Outcome, frozen};
 
 #[test]
-fn a_backup_key_is_made_protected_and_given_back() -> Outcome {
+fn a_backup_key_is_generated_protected_and_imported() -> Outcome {
     let mut site = Desk::new(Home::open()?)?;
     for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"] {
         site.environment.push((name, "test".into()));

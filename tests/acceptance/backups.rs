@@ -60,7 +60,7 @@ impl Age {
         })
     }
 
-    /// A file that was encrypted for somebody else.
+    /// A file encrypted for another recipient.
     fn sealed_for_another(&self, directory: &Path) -> Result<Vec<u8>, Box<dyn Error>> {
         let directory = directory.join("another");
         fs::create_dir_all(&directory)?;
@@ -172,7 +172,7 @@ fn run_service(host: &Host) -> bool {
 }
 
 #[test]
-fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
+fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     let host = HostSpec::new(Release::Bookworm);
     let watched = host
         .clone()
@@ -286,7 +286,8 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
         read.is_ok_and(|text| text.contains(restored))
     })?;
 
-    // The first backup came with the apply. It holds what the cluster held, and nobody but us can read it.
+    // The apply took the first backup. It contains the cluster's data, and only our key decrypts
+    // it.
     site.member(1).etcdctl(&["put", "color", "green"])?;
     let first = backups(&bucket, ".json");
     assert_eq!(first.len(), 1, "{first:?}");
@@ -339,7 +340,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
     site.apply()?.expect_ok();
     assert_eq!(deadman.log().len(), pings + 1);
 
-    // A bucket that is gone is told in words, with the timer that somebody switched off.
+    // The plan reports both the deleted bucket and the disabled timer.
     let moved = bucket.path("").with_extension("away");
     fs::rename(bucket.path(""), &moved)?;
     assert!(!run_service(&hosts[0]) && !run_service(&hosts[0]));
@@ -375,7 +376,7 @@ fn a_cluster_is_backed_up_and_comes_back_by_stock_tools() -> Outcome {
 }
 
 #[test]
-fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
+fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     let site = Site::prepared("restore", vec![HostSpec::new(Release::Bookworm); 4])?;
     on(&site, &[1, 2, 3])?;
     let network = site.lab.network().ok_or("a network")?;
@@ -505,7 +506,7 @@ fn a_cluster_gets_its_data_back_in_place_and_on_new_hosts() -> Outcome {
 }
 
 #[test]
-fn snapshots_are_taken_on_demand_and_before_the_end() -> Outcome {
+fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     let mut site = Site::prepared("snapshot", vec![HostSpec::new(Release::Bookworm)])?;
     log_in(&mut site);
     let (bucket, age, kms) = (

@@ -209,7 +209,7 @@ resource "etcd_cluster" "k8s" {
 "#;
 
 #[test]
-fn mistakes_are_found_offline_at_the_place_where_they_are() -> Outcome {
+fn invalid_input_is_reported_offline_at_its_attribute() -> Outcome {
     // Validation needs no host; the site brings the CLI.
     let site = Site::new("input", vec![HostSpec::new(Release::Bookworm)])?;
     site.write("main.tf", &format!("{}{GOOD}", site.head()))?;
@@ -232,7 +232,7 @@ fn mistakes_are_found_offline_at_the_place_where_they_are() -> Outcome {
 const UNAME: &str = "/usr/local/bin/uname";
 
 #[test]
-fn what_hosts_tell_is_found_at_plan() -> Outcome {
+fn host_problems_are_reported_at_plan() -> Outcome {
     let site = Site::new("admission", vec![HostSpec::new(Release::Bookworm)])?;
     let address = site.hosts()[0].address();
     let cluster = |name: &str, more: &str| {
@@ -311,7 +311,7 @@ fn what_hosts_tell_is_found_at_plan() -> Outcome {
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("Host 10.213.0.1 cannot be checked yet");
-    // A look needs the helper, and leaves nothing else.
+    // Observing a host installs the helper and nothing else.
     let mut touched = difference(&before, &footprint(host)?);
     touched.retain(|line| !line.contains("/opt/etcd-node"));
     assert_eq!(touched, Vec::<String>::new());
@@ -348,7 +348,7 @@ fn what_hosts_tell_is_found_at_plan() -> Outcome {
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says("The CA main serves another cluster named two");
     host.root_text(&["mv", "/root/consumers.json", register])?;
-    // Steps that nobody can announce.
+    // Steps that cannot be known at plan time.
     let later = good.replace(
         "  name = \"one\"\n",
         "  name = \"one\"\n  heartbeat_interval_ms = terraform_data.later.output\n",

@@ -16,7 +16,7 @@ pub(crate) fn running(hosts: &[Host]) -> Result<Vec<String>, Box<dyn std::error:
 }
 
 #[test]
-fn another_build_finds_nothing_to_do_and_mends_what_is_wrong() -> Outcome {
+fn another_provider_build_plans_no_changes_and_repairs_drift() -> Outcome {
     let mut site = Site::new("builds", vec![HostSpec::new(Release::Bookworm); 3])?;
     site.example("quickstart")?;
     site.set(&site.quickstart())?;
@@ -24,7 +24,7 @@ fn another_build_finds_nothing_to_do_and_mends_what_is_wrong() -> Outcome {
     site.apply()?.expect_ok();
     let before = running(site.hosts())?;
 
-    // The same program for all that it does, and another one for whoever compares hashes.
+    // A binary with the same behaviour and a different hash.
     let other = site.directory().join("etcd-node");
     fs::copy(site.helper(), &other)?;
     fs::OpenOptions::new()
@@ -39,7 +39,7 @@ fn another_build_finds_nothing_to_do_and_mends_what_is_wrong() -> Outcome {
     site.apply()?.expect_ok();
     assert_eq!(running(site.hosts())?, before, "nor does an empty apply");
 
-    // It mends what the former build made, on the host where something is wrong only.
+    // It repairs the previous build's resources, and touches only the drifted host.
     site.hosts()[1].root_text(&["systemctl", "stop", "etcd-demo-2"])?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;

@@ -23,7 +23,7 @@ fn expect_refused(host: &Host, user: &str, script: &str, words: &str) {
 }
 
 #[test]
-fn runs_and_people_get_certificates_for_one_cluster_and_no_more() -> Outcome {
+fn client_certificates_are_valid_for_one_cluster_only() -> Outcome {
     let mut site = Site::prepared("people", vec![HostSpec::new(Release::Bookworm)])?;
     let programs = lab::program::Program::newest("etcd")?.ensure(&lab::Home::open()?)?;
     site.environment.push((

@@ -1,4 +1,5 @@
-//! A host that only uses a cluster has a certificate that is renewed, mended, taken over, and gone with its resource.
+//! The certificate of a client host is renewed, repaired, taken over, and removed with its
+//! resource.
 
 use lab::{Host, HostSpec, Release};
 use tests::{Outcome, Site, cluster::until, frozen};
@@ -7,7 +8,7 @@ use crate::backups::Age;
 
 const CERTIFICATE: &str = "etcd_client_certificate.metrics";
 
-/// A service with a user of its own, which counts how often it was told to read its files anew.
+/// A service with its own user that counts its reloads.
 const SERVICE: &str = "
 useradd --system metrics
 cat > /etc/systemd/system/metrics.service <<END
@@ -99,7 +100,7 @@ fn reloads(host: &Host) -> usize {
 }
 
 #[test]
-fn a_host_that_only_uses_a_cluster_keeps_a_certificate_for_it() -> Outcome {
+fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     let site = Site::new("client", vec![HostSpec::new(Release::Bookworm); 2])?;
     let client = &site.hosts()[1];
     client.root_text(&["sh", "-ec", SERVICE])?;

@@ -147,7 +147,7 @@ resource "etcd_cluster" "main" {{
     )
 }
 
-/// How often the helper of a host laid programs down, by directory.
+/// How often the helper installed binaries on a host, by directory.
 fn laid_down(host: &Host) -> Result<BTreeMap<String, usize>, Box<dyn std::error::Error>> {
     let log = host.root_text(&["cat", "/var/lib/etcd-node/log.jsonl"])?;
     let mut found = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! What somebody does to hosts by hand is said in words, planned, and mended in place.
+//! Manual changes to hosts are reported as drift, planned, and repaired in place.
 
 use lab::{Host, HostSpec, Release};
 use serde_json::json;
@@ -8,7 +8,7 @@ mod units;
 
 const CLUSTER: &str = "etcd_cluster.demo";
 
-/// One thing that somebody does on the second host, and what the plan must say of it.
+/// One manual change on the second host, and what the plan must report.
 struct Case {
     script: &'static str,
     says: &'static [&'static str],
@@ -156,7 +156,7 @@ fn pid(host: &Host, key: &str) -> Result<String, Box<dyn std::error::Error>> {
 }
 
 #[test]
-fn what_was_changed_by_hand_is_said_and_mended() -> Outcome {
+fn manual_changes_are_reported_and_repaired() -> Outcome {
     let site = Site::running("drift")?;
     let [first, second, third] = site.hosts() else {
         return Err("three hosts".into());
@@ -173,7 +173,7 @@ fn what_was_changed_by_hand_is_said_and_mended() -> Outcome {
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready", "after `{script}`");
         site.expect_no_change()?;
-        // Nobody else was touched.
+        // No other member was touched.
         assert_eq!(
             [pid(first, "1")?, pid(third, "3")?],
             others,
@@ -184,10 +184,10 @@ fn what_was_changed_by_hand_is_said_and_mended() -> Outcome {
 }
 
 #[test]
-fn what_no_apply_mends_is_said_and_left_alone() -> Outcome {
+fn unrepairable_drift_is_reported_and_left_alone() -> Outcome {
     let site = Site::running("left")?;
     let second = &site.hosts()[1];
-    // A drop-in is somebody's own: a limit is no matter, another program is.
+    // Drop-ins belong to the operator: a resource limit is not drift, but another binary is.
     let directory = "/etc/systemd/system/etcd-demo-2.service.d";
     let drop_in = |line: &str| {
         let script = format!(
@@ -253,7 +253,7 @@ fn what_no_apply_mends_is_said_and_left_alone() -> Outcome {
 }
 
 #[test]
-fn a_ca_that_was_changed_by_hand_is_said_and_mended() -> Outcome {
+fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
     const CA: &str = "etcd_step_ca.main";
     let site = Site::running("authority")?;
     let host = &site.hosts()[0];
@@ -326,7 +326,7 @@ fn a_ca_that_was_changed_by_hand_is_said_and_mended() -> Outcome {
     site.write("main.tf", &good)?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
-    // What nobody can make again is said while step-ca still has it in memory.
+    // An irreplaceable file is reported while step-ca still has it in memory.
     let key = "/etc/step-ca/secrets/intermediate_ca_key";
     host.root_text(&["mv", key, "/root/kept"])?;
     let plan = site.plan()?;
@@ -359,7 +359,7 @@ cat /root/late.crt > etcd-demo-1-$role.crt
 "#;
 
 #[test]
-fn a_certificate_that_is_late_is_said_and_issued_anew() -> Outcome {
+fn an_overdue_certificate_is_reported_and_reissued() -> Outcome {
     let site = Site::prepared("late", vec![HostSpec::new(Release::Bookworm)])?;
     site.apply()?.expect_ok();
     let host = &site.hosts()[0];
@@ -387,7 +387,7 @@ fn a_certificate_that_is_late_is_said_and_issued_anew() -> Outcome {
 }
 
 #[test]
-fn a_member_without_ledger_or_with_a_former_one_gets_a_way_out() -> Outcome {
+fn a_member_with_a_missing_or_outdated_ledger_is_recoverable() -> Outcome {
     let site = Site::running("ledger")?;
     let third = &site.hosts()[2];
     site.member(1).etcdctl(&["put", "key", "value"])?;
@@ -471,7 +471,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
             member.etcdctl(&["endpoint", "health"]).is_ok()
         })?;
     }
-    // With the postcondition of the example, whoever plans is told.
+    // With the example's postcondition, the plan reports it.
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says("etcd cluster demo: 2 of 3 members healthy; 3 (");
@@ -495,7 +495,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     let sans = &site.state(CLUSTER)?["server_sans"];
     assert_ne!(*sans, json!(["etcd.example"]), "it stands in no state");
     site.write("main.tf", &with)?;
-    // The others are mended all the same.
+    // The others are still repaired.
     site.hosts()[1].root_text(&[
         "systemctl",
         "disable",
@@ -521,7 +521,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
 }
 
 #[test]
-fn changes_that_need_what_is_not_there_yet_are_refused_at_plan() -> Outcome {
+fn changes_with_missing_prerequisites_are_refused_at_plan() -> Outcome {
     let site = Site::running("refused")?;
     let text = std::fs::read_to_string(site.directory().join("main.tf"))?;
     let value = "x".repeat(100_000);

@@ -120,7 +120,7 @@ fn examples_by_use_plan_on_real_hosts() -> Outcome {
     site.down()
 }
 
-/// A CA and a cluster, and the test of somebody who has no hosts.
+/// A CA and a cluster, tested without hosts.
 const MOCKED: [(&str, &str); 2] = [
     (
         "main.tf",
@@ -174,7 +174,7 @@ resource "etcd_cluster" "k8s" {
 "#;
 
 #[test]
-fn a_mocked_issuer_is_valid_and_one_that_cannot_be_asked_is_told_at_plan() -> Outcome {
+fn a_mocked_issuer_is_valid_and_an_unreachable_one_is_reported_at_plan() -> Outcome {
     let site = Site::new("mocked", vec![HostSpec::new(Release::Bookworm)])?;
     for (name, text) in MOCKED {
         site.write(name, text)?;

@@ -13,7 +13,7 @@ fn three() -> Vec<HostSpec> {
     vec![HostSpec::new(Release::Bookworm); 3]
 }
 
-/// The apply failed as it should, nothing is tainted, and after mending the next one completes it.
+/// The apply failed as expected, nothing is tainted, and the next apply completes after the fix.
 fn fails_then_completes(
     site: &Site,
     failed: &Run,
@@ -74,7 +74,7 @@ fn an_archive_with_another_checksum_is_not_installed() -> Outcome {
     site.down()
 }
 
-/// Has somebody else listen on the port for other members.
+/// Occupies the peer port with another process.
 fn squat(host: &Host) -> Outcome {
     let listen = "import socket,time\ns=socket.socket()\ns.bind(('0.0.0.0',2380))\ns.listen()\ntime.sleep(600)";
     let with_python = host.root(&["which", "python3"])?.status.success();
@@ -164,7 +164,7 @@ fn between_plan_and_apply(
 }
 
 #[test]
-fn a_disk_that_fills_after_the_plan_is_told() -> Outcome {
+fn a_disk_that_fills_after_the_plan_is_reported() -> Outcome {
     between_plan_and_apply(
         "late-disk",
         |host| Ok(host.fill_disk(64 << 10)?),
@@ -177,7 +177,7 @@ fn a_disk_that_fills_after_the_plan_is_told() -> Outcome {
 }
 
 #[test]
-fn a_port_that_is_taken_after_the_plan_is_told() -> Outcome {
+fn a_port_taken_after_the_plan_is_reported() -> Outcome {
     between_plan_and_apply(
         "late-port",
         squat,
@@ -190,7 +190,7 @@ fn a_port_that_is_taken_after_the_plan_is_told() -> Outcome {
 }
 
 #[test]
-fn sudo_that_is_lost_after_the_plan_is_told() -> Outcome {
+fn sudo_lost_after_the_plan_is_reported() -> Outcome {
     between_plan_and_apply(
         "late-sudo",
         |host| {
@@ -206,7 +206,7 @@ fn sudo_that_is_lost_after_the_plan_is_told() -> Outcome {
 }
 
 #[test]
-fn a_host_that_goes_away_and_comes_back_is_waited_for() -> Outcome {
+fn apply_waits_for_a_temporarily_unreachable_host() -> Outcome {
     let site = Site::prepared("away", three())?;
     let log = site.directory().join("provider.log");
     let mut child = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
@@ -237,7 +237,7 @@ fn a_host_that_goes_away_and_comes_back_is_waited_for() -> Outcome {
 }
 
 #[test]
-fn foreign_data_is_never_taken_over() -> Outcome {
+fn unmanaged_data_is_never_taken_over() -> Outcome {
     let site = Site::prepared("foreign", three())?;
     let data = "/var/lib/etcd/etcd-demo-2";
     site.hosts()[1].root_text(&["mkdir", "-p", &format!("{data}/member/wal")])?;

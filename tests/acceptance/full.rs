@@ -4,7 +4,7 @@ use lab::{HostSpec, Release};
 use tests::{Outcome, Site};
 
 #[test]
-fn a_cluster_whose_database_was_full_takes_writes_again() -> Outcome {
+fn a_cluster_accepts_writes_again_after_its_database_was_full() -> Outcome {
     let site = Site::prepared("full", vec![HostSpec::new(Release::Bookworm); 3])?;
     let quota = "quota_backend_bytes = 16777216";
     site.write("main.tf", &site.with(quota)?)?;

@@ -1,4 +1,4 @@
-//! From the files of a release to a cluster, as the pages tell it to somebody who has nothing yet.
+//! From release files to a cluster, following the docs as a new user would.
 
 use std::{error::Error, fs};
 
@@ -13,7 +13,7 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     let site = Site::new("readme", vec![HostSpec::new(Release::Bookworm); 3])?;
     let newcomer = Newcomer::new(&site)?;
     newcomer.download()?;
-    // What registries look for.
+    // The files that registries require.
     let stem = format!("terraform-provider-etcd_{}_", env!("CARGO_PKG_VERSION"));
     let check = newcomer.follow(&format!(
         "cd release && ls && sha256sum --strict -c {stem}SHA256SUMS"
@@ -97,7 +97,7 @@ mod soak {
     }
 
     #[test]
-    fn a_directory_of_archives_takes_the_place_of_the_internet() -> Outcome {
+    fn a_local_mirror_allows_an_offline_installation() -> Outcome {
         const GUIDE: &str = "docs/guides/air-gap.md";
         let site = Site::new("air-gap", vec![HostSpec::new(Release::Bookworm); 3])?;
         let newcomer = Newcomer::new(&site)?;

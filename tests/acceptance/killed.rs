@@ -37,7 +37,7 @@ fn events(log: &Path, kill: Kill) -> BTreeSet<String> {
     text.lines().filter_map(|line| event(line, kill)).collect()
 }
 
-/// The step or call that a line of that log tells of.
+/// The step or call that a log line records.
 pub(crate) fn event(line: &str, kill: Kill) -> Option<String> {
     let (mark, field) = match kill {
         Kill::Steps | Kill::Stages => ("step done", "step="),
@@ -108,7 +108,7 @@ pub(crate) fn apply_with_kills(
 }
 
 #[test]
-fn a_cli_that_is_killed_takes_provider_and_helper_with_it() -> Outcome {
+fn killing_the_cli_stops_the_provider_and_the_helper() -> Outcome {
     let site = Site::prepared("orphan", vec![HostSpec::new(Release::Bookworm)])?;
     let host = &site.hosts()[0];
     let log = site.directory().join("provider.log");
@@ -206,7 +206,8 @@ mod soak {
         let site = Site::running("unmade")?;
         let log = site.directory().join("provider.log");
         destroy_and_kill(&site, &log)?;
-        // The hosts finish it meanwhile; an apply waits for them, and begins anew when nothing is left.
+        // The hosts finish it meanwhile. An apply waits for them, and starts over if nothing is
+        // left.
         let mut applies = 0;
         until("an apply makes it anew", || {
             applies += 1;

@@ -119,7 +119,7 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
 }
 
 #[test]
-fn sudo_with_a_password_works_and_without_a_line_says_so() -> Outcome {
+fn sudo_works_with_a_password_and_reports_a_missing_sudoers_rule() -> Outcome {
     let ops = || "ops".to_owned();
     let site = Site::new(
         "sudo",
@@ -211,7 +211,7 @@ fn expect_login(site: &Site, way: &str, text: &str) -> Outcome {
 }
 
 #[test]
-fn every_way_of_the_ssh_block_works() -> Outcome {
+fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     const PASSWORD: &str = "correct horse battery staple";
     let ops = || HostSpec::new(Release::Bookworm).access(Access::Sudo("ops".to_owned()));
     let mut site = Site::new("ways", vec![ops(); 2])?;
@@ -226,7 +226,7 @@ fn every_way_of_the_ssh_block_works() -> Outcome {
     for host in [host, bastion] {
         host.root_text(&["sh", "-ec", &script])?;
     }
-    // Whoever has a certificate of this authority is let in.
+    // The host accepts any certificate from this authority.
     let [authority, signed] = ["authority", "signed"].map(|name| site.directory().join(name));
     let trusted = make_key(&authority)?;
     make_key(&signed)?;
@@ -274,7 +274,7 @@ fn every_way_of_the_ssh_block_works() -> Outcome {
     for (way, identity) in &ways {
         expect_login(&site, way, &configuration(&site, &block(identity)))?;
     }
-    // Without its certificate the key is nobody's.
+    // The key is not authorized without its certificate.
     fs::remove_file(&certificate_file)?;
     plan_says(&site, &block(&signed_file), &["Authentication as ops on"])?;
 

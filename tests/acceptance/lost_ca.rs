@@ -24,7 +24,7 @@ use crate::{
 const GUIDE: &str = "docs/guides/lost-ca.md";
 
 #[test]
-fn a_cluster_goes_to_another_ca_without_the_lost_one() -> Outcome {
+fn rotates_the_ca_without_the_lost_ca() -> Outcome {
     let site = Site::running("lost-ca")?;
     let [first, second, third] = site.hosts() else {
         return Err("three hosts".into());
@@ -199,7 +199,7 @@ fn without_ca(
 }
 
 #[test]
-fn a_ca_is_put_back_on_another_host_from_its_backup() -> Outcome {
+fn a_ca_is_restored_on_another_host_from_its_backup() -> Outcome {
     put_back("saved-ca", |site, ca, _| {
         site.write("main.tf", ca)?;
         site.run(&["state", "rm", "etcd_backup_schedule.ca"])?
@@ -346,7 +346,7 @@ mod soak {
     use super::*;
 
     #[test]
-    fn a_ca_that_was_put_back_is_saved_again() -> Outcome {
+    fn a_restored_ca_is_backed_up_again() -> Outcome {
         put_back("saved-again", |site, ca, schedule| {
             let text = format!("{ca}{schedule}");
             site.write("main.tf", &text)?;
@@ -369,7 +369,7 @@ mod soak {
     }
 
     #[test]
-    fn a_cluster_goes_to_another_ca_without_a_dead_host_which_joins_later() -> Outcome {
+    fn rotates_the_ca_without_a_dead_host_that_rejoins_later() -> Outcome {
         let site = without_ca("lost-both", |site| {
             site.hosts()[2].kill()?;
             until("the others have a leader", || {
@@ -404,7 +404,7 @@ mod soak {
     }
 
     #[test]
-    fn a_cluster_whose_certificates_have_ended_goes_to_another_ca() -> Outcome {
+    fn rotates_the_ca_of_a_cluster_with_expired_certificates() -> Outcome {
         let site = without_ca("lost-late", |site| {
             for number in [1, 2, 3] {
                 expire(site, number)?;

@@ -1,4 +1,5 @@
-//! One member at a time: a bad option meets one, what crashes is mended, a cut line is waited for.
+//! Rolling changes: a bad option affects one member, crashed members are repaired, and cut
+//! connections are retried.
 
 use std::{
     fs,
@@ -16,7 +17,7 @@ fn configuration(host: &Host, key: &str) -> Result<String, Box<dyn std::error::E
 }
 
 #[test]
-fn a_member_that_is_down_or_crashes_is_started_however_often() -> Outcome {
+fn a_stopped_or_crashing_member_is_always_restarted() -> Outcome {
     let site = Site::running("again")?;
     let host = &site.hosts()[1];
     for _ in 0..3 {
@@ -66,7 +67,7 @@ fn begun(site: &Site) -> Result<Child, Box<dyn std::error::Error>> {
 #[test]
 fn a_removal_waits_for_a_change_that_is_under_way() -> Outcome {
     let site = Site::running("removal")?;
-    // Somebody else has the same state.
+    // A second user has the same state.
     let copy = site.directory().join("copy");
     fs::create_dir(&copy)?;
     for name in ["main.tf", "test.auto.tfvars.json", "terraform.tfstate"] {
@@ -104,7 +105,7 @@ fn a_removal_waits_for_a_change_that_is_under_way() -> Outcome {
 }
 
 #[test]
-fn connections_that_are_cut_all_at_once_are_made_again() -> Outcome {
+fn reconnects_after_all_connections_are_cut() -> Outcome {
     let site = Site::running("cut")?;
     site.write("main.tf", &site.with("snapshot_count = 20000")?)?;
     let child = begun(&site)?;
@@ -126,7 +127,7 @@ mod soak {
     use super::*;
 
     #[test]
-    fn a_bad_option_meets_one_member_and_the_next_apply_mends_it() -> Outcome {
+    fn a_bad_option_affects_one_member_and_the_next_apply_repairs_it() -> Outcome {
         let site = Site::running("option")?;
         let good = fs::read_to_string(site.directory().join("main.tf"))?;
         // What no etcd takes is refused at plan.
@@ -161,7 +162,7 @@ mod soak {
         site.apply()?.expect_ok();
         assert_eq!(site.state(CLUSTER)?["status"], "ready");
         site.expect_no_change()?;
-        // Options by names of other versions, and metrics for a program on another host.
+        // Option names of other versions, and metrics for a scraper on another host.
         let chosen = site.with(
             "metrics_port = 2381\n  metrics_address = \"node\"\n  extra_options = {\n    \
          feature-gates = \"StopGRPCServiceOnDefrag=true\"\n    corrupt-check-time = \"4h\"\n    \

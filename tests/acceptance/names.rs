@@ -1,4 +1,4 @@
-//! Where SSH reaches a host, where etcd listens there and what others are told are three things.
+//! The SSH address, the listen address and the advertised address of a host can all differ.
 
 use std::error::Error;
 
@@ -82,7 +82,7 @@ fn processes(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
 }
 
 #[test]
-fn hosts_listen_and_are_told_of_under_different_names_in_both_families() -> Outcome {
+fn listen_and_advertise_addresses_differ_over_ipv4_and_ipv6() -> Outcome {
     let site = Site::new("names", vec![HostSpec::new(Release::Bookworm); 3])?;
     for (host, number) in site.hosts().iter().zip(1..) {
         readdress(host, number)?;

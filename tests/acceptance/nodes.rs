@@ -88,7 +88,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     ];
     assert_eq!(site.hosts()[2].root_text(&units)?, "");
 
-    // A learner that never gets its data is taken back.
+    // A learner that never catches up is removed again.
     on(&site, &[1, 4, 3])?;
     let deaf = ["ip", "rule", "add", "prohibit", "dport", "2380"];
     site.hosts()[3].root_text(&deaf)?;
@@ -112,7 +112,7 @@ mod soak {
     use super::*;
 
     #[test]
-    fn members_move_to_other_machines_and_none_is_taken_away_before() -> Outcome {
+    fn new_members_are_added_before_old_ones_are_removed() -> Outcome {
         let site = Site::prepared("moves", vec![HostSpec::new(Release::Bookworm); 6])?;
         let ca = format!("{{ host = \"{}\" }}", site.hosts()[0].address());
         let machines = "resource \"terraform_data\" \"vm\" {\n  for_each         = toset(var.hosts)\n  triggers_replace = \"image 1\"\n}\n";

@@ -17,12 +17,12 @@ step certificate fingerprint /root/corp/certs/root_ca.crt
 ";
 
 #[test]
-fn a_cluster_has_certificates_from_a_ca_that_others_run() -> Outcome {
+fn a_cluster_uses_an_external_ca() -> Outcome {
     let site = Site::new("own-ca", vec![HostSpec::new(Release::Bookworm); 2])?;
     let [first, second] = site.hosts() else {
         return Err("two hosts".into());
     };
-    // It brings the programs.
+    // It installs the binaries.
     let ca = format!(
         r#"{}
 resource "etcd_step_ca" "other" {{

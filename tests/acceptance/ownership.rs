@@ -25,7 +25,7 @@ fn expect_all_healthy(site: &Site) {
     }
 }
 
-/// The configuration of somebody else, with a state of its own, on the same hosts.
+/// Another user's configuration, with its own state, on the same hosts.
 fn somebody_else(site: &Site, resources: &str, issuer: &Json) -> Outcome {
     let addresses: Vec<String> = site
         .hosts()
@@ -49,7 +49,7 @@ fn somebody_else(site: &Site, resources: &str, issuer: &Json) -> Outcome {
 const OTHER_PORTS: &str =
     "client_port = 12379\n  peer_port   = 12380\n  deletion_protection = false";
 
-/// What somebody else wants, and what is said of it at plan.
+/// The other user's configuration, and the diagnostic expected at plan.
 fn refused() -> [(String, &'static str); 4] {
     let second_ca = format!(
         r#"
@@ -106,7 +106,7 @@ resource "etcd_cluster" "other" {{
 }
 
 #[test]
-fn nobody_else_takes_over_what_a_state_has() -> Outcome {
+fn another_state_cannot_take_over_a_managed_resource() -> Outcome {
     let site = Site::running("owned")?;
     let issuer = site.state(CLUSTER)?["issuer"].clone();
     for (resources, says) in refused() {
@@ -187,7 +187,7 @@ fn reopen(host: &Host, knows: bool) -> Outcome {
 }
 
 #[test]
-fn a_creation_whose_answer_was_lost_is_completed_where_it_was_begun() -> Outcome {
+fn a_creation_with_a_lost_response_is_resumed_by_the_same_user() -> Outcome {
     let site = Site::running("answer")?;
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
     let id = site.state(CLUSTER)?["id"].clone();
@@ -224,7 +224,7 @@ resource "etcd_cluster" "demo" {
         "it was adopted, not made anew"
     );
     assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
-    // Once it was read in a state, nobody takes it for a creation any more.
+    // Once a state has refreshed it, it no longer counts as an unfinished creation.
     site.expect_no_change()?;
     lose()?;
     let plan = site.plan()?;
@@ -234,7 +234,7 @@ resource "etcd_cluster" "demo" {
 }
 
 #[test]
-fn a_host_that_is_reached_by_another_name_is_looked_at() -> Outcome {
+fn a_host_reached_by_a_new_name_is_probed() -> Outcome {
     let site = Site::running("renamed")?;
     let addresses: Vec<String> = site
         .hosts()
@@ -278,7 +278,7 @@ fn a_host_that_is_reached_by_another_name_is_looked_at() -> Outcome {
 }
 
 #[test]
-fn what_a_later_cluster_uses_stays_and_a_name_can_be_made_again() -> Outcome {
+fn destroy_keeps_shared_files_and_the_name_can_be_reused() -> Outcome {
     let site = Site::running("later")?;
     let text = fs::read_to_string(site.directory().join("main.tf"))?;
     let second = format!(

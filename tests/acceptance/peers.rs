@@ -1,4 +1,4 @@
-//! Members that do not let each other in, or the provider: told soon, with what helps.
+//! Members that reject each other or the provider are reported early, with a hint.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -50,7 +50,7 @@ fn soon(site: &Site) -> Result<Run, Box<dyn std::error::Error>> {
 }
 
 #[test]
-fn a_member_that_ends_at_once_is_told_with_its_reason() -> Outcome {
+fn a_member_that_exits_at_startup_is_reported_with_the_cause() -> Outcome {
     let site = Site::prepared("ends", vec![HostSpec::new(Release::Bookworm)])?;
     let key = "echo nonsense > /etc/key.pem";
     site.hosts()[0].root_text(&["sh", "-ec", key])?;
@@ -66,7 +66,7 @@ fn a_member_that_ends_at_once_is_told_with_its_reason() -> Outcome {
 }
 
 #[test]
-fn what_keeps_members_apart_is_told_soon() -> Outcome {
+fn peer_connectivity_failures_are_reported_early() -> Outcome {
     let site = Site::prepared("apart", vec![HostSpec::new(Release::Bookworm); 3])?;
     between(&site, "add")?;
     let plan = site.plan()?;
@@ -92,7 +92,7 @@ fn what_keeps_members_apart_is_told_soon() -> Outcome {
 }
 
 #[test]
-fn authentication_of_etcd_names_the_user_that_is_missing() -> Outcome {
+fn etcd_rbac_errors_name_the_missing_user() -> Outcome {
     let site = Site::prepared("auth", vec![HostSpec::new(Release::Bookworm); 3])?;
     // The last version in which a follower hands no promotion on while authentication is on, as far as the lab
     // has them.

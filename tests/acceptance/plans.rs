@@ -38,7 +38,7 @@ fn shows_every_step(name: &str, cli: Cli) -> Outcome {
 }
 
 #[test]
-fn every_step_is_shown_however_often_it_comes() -> Outcome {
+fn repeated_steps_are_all_shown_in_the_plan() -> Outcome {
     shows_every_step("steps", Cli::Tofu)
 }
 
@@ -54,7 +54,7 @@ mod soak {
     use super::*;
 
     #[test]
-    fn a_cluster_whose_host_is_gone_can_be_given_up_and_made_anew() -> Outcome {
+    fn a_cluster_on_a_lost_host_can_be_abandoned_and_recreated() -> Outcome {
         let site = Site::prepared("gone", vec![HostSpec::new(Release::Bookworm); 3])?;
         let mut variables = site.quickstart();
         variables["protected"] = true.into();
@@ -90,7 +90,7 @@ mod soak {
         assert_eq!(site.state(CLUSTER)?["status"], "ready");
         site.expect_no_change()?;
 
-        // Without a postcondition too, a cluster that nobody sees is not one that needs nothing.
+        // Even without a postcondition, an unreachable cluster does not plan as unchanged.
         site.write(
             "main.tf",
             &text.replace("self.status == \"ready\"", "self.status != \"\""),

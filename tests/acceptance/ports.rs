@@ -13,7 +13,7 @@ mod soak {
     use super::*;
 
     #[test]
-    fn members_get_other_ports_and_names_one_after_the_other() -> Outcome {
+    fn port_and_name_changes_roll_through_one_member_at_a_time() -> Outcome {
         let site = Site::running("ports")?;
         let ca = format!("{{ host = \"{}\" }}", site.hosts()[0].address());
         let former = fs::read_to_string(site.directory().join("main.tf"))?;
@@ -58,7 +58,7 @@ mod soak {
         assert_eq!(site.state("etcd_cluster.demo")?["status"], "ready");
         site.expect_no_change()?;
 
-        // By names, which the certificates must have before the others look for them.
+        // Switch to DNS names, which must be in the certificates before peers use them.
         let lines = site.hosts().iter().zip(1..);
         let lines = lines.map(|(host, number)| format!("{} db{number}.example\n", host.address()));
         let table = lines.collect::<Vec<_>>().concat();

@@ -7,13 +7,13 @@ use lab::Home;
 use tests::{Outcome, desk::provider};
 
 #[test]
-fn both_programs_run_in_an_empty_root() -> Outcome {
+fn both_binaries_run_in_an_empty_root() -> Outcome {
     let home = Home::open()?;
     let provider = provider(&home)?;
     let root = tempfile::tempdir()?;
     for (name, program) in [("provider", &provider.binary), ("helper", &provider.helper)] {
-        // By a process of its own: what another test starts just then would inherit our open file, and a
-        // program that is open for writing cannot be run.
+        // Copy in a separate process: a child that another test spawns would inherit our open file,
+        // and a binary that is open for writing cannot be executed.
         let copied = Command::new("cp")
             .arg(program)
             .arg(root.path().join(name))

@@ -87,7 +87,7 @@ fn life(site: &Site) -> Outcome {
 }
 
 #[test]
-fn three_hosts_become_a_cluster_and_are_as_they_were_afterwards() -> Outcome {
+fn creates_a_cluster_and_leaves_hosts_clean_after_destroy() -> Outcome {
     let hosts = vec![HostSpec::new(Release::Bookworm); 3];
     let site = Site::new("quickstart", hosts)?;
     life(&site)?;
@@ -95,7 +95,7 @@ fn three_hosts_become_a_cluster_and_are_as_they_were_afterwards() -> Outcome {
 }
 
 #[test]
-fn the_same_over_ipv6_alone_with_sudo_on_three_releases() -> Outcome {
+fn quickstart_works_over_ipv6_only_with_sudo_on_three_releases() -> Outcome {
     let spec = |release| {
         HostSpec::new(release)
             .v6()
@@ -107,7 +107,7 @@ fn the_same_over_ipv6_alone_with_sudo_on_three_releases() -> Outcome {
 }
 
 #[test]
-fn the_same_with_terraform() -> Outcome {
+fn quickstart_works_with_terraform() -> Outcome {
     if !lab::cli::has_terraform_or_skip() {
         return Ok(());
     }

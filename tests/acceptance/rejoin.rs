@@ -6,7 +6,7 @@ use tests::{Outcome, Site, cluster::until, page::code};
 
 const CLUSTER: &str = "etcd_cluster.demo";
 
-/// What an installation leaves of a host whose data disk is kept: the disk, with a user that is nobody's.
+/// What remains after a reinstallation that keeps the data disk: files with an unassigned UID.
 const REINSTALL: &str = "
 systemctl disable --now etcd-demo-3 step-renew-demo-peer.timer step-renew-demo-server.timer step-renew-demo-client.timer
 rm /etc/tmpfiles.d/00-etcd-demo.conf
@@ -17,7 +17,7 @@ userdel etcd-demo
 chown 4242:4242 /var/lib/etcd
 ";
 
-/// Takes members out of the list, as somebody does who saves what is left of a cluster.
+/// Removes members from the member list, as an operator does to save a degraded cluster.
 fn remove(site: &Site, keys: &[usize]) -> Outcome {
     let first = site.member(1);
     for key in keys {
@@ -61,7 +61,7 @@ fn calls(site: &Site) -> Result<Vec<(String, String)>, Box<dyn std::error::Error
 }
 
 #[test]
-fn members_that_were_removed_join_again() -> Outcome {
+fn removed_members_rejoin() -> Outcome {
     let site = Site::running("rejoin")?;
     site.member(1).etcdctl(&["put", "key", "value"])?;
     // Of two the first joins while the other one is in no list.
@@ -102,7 +102,7 @@ fn members_that_were_removed_join_again() -> Outcome {
 }
 
 #[test]
-fn a_cluster_is_saved_from_its_last_member() -> Outcome {
+fn recovers_from_quorum_loss_with_the_last_member() -> Outcome {
     let site = Site::running("saved")?;
     let first = site.member(1);
     first.etcdctl(&["put", "key", "value"])?;
@@ -141,12 +141,12 @@ mod soak {
     use super::*;
 
     #[test]
-    fn a_host_that_was_installed_anew_on_its_data_disk_joins_again() -> Outcome {
+    fn a_reinstalled_host_rejoins_with_its_data_disk() -> Outcome {
         let site = Site::running("disk")?;
         let (first, third) = (site.member(1), &site.hosts()[2]);
         first.etcdctl(&["put", "key", "value"])?;
         third.root_text(&["sh", "-ec", REINSTALL])?;
-        // Data is never taken over unseen; the way is told before anything is done.
+        // Existing data is never adopted silently: the remedy is reported before any change.
         for run in [site.plan()?, site.apply()?] {
             assert_eq!(run.code, 1, "{run}");
             run.expect_says("/var/lib/etcd/etcd-demo-3 on");

@@ -278,7 +278,7 @@ mod soak {
             members[1].etcdctl(&["endpoint", "health"]).is_ok()
         })?;
 
-        // A CA that is away is told, and costs nothing meanwhile.
+        // An unreachable CA is reported and does not disrupt the cluster.
         let renewed = of_all()?;
         site.hosts()[0].root_text(&["systemctl", "stop", "step-ca"])?;
         let third = &site.hosts()[2];
@@ -306,7 +306,7 @@ mod soak {
             "{plan}"
         );
 
-        // On request all are issued anew, and the timers rest.
+        // On request all certificates are reissued, and the timers stay idle.
         let (before, started) = (of_all()?, processes()?);
         let anew = site.with("renew_trigger = \"a key was seen\"\n  renewal_timers = false")?;
         site.write("main.tf", &anew)?;

@@ -32,7 +32,7 @@ fn without_variables(text: &str) -> String {
 }
 
 #[test]
-fn secrets_stay_where_they_were_made() -> Outcome {
+fn secrets_stay_where_they_were_generated() -> Outcome {
     let access = || Access::SudoWithPassword("ops".to_owned());
     let site = Site::new(
         "secrets",
@@ -95,7 +95,7 @@ fn secrets_stay_where_they_were_made() -> Outcome {
         assert!(line.len() >= 20, "{path} holds a secret: {content}");
         secrets.push((path, line.to_owned()));
         let mode = host.root_text(&["stat", "-c", "%a", path])?;
-        // step-ca reads two of them, as a user that nobody else is.
+        // step-ca reads two of them, as a dedicated user.
         let wanted = if path.contains("/intermediate_") {
             "440"
         } else {
@@ -135,7 +135,7 @@ fn secrets_stay_where_they_were_made() -> Outcome {
             .root_text(&["sh", "-c", script, "sh", secret])?
             .trim()
             .parse()?;
-        // The shell that looks, and whatever put it there, name it themselves.
+        // The searching shell and the command that started it contain the text themselves.
         assert!(seen <= 4, "{name} is an argument of a process");
     }
     site.command(&["destroy", "-auto-approve", "-no-color"])?

@@ -9,8 +9,8 @@ use tests::{
     cluster::{Member, until},
 };
 
-/// Whether a port of the host answers somebody with a certificate of a cluster on it. Who answers there is
-/// checked against `ca`, or not at all: then a refusal is the port's own.
+/// Whether a port of the host accepts a client certificate of a cluster on it. The server is
+/// verified against `ca`. Without `ca` it is not verified, so any refusal comes from the server.
 fn answers(host: &Host, url: &str, cluster: &str, role: &str, ca: Option<&str>) -> bool {
     let stem = format!("/etc/etcd/ssl/etcd-{cluster}-1-{role}");
     let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
@@ -33,7 +33,7 @@ fn answers(host: &Host, url: &str, cluster: &str, role: &str, ca: Option<&str>) 
     host.root_text(&argv).is_ok()
 }
 
-/// What every program on the host trusts.
+/// The system trust store.
 fn trusted(host: &Host) -> Result<String, Box<dyn Error>> {
     let places = "/etc/ssl/certs /usr/local/share/ca-certificates /usr/share/ca-certificates";
     let script = format!("find {places} -printf '%p %s %T@ %l\\n' | sort");
@@ -55,7 +55,7 @@ fn life(host: &Host, path: &str) -> Result<i64, Box<dyn Error>> {
 }
 
 #[test]
-fn three_clusters_live_side_by_side_and_refuse_each_other() -> Outcome {
+fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
     let site = Site::new("three", vec![HostSpec::new(Release::Bookworm); 3])?;
     site.example("three-clusters")?;
     let quickstart = site.quickstart();

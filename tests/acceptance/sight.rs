@@ -1,4 +1,4 @@
-//! Somebody on call sees all clusters at a glance, and finds them again without a state.
+//! An on-call operator gets an overview of all clusters, and discovers them without a state.
 
 use std::{fs, io::Write as _, time::Instant};
 
@@ -11,13 +11,13 @@ use crate::installation::get_started;
 const SEE: &str = "docs/guides/see-your-clusters.md";
 const TAKE_OVER: &str = "docs/guides/take-over-an-existing-cluster.md";
 
-/// Types the commands of a page where the shell finds the program.
+/// Runs the commands of a page with the binary on `PATH`.
 fn follow(newcomer: &Newcomer<'_>, commands: &str) -> Result<Run, Box<dyn std::error::Error>> {
     newcomer.follow(&format!("export PATH=$PATH:$HOME/.local/bin\n{commands}"))
 }
 
 #[test]
-fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
+fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     let site = Site::new("sight", vec![HostSpec::new(Release::Bookworm); 3])?;
     let newcomer = Newcomer::new(&site)?;
     get_started(&newcomer, |text| text)?;
@@ -55,7 +55,7 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
         );
     }
 
-    // It looks again by itself, shows the last steps, and ends when its reader does.
+    // It refreshes by itself, shows the latest steps, and exits when its reader does.
     let watched = follow(
         &newcomer,
         "terraform-provider-etcd status --watch | sed '/^HEALTH *CLUSTER/{x;/./{x;q};x;h}'",
@@ -88,7 +88,7 @@ fn clusters_are_seen_at_a_glance_and_found_again_without_a_state() -> Outcome {
 
     // The state is lost, and so is the configuration.
     newcomer.follow("rm terraform.tfstate* *.tf")?.expect_ok();
-    // Somebody else's etcd is none of ours.
+    // An unmanaged etcd is not listed.
     let other = "systemd-run --unit=other /opt/bin/etcd-3.5.35 --name=theirs --data-dir=/run/theirs \
                  --listen-client-urls=http://127.0.0.1:12379 --advertise-client-urls=http://127.0.0.1:12379 \
                  --listen-peer-urls=http://127.0.0.1:12380";

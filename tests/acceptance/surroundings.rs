@@ -27,7 +27,7 @@ systemctl start etcd-demo-1
 ";
 
 #[test]
-fn a_cluster_lives_with_users_proxies_and_disks_of_others() -> Outcome {
+fn a_cluster_works_with_existing_users_proxies_and_disks() -> Outcome {
     let spec = HostSpec::new(Release::Bookworm).with_packages(&["libnss-extrausers"]);
     let site = Site::prepared("surroundings", vec![spec; 3])?;
     for host in site.hosts() {

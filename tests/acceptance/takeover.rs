@@ -92,7 +92,7 @@ struct Layout {
     unit_file: Option<&'static str>,
     data: &'static str,
     tls: &'static str,
-    /// How the service is told its options.
+    /// How options are passed to the service.
     options: Options,
 }
 
@@ -365,7 +365,7 @@ impl Older {
 }
 
 #[test]
-fn a_cluster_of_other_tools_is_taken_over_while_clients_write() -> Outcome {
+fn takes_over_an_unmanaged_cluster_while_clients_write() -> Outcome {
     let older = Older::new("takeover")?;
     let (site, before) = (&older.site, older.ids()?);
     let (starts, first) = (older.starts()?, &site.hosts()[0]);
@@ -415,7 +415,7 @@ fn a_cluster_of_other_tools_is_taken_over_while_clients_write() -> Outcome {
         plan.expect_says("Options that change: version from 3.5.16 to 3.5.21.");
         plan.expect_says("\"1: etcd-backup.timer\",");
 
-        // The older tool renews a certificate.
+        // The previous tool renews a certificate.
         for (ending, text) in ["crt", "key"].iter().zip(older.ca.issue(first)?) {
             fs::write(
                 first
@@ -511,7 +511,7 @@ mod soak {
     }
 
     #[test]
-    fn an_adoption_is_given_up_without_harm_and_converges_with_the_next_change() -> Outcome {
+    fn an_adoption_is_safely_abandoned_or_converges_with_the_next_change() -> Outcome {
         let older = Older::new("adopted")?;
         let (site, starts) = (&older.site, older.starts()?);
         site.write("main.tf", &site.with("take_over = true")?)?;

@@ -19,7 +19,7 @@ fn versions(site: &Site) -> Result<Vec<String>, Box<dyn std::error::Error>> {
 }
 
 #[test]
-fn a_cluster_goes_over_two_minor_versions_in_one_apply() -> Outcome {
+fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     let site = Site::prepared("upgrade", vec![HostSpec::new(Release::Bookworm); 3])?;
     let newest = fs::read_to_string(site.directory().join("main.tf"))?;
     let at = |version: &str| {
@@ -67,7 +67,7 @@ fn a_cluster_goes_over_two_minor_versions_in_one_apply() -> Outcome {
         .map(|version| format!("/var/lib/etcd/demo-before-etcd-{version}.db"));
     assert_eq!(kept, wanted.join("\n"));
 
-    // And back, when somebody needs that.
+    // The downgrade works too.
     at("3.6.16")?;
     let plan = site.plan()?;
     plan.expect_says("take a snapshot before changing to etcd 3.6.16");

@@ -69,7 +69,7 @@ fn crates() -> BTreeMap<String, String> {
 }
 
 #[test]
-fn every_crate_may_be_in_the_binary() {
+fn every_crate_has_an_allowed_license() {
     let crates = crates();
     assert!(crates.len() > 100, "{crates:?}");
     for (name, licence) in crates {
@@ -95,7 +95,7 @@ fn every_crate_comes_from_the_registry() {
 }
 
 #[test]
-fn every_direct_dependency_has_its_reason() {
+fn every_direct_dependency_is_documented() {
     let metadata = cargo(&["metadata", "--locked", "--no-deps", "--format-version=1"]);
     let metadata: Json = serde_json::from_str(&metadata).expect("JSON");
     let list = |value: &Json| value.as_array().expect("a list").clone();

@@ -139,7 +139,7 @@ fn circles(mut imports: Imports) -> Imports {
 }
 
 #[test]
-fn no_module_imports_what_is_made_of_it() {
+fn no_module_imports_a_higher_layer() {
     let planted = "use crate::{a as b, c::{self, d}};\npub(crate) use super::e::f;";
     let found = imports(planted, &["x", "y"]);
     let found: Vec<String> = found.iter().map(|path| path.join("::")).collect();

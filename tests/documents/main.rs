@@ -157,7 +157,7 @@ fn every_function_has_its_page_and_example() {
 }
 
 #[test]
-fn every_option_of_etcd_has_its_line() {
+fn every_etcd_option_is_documented() {
     check("guides/etcd-options.md", &planner::options::page());
 }
 
@@ -195,7 +195,7 @@ fn every_schema_is_valid_and_described() {
 const PARTLY_FROZEN: [&str; 3] = ["0.1.0", "0.2.0", "0.2.1"];
 
 #[test]
-fn every_release_has_its_frozen_copies() {
+fn every_release_has_frozen_fixtures() {
     let changelog = fs::read_to_string(root().join("CHANGELOG.md")).expect("the changelog");
     let sections = changelog
         .lines()

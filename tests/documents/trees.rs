@@ -71,7 +71,7 @@ fn path_calls(code: &str) -> Vec<String> {
 }
 
 #[test]
-fn nothing_below_directories_of_a_services_user_goes_by_path() {
+fn service_user_directories_are_never_accessed_by_path() {
     assert_eq!(path_calls("fs::rename(&from, &to)?;").len(), 1);
     for (path, what) in MODULES {
         let code = fs::read_to_string(root().join(path)).expect("the module is there");

@@ -8,7 +8,7 @@ use tests::{
 use crate::provider::{artifact, ca, cluster, copy, running};
 
 #[tokio::test]
-async fn what_is_asked_in_vain_is_answered_with_an_error_and_no_status() -> Outcome {
+async fn invalid_requests_return_diagnostics_instead_of_grpc_errors() -> Outcome {
     let plugin = running().await?;
     let schemas = plugin.schemas().await?;
     let resources = schemas.resource_schemas.keys();

@@ -130,7 +130,7 @@ pub(crate) fn clis() -> Result<Vec<PathBuf>, Failure> {
 }
 
 #[tokio::test]
-async fn every_cli_takes_its_plans_and_results() -> Outcome {
+async fn every_cli_accepts_the_plans_and_results() -> Outcome {
     let clis = clis()?;
     assert!(!clis.is_empty(), "there is a CLI");
     for cli in clis {
@@ -152,7 +152,7 @@ async fn every_cli_takes_its_plans_and_results() -> Outcome {
             assert!(!text.contains("planted"), "{file}: {text}");
         }
 
-        // Changed outside: found, shown and mended in place.
+        // Drift is detected, shown and repaired in place.
         let thing = fs::read_to_string(site.path("things/all"))?;
         fs::write(
             site.path("things/all"),

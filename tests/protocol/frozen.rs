@@ -75,7 +75,7 @@ async fn check(plugin: &Plugin, fixture: &Path) -> Outcome {
 }
 
 #[tokio::test]
-async fn a_version_that_nobody_names_stays() -> Outcome {
+async fn an_unconfigured_version_is_kept() -> Outcome {
     let plugin = running().await?;
     let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/state/etcd_cluster-v0.json");
     keeps_its_version(&plugin, &fixture).await?;
@@ -84,7 +84,7 @@ async fn a_version_that_nobody_names_stays() -> Outcome {
 }
 
 #[tokio::test]
-async fn states_of_earlier_builds_are_read_and_need_nothing() -> Outcome {
+async fn states_of_earlier_releases_load_and_plan_no_changes() -> Outcome {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/state");
     let mut seen = 0;
     for entry in fs::read_dir(directory)? {

@@ -51,7 +51,7 @@ async fn no_secret_is_in_a_line_a_plan_a_state_or_an_error() -> Outcome {
 }
 
 #[tokio::test]
-async fn it_is_silent_unless_asked() -> Outcome {
+async fn logs_nothing_by_default() -> Outcome {
     let plugin = start(Trust::Mutual)?.plugin().await?;
     configure(&plugin, []).await?;
     let (mut life, config) = ca(&plugin).await?;

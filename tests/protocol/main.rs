@@ -1,6 +1,7 @@
-//! The built provider, called as Core calls it, without any host; and a sample provider under real CLIs.
+//! The built provider, called as Core calls it, without any host; and a sample provider under real
+//! CLIs.
 //!
-//! `ETCD_PROVIDER_PATH` names the provider's program. What needs hosts is in `tests/acceptance`.
+//! `ETCD_PROVIDER_PATH` names the provider's binary. What needs hosts is in `tests/acceptance`.
 
 mod answers;
 mod backups;

@@ -31,7 +31,7 @@ pub(crate) fn pretend_made(planned: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn validation_is_content_when_everything_is_unknown() -> Outcome {
+async fn validation_accepts_unknown_values() -> Outcome {
     let plugin = running().await?;
     for name in plugin.schemas().await?.resource_schemas.keys() {
         let mut life = Life::new(&plugin, name).await?;
@@ -110,7 +110,7 @@ async fn two_processes_plan_the_same_bytes() -> Outcome {
 }
 
 #[tokio::test]
-async fn what_is_not_known_before_creation_is_unknown_and_the_rest_is_told() -> Outcome {
+async fn only_values_computed_at_creation_are_unknown_in_the_plan() -> Outcome {
     let plugin = running().await?;
     for (mut life, config) in each(&plugin).await? {
         let planned = life.plan(&config).await?.state;
@@ -130,7 +130,7 @@ async fn what_is_not_known_before_creation_is_unknown_and_the_rest_is_told() -> 
 }
 
 #[tokio::test]
-async fn a_state_survives_hosts_that_are_not_seen() -> Outcome {
+async fn state_survives_unreachable_hosts() -> Outcome {
     let plugin = running().await?;
     for (mut life, config) in each(&plugin).await? {
         let planned = life.plan(&config).await?;
@@ -196,7 +196,7 @@ async fn nodes_come_in_every_form_that_core_sends() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_provider_whose_configuration_is_not_known_yet_plans_all_the_same() -> Outcome {
+async fn plans_with_an_unknown_provider_configuration() -> Outcome {
     let plugin = crate::provider::start(tests::client::Trust::Mutual)?
         .plugin()
         .await?;
@@ -216,7 +216,7 @@ async fn a_provider_whose_configuration_is_not_known_yet_plans_all_the_same() ->
 }
 
 #[tokio::test]
-async fn what_a_new_cluster_must_not_have_is_a_warning_where_it_stands() -> Outcome {
+async fn settings_invalid_for_a_new_cluster_warn_at_their_attribute() -> Outcome {
     const FAULT: &str = "etcd 3.5.13 accepts clients of other clusters";
     let plugin = running().await?;
     let (mut life, mut config) = cluster(&plugin).await?;

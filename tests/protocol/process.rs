@@ -17,7 +17,7 @@ use tokio::{
 use crate::provider::{configure, nodes, running, start};
 
 #[tokio::test]
-async fn without_the_cookie_it_explains_itself_on_standard_error() -> Outcome {
+async fn without_the_cookie_prints_an_explanation_to_stderr() -> Outcome {
     let wrong = start(Trust::Mutual)?.env(COOKIE.0, "something else");
     for start in [start(Trust::Mutual)?.without(COOKIE.0), wrong] {
         let output = start.output().await?;
@@ -41,7 +41,7 @@ async fn it_serves_with_and_without_tls() -> Outcome {
 }
 
 #[tokio::test]
-async fn only_the_callers_own_certificate_opens_it() -> Outcome {
+async fn accepts_only_the_callers_certificate() -> Outcome {
     let plugin = running().await?;
     let stranger = ClientCertificate::new()?;
     for client in [None, Some(&stranger)] {
@@ -60,7 +60,7 @@ async fn only_the_callers_own_certificate_opens_it() -> Outcome {
 }
 
 #[tokio::test]
-async fn it_ends_with_core_and_leaves_nothing() -> Outcome {
+async fn exits_with_core_and_cleans_up() -> Outcome {
     for is_told in [true, false] {
         let mut plugin = running().await?;
         plugin.signal(Signal::INT)?;
@@ -125,7 +125,7 @@ async fn waiting() -> Result<Waiting, Failure> {
 }
 
 #[tokio::test]
-async fn stop_ends_an_apply_that_waits_for_a_silent_host() -> Outcome {
+async fn stop_interrupts_an_apply_that_waits_for_an_unresponsive_host() -> Outcome {
     let Waiting {
         plugin,
         apply,
@@ -146,7 +146,7 @@ async fn stop_ends_an_apply_that_waits_for_a_silent_host() -> Outcome {
 
 /// After the second Ctrl-C Core says nothing but this, and kills after 2 s whatever still runs.
 #[tokio::test]
-async fn shutdown_ends_it_in_the_middle_of_an_apply() -> Outcome {
+async fn shutdown_exits_during_an_apply() -> Outcome {
     let Waiting { plugin, _host, .. } = waiting().await?;
     let ended = plugin.shutdown().await?;
     assert!(ended.status.success(), "{ended:#?}");

@@ -10,7 +10,7 @@ use tests::client::{
 };
 use tf_plugin::{Type, Value, tfplugin5 as wire};
 
-/// Names the provider's program.
+/// The variable that holds the path of the provider binary.
 const PATH: &str = "ETCD_PROVIDER_PATH";
 
 pub(crate) fn program() -> Result<PathBuf, Failure> {
@@ -91,7 +91,7 @@ pub(crate) fn nodes<const N: usize>(members: [(&str, Value); N]) -> Value {
     Value::Dynamic(Box::new((Type::object([("1", types)]), value)))
 }
 
-/// A port of this machine where nobody listens.
+/// A closed local port.
 pub(crate) fn closed_port() -> Result<Value, Failure> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     Ok(Value::integer(listener.local_addr()?.port()))
@@ -142,7 +142,7 @@ pub(crate) async fn copy(plugin: &Plugin) -> Result<(Life, Value), Failure> {
     Ok((life, config))
 }
 
-/// A storage of a Proxmox cluster that the provider is told nothing of.
+/// A storage of a Proxmox cluster for which the provider has no configuration.
 fn storage() -> Value {
     Value::object([
         ("storage", Value::string("resources")),

@@ -9,7 +9,7 @@ use tf_plugin::tfplugin5 as wire;
 use crate::provider::start;
 
 #[tokio::test]
-async fn core_takes_its_schemas_and_they_never_change() -> Outcome {
+async fn schemas_are_valid_and_deterministic() -> Outcome {
     let (one, other) = (
         start(Trust::Mutual)?.plugin().await?,
         start(Trust::Mutual)?.plugin().await?,
@@ -37,7 +37,7 @@ fn prost_size(schemas: &wire::get_provider_schema::Response) -> usize {
 }
 
 #[tokio::test]
-async fn an_identity_is_of_a_resource_and_all_text() -> Outcome {
+async fn identities_belong_to_resources_and_contain_only_strings() -> Outcome {
     let plugin = start(Trust::Mutual)?.plugin().await?;
     let schemas = plugin.schemas().await?;
     let request = wire::get_resource_identity_schemas::Request {};

@@ -22,7 +22,7 @@ async fn lose(life: &mut Life, config: &Value) -> Outcome {
 }
 
 #[tokio::test]
-async fn a_cluster_of_which_no_host_answers_is_not_one_that_needs_nothing() -> Outcome {
+async fn a_fully_unreachable_cluster_does_not_plan_as_unchanged() -> Outcome {
     let plugin = running().await?;
     let (mut life, config) = cluster(&plugin).await?;
     lose(&mut life, &config).await?;
@@ -36,7 +36,7 @@ async fn a_cluster_of_which_no_host_answers_is_not_one_that_needs_nothing() -> O
 }
 
 #[tokio::test]
-async fn settings_are_stored_without_hosts_and_let_a_resource_go() -> Outcome {
+async fn settings_are_stored_without_hosts_and_allow_destroy() -> Outcome {
     let plugin = running().await?;
     for (mut life, config) in [ca(&plugin).await?, cluster(&plugin).await?] {
         // Its CA is made by now.

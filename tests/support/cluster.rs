@@ -69,7 +69,7 @@ pub fn until(what: &str, mut condition: impl FnMut() -> bool) -> Result<(), Box<
         if Instant::now() > end {
             return Err(format!("not within two minutes: {what}").into());
         }
-        // Looks are programs that are started, and take time from what is waited for.
+        // Each probe spawns a process, which takes CPU time from the awaited work.
         thread::sleep(Duration::from_millis(200));
     }
     Ok(())

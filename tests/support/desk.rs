@@ -176,7 +176,7 @@ impl Desk {
             .provider
             .command(&self.home, self.cli, self.directory())?;
         command.args(arguments).stdin(Stdio::null());
-        // Nothing of the person who runs the tests.
+        // Inherit nothing from the user who runs the tests.
         command
             .env_remove("SSH_AUTH_SOCK")
             .env_remove("TF_LOG")
@@ -251,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_diagnostic_is_where_it_shows_a_line() {
+    fn a_diagnostic_is_located_by_its_source_snippet() {
         let told = diagnostics(
             "\nError: no\n\n  with x.y,\n  on main.tf line 7, in resource \"x\" \"y\":\n   7:   a = 1\n\nIt is \
              wrong.\n╷\n│ Warning: b\n│ \n│   on main.tf line 8:\n│    8: b = 1\n╵\n",

@@ -1,4 +1,4 @@
-//! Everything on a host that could be somebody's, to compare before and after.
+//! A host's files and other resources, for comparison before and after a test.
 
 use std::{collections::HashSet, error::Error};
 

@@ -1,4 +1,4 @@
-//! A person who has a plain Debian, OpenTofu and a login for the hosts, and follows a page.
+//! A new user who has plain Debian, OpenTofu and a login for the hosts, and follows a page.
 
 use std::{
     cell::Cell,
@@ -19,7 +19,7 @@ const CALLED: [&[&str]; 4] = [
     &["10.0.1.21"],
 ];
 
-/// A person at a machine of their own.
+/// A user on a separate machine.
 pub struct Newcomer<'a> {
     site: &'a Site,
     machine: Workstation,
@@ -31,7 +31,7 @@ pub struct Newcomer<'a> {
 }
 
 impl<'a> Newcomer<'a> {
-    /// Gives somebody the login to the hosts, as `ssh` keeps it.
+    /// Installs the SSH login for the hosts in a user's account.
     pub fn new(site: &'a Site) -> Result<Self, Box<dyn Error>> {
         let home = tempfile::tempdir()?;
         let tofu = site.command(&[])?;
@@ -89,7 +89,7 @@ impl<'a> Newcomer<'a> {
         if self.has_internet.get() {
             variables.push(("ETCD_DOWNLOAD_MIRROR", archives.display().to_string()));
         }
-        // The programs are builds of the lab.
+        // The binaries are lab builds.
         variables.extend(sums.map(|path| ("ETCD_DOWNLOAD_SHA256SUMS", path.display().to_string())));
         let output = self
             .machine

@@ -23,7 +23,7 @@ use crate::cluster::Member;
 const PACE: Duration = Duration::from_millis(50);
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// What the client was told.
+/// The responses that the client received.
 #[derive(Debug, Default)]
 pub struct History {
     /// What all its keys begin with.

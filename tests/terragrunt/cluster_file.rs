@@ -83,7 +83,7 @@ fn a_file_that_cannot_be_read_stops_its_own_cluster_alone() -> Outcome {
 }
 
 #[test]
-fn a_night_without_its_programs_is_no_good_night() -> Outcome {
+fn the_nightly_run_fails_without_its_binaries() -> Outcome {
     let tree = Tree::new()?;
     let night = tree.shell("etcd", "PATH=/nowhere /bin/sh ../nightly.sh")?;
     assert_eq!(night.code, 1, "{night}");
@@ -92,7 +92,7 @@ fn a_night_without_its_programs_is_no_good_night() -> Outcome {
 }
 
 #[test]
-fn a_plan_says_which_networks_it_wants() -> Outcome {
+fn a_plan_lists_the_required_networks() -> Outcome {
     let tree = Tree::new()?;
     let plan = tree.terragrunt(UNIT, &["plan"])?;
     plan.expect_ok();
@@ -104,7 +104,7 @@ fn a_plan_says_which_networks_it_wants() -> Outcome {
 }
 
 #[test]
-fn a_cluster_without_a_mesh_says_nothing_of_it() -> Outcome {
+fn a_cluster_without_a_mesh_has_no_mesh_settings() -> Outcome {
     let tree = Tree::new()?;
     for line in [
         "    bridge_mesh   = \"vnet103\"\n",
@@ -125,7 +125,7 @@ fn a_cluster_without_a_mesh_says_nothing_of_it() -> Outcome {
 }
 
 #[test]
-fn nodes_are_told_what_the_guide_puts_there() -> Outcome {
+fn nodes_receive_the_settings_from_the_guide() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
     let lines = page::code("docs/guides/talos-clusters.md", "## 1. ", "hcl")?;

@@ -1,4 +1,4 @@
-//! Nothing takes away machines on which etcd runs, nor what guards them, without a person's word.
+//! Control plane machines and their protection are never removed without explicit confirmation.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use crate::tree::Tree;
 
 const UNIT: &str = "clusters/cluster-102/compute";
 
-/// Lets a unit look as if it had made these.
+/// Fakes a state in which the unit created these.
 fn pretend(tree: &Tree, unit: &str, kind: &str, name: &str, keys: &[&str]) -> Outcome {
     tree.pretend(unit, &json!({}))?;
     let path = tree.state(unit);
@@ -32,7 +32,7 @@ fn pretend(tree: &Tree, unit: &str, kind: &str, name: &str, keys: &[&str]) -> Ou
 }
 
 #[test]
-fn a_plan_that_takes_them_away_is_refused() -> Outcome {
+fn a_plan_that_removes_control_planes_is_refused() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
     let cluster = "clusters/cluster-102/cluster.hcl";

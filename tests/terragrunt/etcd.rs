@@ -7,7 +7,7 @@ use tests::{Outcome, Site, cluster::Member};
 
 use crate::tree::{Tree, copy};
 
-/// Nobody has its identity.
+/// No user has its identity.
 const RECIPIENT: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
 #[test]
@@ -28,7 +28,7 @@ fn an_input_that_no_module_has_is_refused() -> Outcome {
 }
 
 #[test]
-fn two_clusters_that_listen_at_one_place_are_refused_at_plan() -> Outcome {
+fn two_clusters_with_the_same_listen_address_are_refused_at_plan() -> Outcome {
     let tree = Tree::new()?;
     copy(&tree.live("etcd/k8s"), &tree.live("etcd/other"))?;
     tree.edit(
@@ -59,7 +59,7 @@ fn prepared(name: &str) -> Result<(Site, Tree), Box<dyn Error>> {
 }
 
 #[test]
-fn a_ca_and_three_clusters_come_up_and_go() -> Outcome {
+fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     let (site, mut tree) = prepared("terragrunt")?;
     let first = &site.hosts()[0];
 
@@ -184,7 +184,7 @@ mod soak {
     use super::*;
 
     #[test]
-    fn a_host_that_is_off_keeps_no_unit_from_its_work() -> Outcome {
+    fn a_host_that_is_down_blocks_no_unit() -> Outcome {
         let (site, mut tree) = prepared("terragrunt-off")?;
         let [first, second, third] = site.hosts() else {
             return Err("three hosts".into());

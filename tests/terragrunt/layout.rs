@@ -103,7 +103,7 @@ fn units_run_in_order_and_clusters_only_read_what_is_shared() -> Outcome {
         })
         .collect();
     let needs = |unit: &str| units[unit].iter().map(String::as_str).collect::<Vec<_>>();
-    // Optional, and off: nobody waits for it.
+    // Optional and disabled, so nothing depends on it.
     assert_eq!(needs("artifacts/images"), Vec::<&str>::new());
     assert_eq!(needs("artifacts/registry"), ["artifacts/images"]);
     assert_eq!(needs("common/1-firewall"), ["common/0-sdn-setup"]);
@@ -176,7 +176,7 @@ fn units_pass_on_what_modules_ask_for() -> Outcome {
 }
 
 #[test]
-fn one_word_chooses_who_builds_the_images() -> Outcome {
+fn one_setting_selects_the_image_builder() -> Outcome {
     let mut tree = Tree::new()?;
     tree.set("TALOS_BUILD_HOST", "10.0.0.5");
     let schematic = "common/install-schematic.hcl";

@@ -16,7 +16,7 @@ use lab::{
 use serde_json::{Value as Json, json};
 use tests::{Run, desk};
 
-/// Variables of the person who runs the tests that would reach Terragrunt, OpenTofu or a provider.
+/// Inherited environment variables that would affect Terragrunt, OpenTofu or a provider.
 const FOREIGN: [&str; 6] = ["TG_", "TF_", "PROXMOX_", "TALOS_", "ETCD_", "SSH_"];
 
 /// A copy of the examples of its own, with an environment of its own.
@@ -28,7 +28,7 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    /// A fresh copy, and credentials that nobody asks for in a plan.
+    /// A fresh copy, with credentials that a plan never uses.
     pub(crate) fn new() -> Result<Self, Box<dyn Error>> {
         let home = Home::open()?;
         let provider = desk::provider(&home)?;
@@ -99,7 +99,7 @@ impl Tree {
         self.directory.path().join("modules").join(path)
     }
 
-    /// State of a unit, where Terragrunt looks for it.
+    /// The path at which Terragrunt expects a unit's state.
     pub(crate) fn state(&self, unit: &str) -> PathBuf {
         self.live(".state").join(unit).join("terraform.tfstate")
     }
@@ -115,7 +115,7 @@ impl Tree {
         run(command.args(arguments))
     }
 
-    /// Runs commands as a person types them below `live`.
+    /// Runs shell commands below `live`, as a user would.
     pub(crate) fn shell(&self, directory: &str, commands: &str) -> Result<Run, Box<dyn Error>> {
         let terragrunt = self.command(Cli::Terragrunt, &self.live(directory))?;
         let mut shell = Command::new("sh");
@@ -174,7 +174,7 @@ impl Tree {
         command
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null());
-        // Hooks call the programs by their names.
+        // Hooks find the binaries on `PATH`.
         let program = PathBuf::from(command.get_program());
         let own = command.get_envs().find(|(name, _)| *name == "PATH");
         let path = own.and_then(|(_, path)| path.map(OsStr::to_owned));
@@ -199,7 +199,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Lets a unit look as if it had been applied with these outputs.
+    /// Fakes an applied unit with these outputs.
     pub(crate) fn pretend(&self, unit: &str, outputs: &Json) -> Result<(), Box<dyn Error>> {
         let outputs: serde_json::Map<String, Json> = outputs
             .as_object()
@@ -223,7 +223,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Lets the shared artifacts look as if they were there.
+    /// Fakes the state of the shared artifacts.
     pub(crate) fn pretend_artifacts(&self) -> Result<(), Box<dyn Error>> {
         self.pretend_artifacts_of("v1.11.5")
     }
@@ -250,7 +250,7 @@ impl Tree {
     }
 }
 
-/// What shared artifacts that look as if they were there give out.
+/// The outputs of the faked shared artifacts.
 pub(crate) const SHARED_ISO: &str = "resources:iso/talos-v1.11.5.iso";
 /// The same for the installer.
 pub(crate) const SHARED_INSTALLER: &str = "factory.test/nocloud-installer/2c80398a:v1.11.5";

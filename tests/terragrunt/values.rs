@@ -18,7 +18,7 @@ fn inputs(tree: &Tree, unit: &str) -> Result<Json, Box<dyn Error>> {
 }
 
 #[test]
-fn each_cluster_is_what_its_number_says() -> Outcome {
+fn cluster_values_derive_from_the_cluster_number() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
     for (id, name, _) in CLUSTERS {
@@ -84,7 +84,7 @@ fn each_cluster_is_what_its_number_says() -> Outcome {
 }
 
 #[test]
-fn a_version_is_said_in_one_place() -> Outcome {
+fn a_version_is_set_in_one_place() -> Outcome {
     let tree = Tree::new()?;
     let versions = fs::read_to_string(tree.live("common/versions.hcl"))?;
     let said = ["v1.11.5", "1.31.4", "nocloud", "amd64", "1.18.4"];

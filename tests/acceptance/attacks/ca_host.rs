@@ -1,5 +1,5 @@
-//! On the host of a CA: the user `etcd`, whose certificates have the same root and all names of the host; the user of
-//! step-ca; and whoever saw a token with which the helper had a certificate signed.
+//! Attackers on a CA host: the `etcd` user, whose certificates have the same root and all of the
+//! host's names; the step-ca user; and anyone who saw a signing token that the helper used.
 
 use std::error::Error;
 
@@ -53,7 +53,7 @@ fn pose(host: &Host, user: &str, certificate: &str, key: &str, name: &str) -> Ou
     Ok(())
 }
 
-/// What somebody under the name of the CA was sent, if it is a whole request.
+/// The request that an impostor of the CA received, if it is complete.
 fn seen(host: &Host) -> Option<Json> {
     let text = host.root_text(&["cat", "/run/witness"]).ok()?;
     let body = &text[text.find('{')?..];
@@ -100,7 +100,7 @@ fn step_ca_is_confined(host: &Host) -> Outcome {
 }
 
 #[test]
-fn neither_etcd_nor_a_seen_token_passes_for_the_ca_or_gets_a_certificate_from_it() -> Outcome {
+fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates() -> Outcome {
     let site = Site::prepared("posing", vec![HostSpec::new(Release::Bookworm)])?;
     site.apply()?.expect_ok();
     let host = &site.hosts()[0];

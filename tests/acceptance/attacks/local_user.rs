@@ -1,4 +1,4 @@
-//! A user of a host who has nothing to do with etcd: it may run programs, name them, and listen on free ports.
+//! An unprivileged local user who can run processes, choose their names and listen on free ports.
 
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site, cluster::until};
@@ -14,7 +14,7 @@ sleep 600;
 "#;
 
 #[test]
-fn another_user_of_a_host_neither_speaks_to_the_operator_nor_stops_renewals() -> Outcome {
+fn a_local_user_cannot_inject_output_or_block_renewals() -> Outcome {
     let site = Site::prepared("local-user", vec![HostSpec::new(Release::Bookworm)])?;
     let host = &site.hosts()[0];
     host.root_text(&["useradd", "--create-home", "eve"])?;
@@ -31,7 +31,7 @@ fn another_user_of_a_host_neither_speaks_to_the_operator_nor_stops_renewals() ->
     host.root_text(&["systemctl", "stop", "squatter"])?;
     site.apply()?.expect_ok();
 
-    // Whoever can open the file of a lock can hold it: then no certificate would be renewed any more.
+    // Any user who can open a lock file can hold the lock, which would block all renewals.
     host.root_text(&["test", "-d", "/run/etcd-node/locks"])?;
     for script in [
         "ls /run/etcd-node/locks",

@@ -1,4 +1,4 @@
-//! A download mirror that serves programs of its own, with checksums that fit them.
+//! A download mirror that serves its own binaries with matching checksums.
 
 use std::{
     error::Error,
@@ -38,7 +38,7 @@ fn poisoned(archives: &Path, directory: &Path) -> Result<PathBuf, Box<dyn Error>
 }
 
 #[test]
-fn a_mirror_gives_no_programs_of_its_own_to_hosts() -> Outcome {
+fn a_malicious_mirror_cannot_install_its_own_binaries() -> Outcome {
     let mut site = Site::prepared("mirror", vec![HostSpec::new(Release::Bookworm); 3])?;
     let known = site.archives().join("SHA256SUMS");
     let directory = site.directory().to_owned();
@@ -61,7 +61,7 @@ fn a_mirror_gives_no_programs_of_its_own_to_hosts() -> Outcome {
         assert!(laid_down.is_err(), "on {}", host.host_name());
     }
 
-    // Somebody believed it once.
+    // A user trusted the mirror once.
     let believed = directory.join("believed");
     let sums = fs::read_to_string(bad.join(RELEASE).join("SHA256SUMS"))?;
     fs::write(&believed, sums + &fs::read_to_string(&known)?)?;

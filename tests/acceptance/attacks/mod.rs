@@ -1,5 +1,5 @@
-//! What a compromised part can do to the others: each story plays one attacker on real hosts, and says in its
-//! name what holds.
+//! What a compromised component can do to the others. Each scenario plays one attacker on real
+//! hosts, and its name states the guarantee.
 
 mod ca_host;
 mod local_user;

@@ -13,7 +13,7 @@ const TRIES: [&str; 7] = [
     "kill -0 $pid",
     MEMORY,
 ];
-/// Some kernels let nobody but root (Yama).
+/// Some kernels allow this only for root (Yama).
 const MEMORY: &str = ": < /proc/$pid/mem";
 
 /// Those of the tries that succeed for a user.
@@ -32,7 +32,7 @@ fn reached(host: &Host, user: &str) -> Vec<&'static str> {
 const KEEP: &str = "cd /etc/etcd/ssl; for end in crt key; do cp -p etcd-demo-1-client.$end etcd-former-1-client.$end; done";
 
 #[test]
-fn a_neighbour_reaches_nothing_of_a_cluster_with_a_user_of_its_own() -> Outcome {
+fn a_dedicated_service_user_isolates_a_cluster_from_its_neighbours() -> Outcome {
     let site = Site::prepared("neighbour", vec![HostSpec::new(Release::Bookworm); 3])?;
     let as_it_was = std::fs::read_to_string(site.directory().join("main.tf"))?;
     let neighbour = r#"
@@ -75,7 +75,7 @@ resource "etcd_cluster" "neighbour" {
     assert!(member.etcdctl(&["get", "key"])?.contains("value"));
     assert_eq!(reached(host, "etcd"), [""; 0]);
 
-    // A user of somebody else.
+    // A user that the provider does not manage.
     site.write("main.tf", &both.replacen("\"etcd\"\n", "\"toor\"\n", 1))?;
     host.root_text(&["useradd", "--non-unique", "--uid", "0", "toor"])?;
     let plan = site.plan()?;

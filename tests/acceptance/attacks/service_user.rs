@@ -8,10 +8,10 @@ use tests::{Outcome, Site};
 
 const DATA: &str = "/var/lib/etcd/etcd-demo-1";
 
-/// Files of somebody else, and as many of the same names in the member's data. Those are root's, as after a
-/// restore, so an apply has to give each of them to the member: that takes long enough for every exchange.
+/// Another user's files, and files of the same names in the member's data directory. Root owns the
+/// latter, as after a restore, so an apply must chown each one, which leaves time for every swap.
 ///
-/// What an earlier exchange left is removed first: either name may be that of the link.
+/// Leftovers of an earlier swap are removed first, because either name may be the symlink.
 const BAIT: &str = "
 rm -rf $1/member/bait $1/member/link $1/member/aside
 mkdir -p /srv/theirs $1/member/bait
@@ -77,7 +77,7 @@ impl<'a> Attacker<'a> {
     }
 }
 
-/// Fails the test if anything of somebody else has changed hands or went.
+/// Fails the test if another user's file changed owner or was deleted.
 fn expect_theirs(host: &Host) -> Outcome {
     let taken = "find /srv/theirs ! -user nobody | head -n 3";
     assert_eq!(host.root_text(&["sh", "-ec", taken])?, "");
@@ -89,7 +89,7 @@ fn expect_theirs(host: &Host) -> Outcome {
 }
 
 #[test]
-fn a_member_leads_root_to_no_files_of_others() -> Outcome {
+fn the_service_user_cannot_redirect_root_to_other_users_files() -> Outcome {
     let site = Site::prepared("break-in", vec![HostSpec::new(Release::Bookworm)])?;
     let mut variables = site.quickstart();
     variables["delete_data"] = json!(false);
@@ -97,7 +97,7 @@ fn a_member_leads_root_to_no_files_of_others() -> Outcome {
     let host = &site.hosts()[0];
     host.root_text(&["sh", "-ec", FORMER])?;
     site.apply()?.expect_ok();
-    // Whoever can write one of them could exchange programs, keys and data of others.
+    // Write access to any of these would allow replacing other users' binaries, keys and data.
     let theirs = "find /opt /etc/etcd /var/lib/etcd -type d ( -user former -o -perm /022 )";
     let theirs: Vec<&str> = theirs.split(' ').collect();
     assert_eq!(host.root_text(&theirs)?, "");
@@ -109,7 +109,7 @@ fn a_member_leads_root_to_no_files_of_others() -> Outcome {
     assert_eq!(host.root_text(&theirs)?, "");
     let attacker = Attacker::on(host)?;
 
-    // The next cluster's user may get its number: no program may be left that runs as this one.
+    // The next cluster's user may reuse the UID, so no process of this user may remain.
     for unit in ["etcd-demo-1", "step-ca"] {
         let shown = host.root_text(&["systemctl", "show", "-P", "RestrictSUIDSGID", unit])?;
         assert_eq!(shown, "yes", "{unit}");
@@ -134,7 +134,8 @@ fn a_member_leads_root_to_no_files_of_others() -> Outcome {
     site.apply()?.expect_ok();
     site.expect_no_change()?;
 
-    // Older builds gave the directory above to the member: what it left there is refused, and told.
+    // Older builds let the member own the parent directory. Its leftovers are rejected and
+    // reported.
     host.root_text(&["chown", &attacker.user, "/var/lib/etcd"])?;
     attacker.does("ln -s /etc/cron.daily /var/lib/etcd/deleted")?;
     let refused = site.destroy()?;

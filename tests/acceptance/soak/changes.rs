@@ -143,7 +143,7 @@ fn a_cluster_grows_and_shrinks_in_both_orders_of_keys() -> Outcome {
 }
 
 #[test]
-fn a_survivor_takes_in_new_hosts_while_the_lost_ones_are_off() -> Outcome {
+fn quorum_recovery_adds_new_hosts_while_the_lost_ones_are_down() -> Outcome {
     let site = Site::prepared("burnt", vec![HostSpec::new(Release::Bookworm); 5])?;
     on(&site, &[1, 2, 3])?;
     site.apply()?.expect_ok();

@@ -6,7 +6,7 @@ use tests::{Outcome, Site, cluster::until, page::code};
 use crate::backups::{GUIDE, log_in};
 
 #[test]
-fn a_backup_that_a_kms_key_guards_is_opened_by_stock_tools() -> Outcome {
+fn stock_tools_decrypt_a_backup_protected_by_a_kms_key() -> Outcome {
     let packages = ["age", "awscli", "jq", "python3-flask-cors", "python3-moto"];
     let mut site = Site::prepared(
         "kms",

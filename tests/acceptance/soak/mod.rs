@@ -1,4 +1,4 @@
-//! Stories that take long, or need what takes minutes to build: `cargo lab soak` tells them.
+//! Scenarios that are slow to run or to build. `cargo lab soak` runs them.
 
 mod api_servers;
 mod cases;

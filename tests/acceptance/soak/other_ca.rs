@@ -88,7 +88,7 @@ fn prepare(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
         .collect())
 }
 
-/// Stands for a service that reads its roots only when it is told to.
+/// Stands in for a service that reads its roots only on reload.
 const SERVICE: &str = "
 cat > /etc/systemd/system/app.service <<END
 [Service]
@@ -181,7 +181,7 @@ fn one_apply_is_resumed_after_each_step() -> Outcome {
 }
 
 #[test]
-fn a_ca_can_go_after_the_way_to_it_was_taken_back() -> Outcome {
+fn a_ca_can_be_destroyed_after_a_rotation_to_it_is_rolled_back() -> Outcome {
     let site = Site::running("back-ca")?;
     let before = site.with("")?;
     site.write("main.tf", &prepare(&site)?[2])?;

@@ -30,7 +30,7 @@ const RESTORE: &str = r#"restore {
   }"#;
 
 #[test]
-fn what_earlier_releases_made_needs_nothing_and_lives_on() -> Outcome {
+fn resources_of_earlier_releases_plan_no_changes_and_keep_working() -> Outcome {
     let releases = release::earlier(&Home::open()?)?;
     assert!(!releases.is_empty(), "this needs a clone with its history");
     releases

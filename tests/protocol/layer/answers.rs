@@ -17,7 +17,7 @@ use tokio_stream::StreamExt;
 use crate::sample::{configure, running, start, thing};
 
 #[tokio::test]
-async fn what_is_asked_in_vain_is_answered_with_an_error_and_no_status() -> Outcome {
+async fn invalid_requests_return_diagnostics_instead_of_grpc_errors() -> Outcome {
     let plugin = running().await?;
     for name in ["", "sample_nothing", "sample_thing", "sample_echo"] {
         for (call, errors) in every_call(&plugin, name).await? {
@@ -29,7 +29,7 @@ async fn what_is_asked_in_vain_is_answered_with_an_error_and_no_status() -> Outc
 }
 
 #[tokio::test]
-async fn what_the_layer_says_of_itself_fits_together() -> Outcome {
+async fn metadata_and_schemas_are_consistent() -> Outcome {
     let plugin = running().await?;
     let mut calls = plugin.calls()?;
     let schemas = plugin.schemas().await?;
@@ -89,7 +89,7 @@ async fn a_provider_configuration_is_checked_and_echoed() -> Outcome {
 }
 
 #[tokio::test]
-async fn values_of_every_form_come_back_as_they_went() -> Outcome {
+async fn values_of_every_type_round_trip() -> Outcome {
     let plugin = running().await?;
     let promised = Value::Unknown(Box::new(Refinement {
         null: Some(false),
@@ -135,7 +135,7 @@ async fn values_of_every_form_come_back_as_they_went() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_data_source_gives_what_it_is_given() -> Outcome {
+async fn a_data_source_returns_its_input() -> Outcome {
     let plugin = running().await?;
     let schemas = plugin.schemas().await?;
     let block = schemas
@@ -230,7 +230,7 @@ async fn messages_of_many_megabytes_pass() -> Outcome {
 }
 
 #[tokio::test]
-async fn health_is_told_for_the_name_that_go_plugin_asks() -> Outcome {
+async fn health_is_served_under_the_go_plugin_service_name() -> Outcome {
     let plugin = running().await?;
     let mut health = HealthClient::new(plugin.connection()?);
     let request = HealthCheckRequest {

@@ -1,4 +1,4 @@
-//! A provider that a person starts under a debugger.
+//! A provider started under a debugger.
 
 use std::{path::Path, process::Stdio};
 
@@ -15,7 +15,7 @@ use tokio::{
 };
 
 #[tokio::test]
-async fn it_tells_how_to_reach_it_and_serves_until_interrupted() -> Outcome {
+async fn prints_reattach_settings_and_serves_until_interrupted() -> Outcome {
     let temporary = tempfile::tempdir()?;
     let mut child = Command::new(Path::new(env!("CARGO_BIN_EXE_sample-provider")))
         .arg("-debug")

@@ -12,7 +12,7 @@ use crate::sample::{running, start, telling, thing};
 
 type Applied = Result<wire::apply_resource_change::Response, tonic::Status>;
 
-/// An apply that has begun and goes on.
+/// An apply in progress.
 async fn applying(plugin: &mut Plugin, act: &str) -> Result<JoinHandle<Applied>, Failure> {
     let (mut life, config) = thing(plugin, "slow", [("act", Value::string(act))]).await?;
     let planned = life.plan(&config).await?;
@@ -47,14 +47,14 @@ fn left_nothing(ended: &Ended) {
 }
 
 #[tokio::test]
-async fn shutdown_ends_it_and_leaves_nothing() -> Outcome {
+async fn shutdown_exits_and_cleans_up() -> Outcome {
     let ended = running().await?.shutdown().await?;
     left_nothing(&ended);
     Ok(())
 }
 
 #[tokio::test]
-async fn it_ends_when_core_is_gone_without_a_word() -> Outcome {
+async fn exits_when_core_disconnects() -> Outcome {
     let mut plugin = running().await?;
     plugin.disconnect();
     left_nothing(&plugin.ended().await?);
@@ -62,7 +62,7 @@ async fn it_ends_when_core_is_gone_without_a_word() -> Outcome {
 }
 
 #[tokio::test]
-async fn another_connection_that_closes_is_not_the_end() -> Outcome {
+async fn keeps_running_when_another_connection_closes() -> Outcome {
     use tests::client::{Start, Trust};
     let binary = std::path::Path::new(env!("CARGO_BIN_EXE_sample-provider"));
     let plugin = Start::new(binary, Trust::Plaintext)?.plugin().await?;
@@ -104,7 +104,7 @@ async fn stop_lets_a_running_apply_reach_a_safe_point() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_terminated_provider_stops_as_if_core_had_said_so() -> Outcome {
+async fn sigterm_stops_the_provider_gracefully() -> Outcome {
     let mut plugin = telling().await?;
     let apply = applying(&mut plugin, "wait for stop").await?;
     plugin.signal(Signal::TERM)?;
@@ -159,7 +159,7 @@ async fn an_apply_that_never_ends_does_not_outlive_shutdown() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_cancelled_call_does_not_cut_a_change_in_two() -> Outcome {
+async fn a_cancelled_call_does_not_interrupt_a_change() -> Outcome {
     let mut plugin = telling().await?;
     let apply = applying(&mut plugin, "wait for stop").await?;
     apply.abort();

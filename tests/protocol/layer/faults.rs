@@ -1,4 +1,4 @@
-//! A defect in the provider is told and costs nothing of what is stored.
+//! A provider bug is reported and loses no stored state.
 
 use tests::{
     Outcome,
@@ -121,7 +121,7 @@ async fn a_panic_in_any_other_call_is_an_error_of_that_call() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_panic_in_stop_is_told_and_harms_no_other_call() -> Outcome {
+async fn a_panic_in_stop_is_reported_and_affects_no_other_call() -> Outcome {
     let plugin = running().await?;
     configure(&plugin, [("act", Value::string("panic in stop"))]).await?;
     let answer = plugin
@@ -146,7 +146,7 @@ async fn a_panic_while_configuring_is_an_error() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_panic_is_written_in_the_form_that_core_takes_for_one() -> Outcome {
+async fn a_panic_is_printed_in_the_format_that_core_recognizes() -> Outcome {
     let plugin = start()?.plugin().await?;
     let _ = configure(&plugin, [("act", Value::string("panic in configure"))]).await;
     let ended = plugin.shutdown().await?;
@@ -165,7 +165,7 @@ async fn a_panic_is_written_in_the_form_that_core_takes_for_one() -> Outcome {
 }
 
 #[tokio::test]
-async fn an_attribute_that_is_not_in_the_schema_is_a_defect_and_not_lost() -> Outcome {
+async fn an_attribute_missing_from_the_schema_is_reported_as_a_bug() -> Outcome {
     let plugin = running().await?;
     let (mut life, config) = thing(&plugin, "e", [("act", Value::string("misspell"))]).await?;
     let errors = errors(&life.ask_plan(&config).await?.diagnostics);
@@ -205,7 +205,7 @@ async fn an_error_while_updating_keeps_what_was_done() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_write_only_value_needs_a_caller_that_knows_of_them() -> Outcome {
+async fn a_write_only_value_requires_client_support() -> Outcome {
     let plugin = running().await?;
     let secret = Value::string("hush");
     let block = Value::object([("key", secret.clone()), ("user", Value::Null)]);

@@ -22,7 +22,7 @@ async fn refuses(start: Start, why: &str) -> Outcome {
 }
 
 #[tokio::test]
-async fn without_the_cookie_it_explains_itself_on_standard_error() -> Outcome {
+async fn without_the_cookie_prints_an_explanation_to_stderr() -> Outcome {
     refuses(start()?.without(COOKIE.0), "required_providers").await?;
     refuses(
         start()?.env(COOKIE.0, "something else"),
@@ -38,7 +38,7 @@ async fn a_caller_without_protocol_five_is_refused() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_certificate_that_is_none_is_refused_before_the_line() -> Outcome {
+async fn an_invalid_certificate_is_rejected_before_the_handshake_line() -> Outcome {
     let start = start()?.env("PLUGIN_CLIENT_CERT", "nonsense");
     refuses(start, "PLUGIN_CLIENT_CERT is not a certificate").await
 }
@@ -67,7 +67,7 @@ async fn a_caller_may_choose_where_the_socket_is() -> Outcome {
 }
 
 #[tokio::test]
-async fn it_listens_on_loopback_where_no_socket_can_be() -> Outcome {
+async fn falls_back_to_loopback_without_a_unix_socket() -> Outcome {
     let directory = tempfile::tempdir()?;
     let long = directory.path().join("d".repeat(100));
     std::fs::create_dir(&long)?;
@@ -91,7 +91,7 @@ async fn it_listens_on_loopback_where_no_socket_can_be() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_caller_that_multiplexes_is_told_that_it_cannot() -> Outcome {
+async fn reports_that_multiplexing_is_unsupported() -> Outcome {
     let plugin = start()?
         .env("PLUGIN_MULTIPLEX_GRPC", "true")
         .plugin()
@@ -110,7 +110,7 @@ async fn it_speaks_plaintext_to_a_caller_without_certificate() -> Outcome {
 }
 
 #[tokio::test]
-async fn only_the_callers_own_certificate_opens_it() -> Outcome {
+async fn accepts_only_the_callers_certificate() -> Outcome {
     let plugin = start()?.plugin().await?;
     let line = plugin.line()?;
     let stranger = ClientCertificate::new()?;
@@ -131,7 +131,7 @@ async fn only_the_callers_own_certificate_opens_it() -> Outcome {
 }
 
 #[tokio::test]
-async fn its_certificate_is_for_a_server_named_localhost_and_of_today() -> Outcome {
+async fn the_server_certificate_is_for_localhost_and_currently_valid() -> Outcome {
     use x509_parser::prelude::{FromDer, X509Certificate};
     let plugin = start()?.plugin().await?;
     let der = plugin.line()?.certificate.ok_or("it speaks TLS")?;

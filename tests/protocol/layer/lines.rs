@@ -32,7 +32,7 @@ fn levels(lines: &[String]) -> std::collections::BTreeSet<String> {
 }
 
 #[tokio::test]
-async fn every_line_is_one_that_core_reads() -> Outcome {
+async fn every_log_line_is_in_hclog_format() -> Outcome {
     let lines = lines(&[("TF_LOG", "JSON")]).await?;
     assert!(
         lines
@@ -53,7 +53,7 @@ async fn every_line_is_one_that_core_reads() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_call_is_told_with_its_name_its_type_its_number_and_its_time() -> Outcome {
+async fn a_call_is_logged_with_its_name_type_id_and_duration() -> Outcome {
     let lines = lines(&[("TF_LOG_PROVIDER", "debug")]).await?;
     let answered = lines.iter().find(|line| line.contains("RPC finished"));
     let line: Json = serde_json::from_str(answered.ok_or("a line for each call")?)?;
@@ -65,7 +65,7 @@ async fn a_call_is_told_with_its_name_its_type_its_number_and_its_time() -> Outc
 }
 
 #[tokio::test]
-async fn the_variable_of_the_provider_wins_and_without_one_it_is_silent() -> Outcome {
+async fn the_provider_log_variable_takes_precedence_and_the_default_is_silent() -> Outcome {
     assert_eq!(lines(&[]).await?, Vec::<String>::new());
     assert_eq!(lines(&[("TF_LOG", "off")]).await?, Vec::<String>::new());
     let info = lines(&[("TF_LOG", "trace"), ("TF_LOG_PROVIDER", "info")]).await?;

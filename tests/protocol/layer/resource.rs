@@ -43,7 +43,7 @@ fn everything() -> [(&'static str, Value); 12] {
 }
 
 #[tokio::test]
-async fn what_is_applied_is_settled_and_stays_so() -> Outcome {
+async fn the_plan_is_empty_after_apply() -> Outcome {
     let plugin = running().await?;
     let (mut life, config) = thing(&plugin, "a", everything()).await?;
     assert!(errors(&life.validate(&config).await?).is_empty());
@@ -67,7 +67,7 @@ async fn what_is_applied_is_settled_and_stays_so() -> Outcome {
 }
 
 #[tokio::test]
-async fn what_is_gone_already_is_destroyed_all_the_same() -> Outcome {
+async fn destroying_a_missing_object_succeeds() -> Outcome {
     let plugin = running().await?;
     let (mut life, config) = thing(&plugin, "a", []).await?;
     life.apply(&config).await?;
@@ -78,7 +78,7 @@ async fn what_is_gone_already_is_destroyed_all_the_same() -> Outcome {
 }
 
 #[tokio::test]
-async fn what_was_changed_outside_is_found_and_mended() -> Outcome {
+async fn drift_is_detected_and_repaired() -> Outcome {
     let plugin = running().await?;
     let (mut life, config) = thing(&plugin, "a", everything()).await?;
     life.apply(&config).await?;
@@ -125,7 +125,7 @@ async fn schemas_are_the_same_in_every_process() -> Outcome {
 }
 
 #[tokio::test]
-async fn what_is_not_given_is_unknown_until_it_is_made_and_then_kept() -> Outcome {
+async fn computed_values_are_unknown_until_creation_and_then_kept() -> Outcome {
     let plugin = running().await?;
     let (mut life, mut config) = thing(&plugin, "a", [("labels", labels())]).await?;
     let planned = life.plan(&config).await?.state;
@@ -165,7 +165,7 @@ async fn write_only_values_are_in_no_plan_and_no_state() -> Outcome {
 }
 
 #[tokio::test]
-async fn errors_are_told_at_the_users_own_attribute() -> Outcome {
+async fn errors_are_reported_at_the_configured_attribute() -> Outcome {
     let plugin = running().await?;
     let empty = Value::object([("a", Value::string(""))]);
     let (mut life, config) = thing(&plugin, "", [("labels", empty)]).await?;
@@ -182,7 +182,7 @@ async fn errors_are_told_at_the_users_own_attribute() -> Outcome {
 }
 
 #[tokio::test]
-async fn validation_is_content_when_everything_is_unknown() -> Outcome {
+async fn validation_accepts_unknown_values() -> Outcome {
     let plugin = running().await?;
     let (mut life, _) = thing(&plugin, "a", []).await?;
     let unknown = tests::client::unknown_everywhere(&life.block);
@@ -207,7 +207,7 @@ async fn a_destruction_can_be_refused_at_plan() -> Outcome {
 }
 
 #[tokio::test]
-async fn import_by_name_and_by_identity_lead_to_the_same() -> Outcome {
+async fn import_by_name_and_by_identity_are_equivalent() -> Outcome {
     let plugin = running().await?;
     let (mut life, config) = thing(&plugin, "a", everything()).await?;
     life.apply(&config).await?;
@@ -245,7 +245,7 @@ async fn import_by_name_and_by_identity_lead_to_the_same() -> Outcome {
 }
 
 #[tokio::test]
-async fn an_identity_is_told_once_it_is_known() -> Outcome {
+async fn an_identity_is_returned_once_it_is_known() -> Outcome {
     let plugin = running().await?;
     let (mut life, mut config) = thing(&plugin, "a", []).await?;
     config.set("name", Value::unknown());
@@ -265,7 +265,7 @@ async fn an_identity_is_told_once_it_is_known() -> Outcome {
 }
 
 #[tokio::test]
-async fn an_older_state_is_brought_to_today() -> Outcome {
+async fn an_older_state_is_upgraded() -> Outcome {
     let plugin = running().await?;
     let (life, _) = thing(&plugin, "a", []).await?;
     let upgrade = async |version, json: &str| -> Result<_, tests::client::Failure> {

@@ -20,7 +20,7 @@ pub(crate) async fn running() -> Result<Plugin, Failure> {
     Ok(plugin)
 }
 
-/// The same, telling what it does.
+/// The same, with logging.
 pub(crate) async fn telling() -> Result<Plugin, Failure> {
     let plugin = start()?.env("TF_LOG", "info").plugin().await?;
     configure(&plugin, []).await?;

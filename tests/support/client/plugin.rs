@@ -173,13 +173,13 @@ impl Plugin {
         self.channel = None;
     }
 
-    /// Tells it to end, as Core does after each phase, and waits for that.
+    /// Requests shutdown, as Core does after each phase, and waits for the exit.
     pub async fn shutdown(mut self) -> Result<Ended, Failure> {
         self.tell_to_end().await?;
         self.ended().await
     }
 
-    /// Tells it to end. A provider that is quicker than its answer is fine too, as it is for Core.
+    /// Requests shutdown. Like Core, accepts a provider that exits before it responds.
     pub async fn tell_to_end(&mut self) -> Result<(), Failure> {
         let mut controller = GrpcControllerClient::new(self.connection()?);
         let _ = timeout(DEADLINE, controller.shutdown(Empty {})).await?;

@@ -17,7 +17,7 @@ use tokio::{
 use super::Failure;
 use super::{ClientCertificate, DEADLINE, Plugin};
 
-/// What Core puts into the environment so that a person who starts a plugin is told what it is.
+/// The magic cookie that Core sets, by which a plugin detects that it was not started manually.
 pub const COOKIE: (&str, &str) = (
     "TF_PLUGIN_MAGIC_COOKIE",
     "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",

@@ -33,7 +33,7 @@ pub fn keep_and_check_all(folder: &Path, identity: &Path) -> Outcome {
             )?;
         }
     }
-    // `every_release_has_its_frozen_copies` decides which releases must have one.
+    // `every_release_has_frozen_fixtures` decides which releases must have one.
     let releases = fixtures().join("backup");
     if releases.exists() {
         for entry in fs::read_dir(releases)? {

@@ -67,7 +67,7 @@ impl Works {
 }
 
 #[test]
-fn artifacts_are_made_once_for_all_clusters() -> Outcome {
+fn artifacts_are_built_once_for_all_clusters() -> Outcome {
     let works = Works::new()?;
     let tree = &works.tree;
     let plan = tree.all("artifacts", &["plan", "-no-color"])?;

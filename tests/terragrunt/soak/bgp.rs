@@ -1,4 +1,4 @@
-//! What a node is told about BGP, told to a real FRR that speaks with a real neighbour.
+//! A node's BGP configuration, loaded into a real FRR that peers with a real neighbour.
 
 use std::{error::Error, fmt::Write as _, fs};
 
@@ -31,8 +31,9 @@ router bgp 65000
  exit-address-family
 ";
 
-/// Lays the wires: one to the gateway, which lives in a network namespace, one to nobody for the public network.
-/// Router advertisements lead to the same gateway: without them it is BGP that tells the way.
+/// Creates the links: one to the gateway, which runs in a network namespace, and an unconnected one
+/// for the public network. Router advertisements point to the same gateway; without them, BGP
+/// provides the route.
 const WIRES: &str = "
 ip netns add gw
 ip link add enp6s19 type veth peer name gw0 netns gw
@@ -153,7 +154,7 @@ fn expect_out(host: &Host, wanted: &str) {
 }
 
 #[test]
-fn a_node_learns_the_way_out_and_tells_its_loopback() -> Outcome {
+fn a_node_learns_the_default_route_and_announces_its_loopback() -> Outcome {
     let tree = Tree::new()?;
     let documents = documents(&tree)?;
     let spec = HostSpec::new(Release::Bookworm).with_packages(&["frr"]);

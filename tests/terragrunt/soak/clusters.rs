@@ -38,10 +38,10 @@ fn copy_directory(tree: &Tree) -> Outcome {
 }
 
 #[test]
-fn four_values_make_a_cluster_and_nothing_is_built() -> Outcome {
+fn four_values_define_a_cluster_without_a_build() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
-    // As a person does it, in a tree where the old cluster was applied: with all that is left there.
+    // Copies as a user would, in a tree where the old cluster was applied, including all leftovers.
     tree.all("clusters/cluster-103", &["plan", "-no-color"])?
         .expect_ok();
     tree.terragrunt(
@@ -181,7 +181,7 @@ fn each_value_alone_is_refused() -> Outcome {
 }
 
 #[test]
-fn clusters_may_share_what_does_not_meet() -> Outcome {
+fn clusters_may_share_values_that_do_not_conflict() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
     copy(&tree)?;

@@ -21,7 +21,7 @@ fn commands(number: usize) -> Result<String, Box<dyn Error>> {
 }
 
 #[test]
-fn everything_is_seen_before_anything_is_there() -> Outcome {
+fn everything_plans_before_anything_exists() -> Outcome {
     let tree = Tree::new()?;
     let run = tree.shell("", &commands(3)?)?;
     run.expect_ok();
@@ -129,7 +129,7 @@ fn inhabit(proxmox: &Server) -> Result<(), Box<dyn Error + Send + Sync>> {
 }
 
 #[test]
-fn a_site_keeps_what_others_have_there() -> Outcome {
+fn a_site_keeps_unmanaged_objects() -> Outcome {
     let mut works = Works::new()?;
     // The machines' provider knows the roots of the system only.
     works.tree.set("PROXMOX_VE_INSECURE", "true");
@@ -171,7 +171,7 @@ fn remove_image(proxmox: &Server, file_id: &Json) -> Result<String, Box<dyn Erro
 }
 
 #[test]
-fn the_bucket_is_made_with_the_command_of_the_guide() -> Outcome {
+fn the_command_in_the_guide_creates_the_bucket() -> Outcome {
     let bucket = Bucket::absent()?;
     let mut tree = Tree::new()?;
     tree.keep_state_in(&bucket);

@@ -11,9 +11,9 @@ use tests::Outcome;
 use super::artifacts::Works;
 use crate::tree::{Tree, files};
 
-/// The engine on the machine that runs Terragrunt: it writes down what it was told.
+/// A mock container engine on the Terragrunt machine that records its arguments.
 const ENGINE: &str = "#!/bin/sh\necho \"$*\" >>\"$0.told\"\n";
-/// Where the stand-in for the imager is looked for.
+/// The location of the mock imager.
 const IMAGER: &str = "ghcr.io/siderolabs/imager:v1.11.5";
 const IMAGE_MIB: u32 = 3;
 const ISO: &str = "talos-frr-v1.11.5-nocloud-amd64.iso";
@@ -75,13 +75,13 @@ impl Shop {
         &self.lab.hosts()[0]
     }
 
-    /// What the engine was told so far, a line each.
+    /// The engine's invocations so far, one per line.
     fn told(&self) -> Vec<String> {
         let told = fs::read_to_string(self.works.tree.live("podman.told")).unwrap_or_default();
         told.lines().map(str::to_owned).collect()
     }
 
-    /// Builds the extension by a real engine, as the other one was told to, and looks into it.
+    /// Builds the extension with a real engine, using the recorded arguments, and inspects it.
     fn expect_extension(&self, told: &str) -> Outcome {
         let host = self.host();
         let context = self.works.tree.module("talos-extension/context");
@@ -168,7 +168,7 @@ fn pulled(said: &[String]) -> Vec<String> {
 }
 
 #[test]
-fn an_extension_of_ones_own_is_in_the_image_and_in_the_installer() -> Outcome {
+fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     let mut shop = Shop::new()?;
     let log = shop.works.tree.live("provider.log");
     shop.works.tree.set("TF_LOG_PROVIDER", "debug");

@@ -32,7 +32,7 @@ macro_rules! modules {
         )*
 
         #[test]
-        fn none_is_forgotten() -> Outcome {
+        fn every_module_is_tested() -> Outcome {
             let tree = Tree::new()?;
             let mut there = Vec::new();
             for entry in fs::read_dir(tree.module(""))? {

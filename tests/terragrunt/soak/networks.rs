@@ -7,7 +7,7 @@ use tests::Outcome;
 use crate::tree::Tree;
 
 #[test]
-fn the_firewall_is_made_for_each_cluster_and_goes() -> Outcome {
+fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
     let proxmox = Server::start(Spec::default()).map_err(|error| error.to_string())?;
     let mut tree = Tree::new()?;
     for variable in ["PROXMOX_VE_ENDPOINT", "PROXMOX_VE_API_TOKEN"] {

@@ -53,7 +53,7 @@ fn plan(tree: &Tree, unit: &str) -> Result<Run, Box<dyn std::error::Error>> {
 }
 
 #[test]
-fn a_complete_one_needs_no_shared_artifact() -> Outcome {
+fn a_complete_override_needs_no_shared_artifact() -> Outcome {
     let tree = overridden(&complete())?;
     // Not even their directories.
     fs::remove_dir_all(tree.live("artifacts"))?;
@@ -81,7 +81,7 @@ fn a_complete_one_needs_no_shared_artifact() -> Outcome {
 }
 
 #[test]
-fn the_others_stay_where_they_are() -> Outcome {
+fn an_override_does_not_affect_other_clusters() -> Outcome {
     let tree = overridden(&complete())?;
     let plan = tree.all("clusters/cluster-101", &["plan", "-no-color"])?;
     plan.expect_ok();
@@ -134,7 +134,7 @@ fn an_old_installer_pins_a_cluster() -> Outcome {
 }
 
 #[test]
-fn an_iso_that_was_uploaded_by_hand_will_do() -> Outcome {
+fn a_manually_uploaded_iso_is_accepted() -> Outcome {
     let tree = overridden(
         "artifact_overrides = { iso_file_id = \"resources:iso/by-hand.iso\", talos_version = \"v1.11.5\", kubernetes_version = \"1.31.4\" }",
     )?;
@@ -151,7 +151,7 @@ fn an_iso_that_was_uploaded_by_hand_will_do() -> Outcome {
 }
 
 #[test]
-fn what_was_built_counts_and_not_what_is_wanted_by_now() -> Outcome {
+fn clusters_use_the_built_artifacts_and_not_the_configured_version() -> Outcome {
     let tree = overridden("artifact_overrides = { talos_version = \"v1.11.5\" }")?;
     tree.edit(
         "common/versions.hcl",
@@ -171,7 +171,7 @@ fn what_was_built_counts_and_not_what_is_wanted_by_now() -> Outcome {
 }
 
 #[test]
-fn half_an_override_is_refused_with_a_sentence() -> Outcome {
+fn a_partial_override_is_refused_with_an_explanation() -> Outcome {
     let file = format!("{STAGING}/cluster.hcl");
     let mut written = "artifact_overrides = {}".to_owned();
     let tree = overridden(&written)?;

@@ -70,7 +70,7 @@ fn mocks_are_those_of_the_shared_artifacts() -> Outcome {
 }
 
 #[test]
-fn a_cluster_goes_when_its_images_are_gone_already() -> Outcome {
+fn a_cluster_can_be_destroyed_after_its_images_are_deleted() -> Outcome {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;
     let unit = "clusters/cluster-103/config";
@@ -118,13 +118,13 @@ fn an_apply_takes_no_mocks() -> Outcome {
 }
 
 #[test]
-fn a_plan_with_mocks_is_worth_nothing_later() -> Outcome {
+fn a_saved_plan_with_mocks_cannot_be_applied() -> Outcome {
     let tree = Tree::new()?;
     let unit = "clusters/cluster-101/config";
     let saved = tree.live("saved").display().to_string();
     tree.terragrunt(unit, &["plan", "-no-color", &format!("-out={saved}")])?
         .expect_ok();
-    // Meanwhile somebody has built them.
+    // The artifacts have been built in the meantime.
     tree.pretend_artifacts()?;
     let apply = tree.terragrunt(unit, &["apply", "-no-color", &saved])?;
     assert_ne!(apply.code, 0, "{apply}");
@@ -155,7 +155,7 @@ fn the_whole_tree_plans_before_anything_exists() -> Outcome {
 }
 
 #[test]
-fn no_unit_installs_providers_where_others_look() -> Outcome {
+fn no_unit_installs_providers_in_a_shared_directory() -> Outcome {
     let mut tree = Tree::new()?;
     // As Terragrunt is for who sets nothing: one directory for all units, which inits at once spoil for each other.
     tree.set("TG_NO_AUTO_PROVIDER_CACHE_DIR", "false");

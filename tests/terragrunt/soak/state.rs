@@ -97,7 +97,7 @@ fn a_unit_in_a_bucket_moves_with_one_command() -> Outcome {
 }
 
 #[test]
-fn state_lies_where_it_is_told() -> Outcome {
+fn state_is_stored_at_the_configured_location() -> Outcome {
     let mut tree = Tree::new()?;
     let elsewhere = tempfile::tempdir()?;
     tree.set(

@@ -5,7 +5,7 @@ use tests::Outcome;
 use super::{Case, Scene, run};
 
 #[test]
-fn hosts_with_a_past() -> Outcome {
+fn hosts_with_leftover_state() -> Outcome {
     let cases: &[Case] = cases![
         a_hardening_script_took_the_data_directory,
         the_unit_is_masked,

@@ -5,7 +5,7 @@ use tests::Outcome;
 use super::{Case, Scene, run};
 
 #[test]
-fn members_with_a_past() -> Outcome {
+fn members_with_leftover_state() -> Outcome {
     let cases: &[Case] = cases![
         the_first_member_was_forced_into_a_cluster_of_its_own,
         a_snapshot_was_restored_by_hand_on_one_member,
@@ -33,7 +33,7 @@ fn the_first_member_was_forced_into_a_cluster_of_its_own(scene: &Scene) -> Outco
     )?;
     scene.on(1, "systemctl restart $unit; cat /root/conf > $conf")?;
     scene.until(1, "etcdctl put minority x")?;
-    // It tells the others that they were removed, and they end.
+    // It reports to the others that they were removed, and they exit.
     scene.until(2, "test $(systemctl show -P NRestarts $unit) -gt 0")?;
     scene.until(3, "test $(systemctl show -P NRestarts $unit) -gt 0")?;
     scene.refuses("", &["serves as a separate cluster", "etcd-demo-2.before"])?;

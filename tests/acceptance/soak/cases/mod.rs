@@ -1,7 +1,8 @@
-//! What happened to users of other tools, done to this provider. `docs/real-cases.md` has the reports and the verdicts.
+//! Incidents reported by users of other tools, replayed against this provider. `docs/real-cases.md`
+//! has the reports and the results.
 //!
-//! The cases of a story share one lab, and each leaves its cluster ready. `CASES=word,word` runs only those with one of
-//! these words in their names.
+//! The cases of a scenario share one lab, and each leaves its cluster ready. `CASES=word,word` runs
+//! only those with one of these words in their names.
 
 /// Cases with their names.
 macro_rules! cases {

@@ -5,7 +5,7 @@ use tests::Outcome;
 use super::{Case, Scene, run};
 
 #[test]
-fn options_and_upkeep() -> Outcome {
+fn options_and_maintenance() -> Outcome {
     let cases: &[Case] = cases![
         the_retention_is_a_bare_number,
         the_hosts_are_unknown_until_the_apply,

@@ -1,4 +1,4 @@
-//! The applies of the random story: one that is disturbed, and those that must put things right.
+//! The applies of the random scenario: one with injected faults, and those that must converge.
 
 use std::{
     error::Error,
@@ -116,7 +116,8 @@ impl Story<'_> {
         Ok(())
     }
 
-    /// Clears a host that failed while its member was removed, or whose node was taken back, as the guides say.
+    /// Cleans a host as the guides describe, after it failed during the removal of its member or
+    /// its addition was reverted.
     pub(super) fn clear(&self, host: usize) -> Outcome {
         for cluster in &self.config.clusters {
             let owner = format!("\"etcd_cluster/{}\":", cluster.name);

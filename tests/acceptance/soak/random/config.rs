@@ -1,4 +1,4 @@
-//! What the user of the random story has written, and the edits that the user makes.
+//! The configuration of the random scenario, and the user's edits to it.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What goes wrong in the random story, and what a person does about it besides applying.
+//! The faults of the random scenario, and the operator's manual remedies.
 
 use std::fs;
 
@@ -101,7 +101,7 @@ impl Fault {
                 fs::remove_dir_all(host.root_directory().join("etc/step-ca"))?;
                 Outage::Off.set(host, false)
             }
-            // These are for the provider to mend.
+            // The provider must repair these.
             Self::Wiped | Self::Expired | Self::ClockAhead => Ok(()),
         }
     }
