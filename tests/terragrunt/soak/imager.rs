@@ -124,7 +124,10 @@ impl Shop {
     /// Makes an image by hand, with the commands of the README, and sees that what they go on with is there.
     fn expect_image_by_hand(&self) -> Outcome {
         let readme = fs::read_to_string(self.works.tree.live("artifacts/README.md"))?;
-        let by_hand = readme.split_once("An image by hand").ok_or("a recipe")?.1;
+        let by_hand = readme
+            .split_once("To build an image manually")
+            .ok_or("a recipe")?
+            .1;
         let recipe = by_hand.split("```").nth(1).ok_or("commands")?;
         let (builds, rest) = recipe.split_once("crane push").ok_or("a push")?;
         let builds = builds
