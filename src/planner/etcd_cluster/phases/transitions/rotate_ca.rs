@@ -135,7 +135,7 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
     for key in &unreachable {
         let called = desired.called(key);
         forecast.note(format!(
-            "skip {called}, which is unreachable: it gets certificates from {next} when it is back"
+            "skip node {called}, which is unreachable: it gets certificates from {next} when it is back"
         ));
     }
     for stage in &configurations(desired, observed) {
@@ -346,8 +346,8 @@ fn check_unreachable_members(desired: &Desired, observed: &Observed) -> Option<R
     })?;
     Some(Refusal {
         why: format!(
-            "the member on {} is serving, but its host is unreachable from this machine: the other \
-             members would reject it",
+            "the member on node {} is serving, but its host is unreachable from this machine: the \
+             other members would reject it",
             desired.called(key)
         ),
         hint:

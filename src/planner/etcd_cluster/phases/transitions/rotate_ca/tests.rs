@@ -260,7 +260,7 @@ fn a_member_that_serves_is_not_left_behind() {
     assert!(
         refusal
             .why
-            .starts_with("the member on 3 (10.0.1.13) serves"),
+            .starts_with("the member on node 3 (10.0.1.13) is serving"),
         "{refusal:?}"
     );
 }
