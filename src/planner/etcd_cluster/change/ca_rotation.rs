@@ -1,7 +1,7 @@
 //! The progress of a CA rotation.
 //!
-//! The former CA may be lost, and members refuse a certificate of another one. So no member can join before the rotation ends,
-//! and those that are left have to do.
+//! The old CA may be lost, and members reject certificates from any other. No member can therefore
+//! join until the rotation ends, and it must complete with the members that remain.
 
 use std::collections::BTreeSet;
 
@@ -12,26 +12,27 @@ use crate::{
     pki::issuer::Issuer,
 };
 
-/// What the name of a file with two roots ends with.
+/// File name suffix of a bundle with two root certificates.
 pub(crate) const BOTH: &str = "-roots.crt";
 
-/// Two CAs that a cluster trusts while it goes from one to the other.
+/// The two CAs that a cluster trusts during a rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overlap {
-    /// The one that its certificates came from.
+    /// The CA being rotated out.
     pub former: Issuer,
-    /// The one that they come from at the end.
+    /// The CA being rotated in.
     pub next: Issuer,
 }
 
 impl Overlap {
-    /// The file with both roots.
+    /// Path of the bundle with both roots.
     pub fn path(&self) -> String {
         let (former, next) = (&self.former.name, &self.next.name);
         format!("{}/{former}-{next}{BOTH}", names::TLS)
     }
 
-    /// The same for a host, from the roots in PEM. Clusters on one host that go the same way share it.
+    /// The bundle, built from both roots in PEM. Clusters on one host that make the same rotation
+    /// share it.
     pub fn file(&self, former: &str, next: &str) -> Item {
         Item::File(RenderedFile {
             shared: true,
@@ -40,11 +41,13 @@ impl Overlap {
     }
 }
 
-/// What a cluster puts up with on its way to another CA.
+/// Quorum exceptions allowed during a CA rotation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumExceptions {
-    /// Nodes that the others do not wait for. If these are no quorum without one more, service stops while it restarts.
+    /// Nodes that the rotation does not wait for. If the rest is a bare quorum, each restart causes
+    /// a short outage.
     pub without: BTreeSet<NodeKey>,
-    /// No quorum can come about with the certificates that the members have: those that answer restart together.
+    /// The members cannot form a quorum with their current certificates, so all reachable members
+    /// restart at once.
     pub is_together: bool,
 }

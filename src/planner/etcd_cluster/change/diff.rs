@@ -12,34 +12,34 @@ use crate::{
 };
 
 impl Change {
-    /// The change from `before` to `wanted`, before any host is observed.
-    pub(crate) fn between(before: &Desired, wanted: &Desired) -> Self {
+    /// The change from `before` to `desired`, before any host is observed.
+    pub(crate) fn between(before: &Desired, desired: &Desired) -> Self {
         let is_new = |key: &&NodeKey| !before.nodes.contains_key(*key);
-        let is_other_ca = before.issuer.name != wanted.issuer.name;
+        let is_other_ca = before.issuer.name != desired.issuer.name;
         Self {
-            former: former_members(before, wanted),
-            new_nodes: wanted.nodes.keys().filter(is_new).cloned().collect(),
-            former_places: former_places(before, wanted),
+            former: former_members(before, desired),
+            new_nodes: desired.nodes.keys().filter(is_new).cloned().collect(),
+            former_places: former_places(before, desired),
             former_issuer: is_other_ca.then(|| before.issuer.clone()),
-            has_new_roots: before.trusted_roots != wanted.trusted_roots,
-            is_renewed: wanted.renew_trigger.is_some()
-                && wanted.renew_trigger != before.renew_trigger,
-            is_restart_requested: wanted.restart_trigger.is_some()
-                && wanted.restart_trigger != before.restart_trigger,
-            was_kept: before.trust == Trust::Kept && wanted.trust == Trust::Issuer,
-            forces_convergence: forces_convergence(before, wanted),
-            is_restore_applied: before.restore_trigger() == wanted.restore_trigger(),
+            has_new_roots: before.trusted_roots != desired.trusted_roots,
+            is_renewed: desired.renew_trigger.is_some()
+                && desired.renew_trigger != before.renew_trigger,
+            is_restart_requested: desired.restart_trigger.is_some()
+                && desired.restart_trigger != before.restart_trigger,
+            was_kept: before.trust == Trust::Kept && desired.trust == Trust::Issuer,
+            forces_convergence: forces_convergence(before, desired),
+            is_restore_applied: before.restore_trigger() == desired.restore_trigger(),
             ..Self::default()
         }
     }
 }
 
 /// Whether a change reaches members only by units of this provider, so that adopted ones converge with it.
-fn forces_convergence(before: &Desired, wanted: &Desired) -> bool {
-    wanted.trust == Trust::Kept
-        && (before.options != wanted.options
-            || before.version != wanted.version
-            || before.metrics_port != wanted.metrics_port
-            || before.metrics_address != wanted.metrics_address
-            || before.defragmentation_hour != wanted.defragmentation_hour)
+fn forces_convergence(before: &Desired, desired: &Desired) -> bool {
+    desired.trust == Trust::Kept
+        && (before.options != desired.options
+            || before.version != desired.version
+            || before.metrics_port != desired.metrics_port
+            || before.metrics_address != desired.metrics_address
+            || before.defragmentation_hour != desired.defragmentation_hour)
 }

@@ -1,31 +1,31 @@
-//! Former members: those that have no place in the current configuration, and those that have another one.
+//! Members that the configuration removes, moves or readdresses.
 
 use crate::name::NodeKey;
 
-/// A member as it was configured.
+/// A member as the previous configuration described it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Former {
-    /// Its node.
+    /// The node key in the previous configuration.
     pub key: NodeKey,
-    /// The host that it was on.
+    /// The host that the member ran on.
     pub host: String,
-    /// Its peer URL: what the member list knows it by.
+    /// The peer URL, which identifies the member in the member list.
     pub peer_url: String,
-    /// Its client URL.
+    /// The advertised client URL.
     pub client_url: String,
-    /// It was healthy when the plan was made.
+    /// The member was healthy at plan time.
     pub is_live: bool,
-    /// An apply that was cut off has added it: no state has its node.
+    /// An interrupted apply added the member, so its node is not in the state.
     pub is_unfinished: bool,
 }
 
-/// Where a member was before a change.
+/// The addresses of a member before a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormerPlace {
-    /// How the helper on its host reached it.
+    /// The local endpoint that the helper used.
     pub endpoint: String,
-    /// What the member list knew it by.
+    /// The peer URL in the member list.
     pub(crate) peer_url: String,
-    /// What others called it: its certificates keep that until it is restarted.
+    /// The address and advertised name, which stay in the member's certificates until it restarts.
     pub(crate) names: [String; 2],
 }

@@ -107,7 +107,7 @@ impl Desired {
         copy
     }
 
-    /// A node as sentences call it: `1 (10.0.1.10)`.
+    /// Formats a node for messages, with its key and host.
     pub fn called(&self, key: &NodeKey) -> String {
         self.nodes
             .get(key)
@@ -124,7 +124,7 @@ impl Desired {
         self.restore.is_some() && !self.change.is_restore_applied
     }
 
-    /// The roots that its members trust.
+    /// Path of the root certificates that the members trust.
     pub fn trusted_path(&self) -> String {
         match (&self.change.overlap, self.trust) {
             (Some(overlap), _) => overlap.path(),
@@ -136,7 +136,8 @@ impl Desired {
         }
     }
 
-    /// The roots by which the helper checks its member. New `trusted_roots` are not on the host when their change begins.
+    /// Path of the roots that the helper verifies its member with. New `trusted_roots` are not yet
+    /// on the host when their change starts.
     pub fn checking_path(&self) -> String {
         if self.change.has_new_roots && self.change.overlap.is_none() {
             self.issuer.root_path()
@@ -145,7 +146,7 @@ impl Desired {
         }
     }
 
-    /// Whether the change under way replaces the data by that of a backup.
+    /// Whether this change replaces the cluster's data with a backup.
     pub(crate) fn gets_backup(&self) -> bool {
         let restore = self.restore.as_ref();
         restore.is_some_and(|restore| {
@@ -155,7 +156,7 @@ impl Desired {
         })
     }
 
-    /// Whether nothing is asked of its CA any more.
+    /// Whether the issuer is being rotated out, and must no longer be contacted.
     pub(crate) fn is_leaving_its_ca(&self) -> bool {
         let overlap = self.change.overlap.as_ref();
         overlap.is_some_and(|overlap| overlap.former == self.issuer)

@@ -12,43 +12,44 @@ use crate::{
     name::NodeKey,
 };
 
-/// Nodes that the current configuration has on no machine, or on another one.
-pub(crate) fn former_members(before: &Desired, wanted: &Desired) -> Vec<Former> {
-    let gone = before.leaving(wanted).into_iter();
-    gone.map(|key| {
-        let node = &before.nodes[&key];
-        Former {
-            host: node.host.clone(),
-            peer_url: before.peer_url(node),
-            client_url: before.client_url(node),
-            is_live: false,
-            is_unfinished: false,
-            key,
-        }
-    })
-    .collect()
+/// The members that the new configuration removes or moves to another machine.
+pub(crate) fn former_members(before: &Desired, desired: &Desired) -> Vec<Former> {
+    let leaving = before.leaving(desired).into_iter();
+    leaving
+        .map(|key| {
+            let node = &before.nodes[&key];
+            Former {
+                host: node.host.clone(),
+                peer_url: before.peer_url(node),
+                client_url: before.client_url(node),
+                is_live: false,
+                is_unfinished: false,
+                key,
+            }
+        })
+        .collect()
 }
 
-/// The cluster with those nodes alone that are on a machine where they were not before.
-pub(crate) fn joining(before: &Desired, wanted: &Desired) -> Desired {
-    let (keys, mut joining) = (wanted.joining(before), wanted.clone());
+/// The new configuration, reduced to the nodes that are new or on a new machine.
+pub(crate) fn joining(before: &Desired, desired: &Desired) -> Desired {
+    let (keys, mut joining) = (desired.joining(before), desired.clone());
     joining.nodes.retain(|key, _| keys.contains(key));
     joining
 }
 
-/// Nodes that are on other machines from now on.
-pub(crate) fn moves(before: &Desired, wanted: &Desired) -> Vec<NodeKey> {
-    let joining = wanted.joining(before).into_iter();
+/// Nodes that move to another machine.
+pub(crate) fn moves(before: &Desired, desired: &Desired) -> Vec<NodeKey> {
+    let joining = desired.joining(before).into_iter();
     joining
         .filter(|key| before.nodes.contains_key(key))
         .collect()
 }
 
-/// Whether one member goes on alone by this very change: the others are lost already.
-pub(crate) fn forces_new_cluster(before: &Desired, wanted: &Desired) -> bool {
-    let restore = wanted.restore.as_ref();
+/// Whether this change recovers from quorum loss by forcing a new cluster from one member.
+pub(crate) fn forces_new_cluster(before: &Desired, desired: &Desired) -> bool {
+    let restore = desired.restore.as_ref();
     restore.is_some_and(|restore| restore.survivor().is_some())
-        && before.restore_trigger() != wanted.restore_trigger()
+        && before.restore_trigger() != desired.restore_trigger()
 }
 
 fn place(desired: &Desired, node: &Node) -> FormerPlace {
@@ -59,32 +60,32 @@ fn place(desired: &Desired, node: &Node) -> FormerPlace {
     }
 }
 
-/// Members that are elsewhere on their machines from now on, each with where it was.
-pub(crate) fn former_places(before: &Desired, wanted: &Desired) -> BTreeMap<NodeKey, FormerPlace> {
-    let places = staying(before, wanted).map(|(key, was, now)| {
-        let places = [(before, was), (wanted, now)].map(|(of, node)| place(of, node));
+/// The previous addresses of members that change address on the same machine.
+pub(crate) fn former_places(before: &Desired, desired: &Desired) -> BTreeMap<NodeKey, FormerPlace> {
+    let places = staying(before, desired).map(|(key, was, now)| {
+        let places = [(before, was), (desired, now)].map(|(of, node)| place(of, node));
         (key.clone(), places)
     });
     let changed = places.filter(|(_, [was, now])| was != now);
     changed.map(|(key, [was, _])| (key, was)).collect()
 }
 
-/// Nodes that are on their machines still, as they were and as they should be.
+/// Nodes that stay on their machines, with their previous and desired settings.
 pub(crate) fn staying<'a>(
     before: &'a Desired,
-    wanted: &'a Desired,
+    desired: &'a Desired,
 ) -> impl Iterator<Item = (&'a NodeKey, &'a Node, &'a Node)> {
     let nodes = before.nodes.iter().filter_map(|(key, was)| {
-        let now = wanted.nodes.get(key)?;
+        let now = desired.nodes.get(key)?;
         Some((key, was, now))
     });
     nodes.filter(|(_, was, now)| Desired::stays(was, now))
 }
 
-/// The configuration `before`, with these nodes where `wanted` has them.
-pub(crate) fn moved(before: &Desired, wanted: &Desired, keys: &[NodeKey]) -> Desired {
+/// The configuration `before`, with the nodes in `keys` taken from the new configuration.
+pub(crate) fn moved(before: &Desired, desired: &Desired, keys: &[NodeKey]) -> Desired {
     let nodes = keys
         .iter()
-        .map(|key| (key.clone(), wanted.nodes[key].clone()));
+        .map(|key| (key.clone(), desired.nodes[key].clone()));
     before.with(|next| next.nodes.extend(nodes))
 }

@@ -1,4 +1,5 @@
-//! May this cluster be made on these hosts? Asked at plan and again before the first step.
+//! Checks that a cluster can be created on its hosts. They run at plan time and again before the
+//! first step.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -25,10 +26,10 @@ use crate::{
     problem::Problems,
 };
 
-/// Collects what stands against making the cluster; hosts that were not seen are warnings.
+/// Reports what prevents creating the cluster. A host that could not be observed is a warning.
 ///
-/// `id` is the uid that the creation has, if it was begun before: what is its own does not stand in
-/// its way.
+/// `id` is the ID of an unfinished creation that is being resumed. Its own files and ports are not
+/// conflicts.
 pub(crate) fn admit(
     desired: &Desired,
     observed: &Observed,
@@ -76,10 +77,11 @@ pub(crate) fn admit(
             problems,
         );
         check_address(node, host, key, problems);
-        // A member that is taken over listens there, and its files may have the names of ours.
+        // During a takeover the existing member uses these ports, and its files may have the same
+        // paths as ours.
         if desired.trust != Trust::Kept {
             check_ports(desired, key, node, host, problems);
-            check_foreign(desired, key, node, host, problems);
+            check_unmanaged_files(desired, key, node, host, problems);
             port_conflict::refuse_enabled(desired, observed, key, None, problems);
         }
         check_root(desired, key, node, host, problems);
@@ -91,8 +93,8 @@ pub(crate) fn admit(
     check_exists(desired, observed, id, problems);
 }
 
-/// The same for members that stay on their machines and get other ports or addresses there.
-pub(crate) fn admit_elsewhere(
+/// Admission checks for members that stay on their machines but change ports or addresses.
+pub(crate) fn admit_readdressed(
     before: &Desired,
     desired: &Desired,
     observed: &Observed,
@@ -111,19 +113,20 @@ pub(crate) fn admit_elsewhere(
     }
 }
 
-/// An entry in the register of a CA.
+/// A cluster's entry in the consumer registry of a CA.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Registered {
-    /// Uid of the cluster that has the name.
+    /// ID of the cluster that owns the name.
     pub id: String,
-    /// Host of the CA that says so.
+    /// The CA host that the entry was read from.
     pub host: String,
-    /// Node keys of that cluster when it last got a certificate.
+    /// Node keys of that cluster when it last received a certificate.
     pub nodes: Vec<String>,
 }
 
-/// Refuses a name that another cluster has at the same CA, before anything is laid down: the CA would
-/// refuse it at the first certificate. One that is on these hosts is told by [`admit`].
+/// Refuses a name that another cluster has registered with the same CA. Without this check, the CA
+/// would reject the first certificate request after files were already installed. [`admit`] reports
+/// a cluster on the same hosts.
 pub(crate) fn check_name(
     desired: &Desired,
     observed: &Observed,
@@ -131,7 +134,8 @@ pub(crate) fn check_name(
     registered: &Registered,
     problems: &mut Problems,
 ) {
-    // A restore alone may be a drill beside a cluster that lives: the user says that all of it is lost.
+    // A restore may be a test next to a live cluster, so the user must declare all of its nodes
+    // lost.
     let gone = desired
         .restore
         .as_ref()
@@ -180,8 +184,8 @@ fn check_address(node: &Node, host: &HostFacts, key: &NodeKey, problems: &mut Pr
     }
 }
 
-/// Ports of others. One that has our own name is no matter of ports: it is this cluster, or one that is
-/// told as such.
+/// Refuses ports that something else uses. Ports claimed under this cluster's name are left to
+/// [`check_exists`].
 fn check_ports(
     desired: &Desired,
     key: &NodeKey,
@@ -209,11 +213,11 @@ fn check_ports(
                 format!(
                     "The port is reserved on that host. Nothing was changed.\nHint: Choose \
                      another {attribute} for this cluster.{}",
-                    way_out(&fact.claimed_by, &node.host)
+                    removal_hint(&fact.claimed_by, &node.host)
                 ),
             );
         } else if fact.listening && fact.claimed_by != owner && fact.unit != unit {
-            let who = if fact.process.is_empty() {
+            let process = if fact.process.is_empty() {
                 "Another process"
             } else {
                 &fact.process
@@ -222,7 +226,7 @@ fn check_ports(
                 &[attribute],
                 format!("Port {port} on {} is already in use", node.host),
                 format!(
-                    "{who} is listening on it{}. Nothing was changed.\nHint: Stop that process, \
+                    "{process} is listening on it{}. Nothing was changed.\nHint: Stop that process, \
                      or choose another {attribute} for this cluster.",
                     if fact.unit.is_empty() {
                         String::new()
@@ -235,8 +239,8 @@ fn check_ports(
     }
 }
 
-/// How to be rid of an owner that is in no state, such as what a creation left that was given up.
-fn way_out(owner: &str, host: &str) -> String {
+/// A hint for removing an owner that is not in any state, such as an abandoned creation.
+fn removal_hint(owner: &str, host: &str) -> String {
     let Some((kind, name)) = owner.split_once('/') else {
         return String::new();
     };
@@ -246,7 +250,7 @@ fn way_out(owner: &str, host: &str) -> String {
     )
 }
 
-/// A cluster of this name on its hosts that is not the one that is being made.
+/// Refuses hosts that already have a different cluster with this name.
 fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, problems: &mut Problems) {
     let hosts = |only: &dyn Fn(&NodeKey) -> bool| -> Vec<&str> {
         let named = desired.nodes.iter().filter(|(key, _)| only(key));
@@ -296,7 +300,7 @@ fn check_exists(desired: &Desired, observed: &Observed, id: Option<&str>, proble
     );
 }
 
-fn check_foreign(
+fn check_unmanaged_files(
     desired: &Desired,
     key: &NodeKey,
     node: &Node,

@@ -1,4 +1,4 @@
-//! Whether a backup can become the data of a cluster.
+//! Checks that a backup can be restored into a cluster.
 
 use formats::role::is_scope;
 use semver::Version;
@@ -9,13 +9,14 @@ use crate::{
     release::version,
 };
 
-/// Largest request in bytes that etcd takes unless it is told otherwise (`max-request-bytes`).
+/// etcd's default for `max-request-bytes`.
 const REQUEST: u64 = 3 << 19;
 
 /// The first version whose `etcdutl` has [`backup::revision_flags`].
 const FIRST_WITH_BUMP: Version = Version::new(3, 5, 10);
 
-/// Why the version of this cluster cannot do the in-place restore that is pending, whatever the backup is.
+/// Refuses a pending in-place restore if the cluster's etcd version cannot perform it with any
+/// backup.
 pub(crate) fn too_old(desired: &Desired) -> Option<Refusal> {
     (desired.gets_backup() && desired.version < FIRST_WITH_BUMP).then(|| Refusal {
         why: format!(
@@ -26,43 +27,43 @@ pub(crate) fn too_old(desired: &Desired) -> Option<Refusal> {
     })
 }
 
-/// Why a backup cannot become the data of this cluster.
+/// Refuses a backup that cannot be restored into this cluster.
 pub fn check_backup(desired: &Desired, backup: &backup::Manifest) -> Option<Refusal> {
     let refuse = |why: String, hint: String| Some(Refusal { why, hint });
     if let Some(refusal) = too_new(desired, &backup.etcd_version) {
         return Some(refusal);
     }
     let request = "max-request-bytes";
-    let has = match desired.options.number(request) {
+    let limit = match desired.options.number(request) {
         0 => REQUEST,
         chosen => chosen,
     };
-    let had = backup.limits.get(request);
-    if let Some(had) = had.filter(|had| **had > has) {
+    let previous = backup.limits.get(request);
+    if let Some(previous) = previous.filter(|previous| **previous > limit) {
         return refuse(
             format!(
-                "the backed-up cluster accepted requests of up to {had} bytes, but this one \
-                 accepts only {has}"
+                "the backed-up cluster accepted requests of up to {previous} bytes, but this one \
+                 accepts only {limit}"
             ),
-            format!("Set extra_options = {{ {request} = \"{had}\" }}."),
+            format!("Set extra_options = {{ {request} = \"{previous}\" }}."),
         );
     }
     too_large(desired, backup.size)
 }
 
-/// The same of the version that wrote it alone.
+/// Refuses a backup that was written by a newer minor version of etcd.
 pub fn too_new(desired: &Desired, written_by: &str) -> Option<Refusal> {
-    let (taken, runs) = (version::plain(written_by)?, &desired.version);
-    ((taken.major, taken.minor) > (runs.major, runs.minor)).then(|| Refusal {
-        why: format!("the backup was written by etcd {taken}, which etcd {runs} cannot read"),
+    let (written, running) = (version::plain(written_by)?, &desired.version);
+    ((written.major, written.minor) > (running.major, running.minor)).then(|| Refusal {
+        why: format!("the backup was written by etcd {written}, which etcd {running} cannot read"),
         hint: format!(
             "Set version to a {}.{} release or later.",
-            taken.major, taken.minor
+            written.major, written.minor
         ),
     })
 }
 
-/// The same of its size in bytes alone.
+/// Refuses a backup of `size` bytes that does not fit in the quota.
 pub fn too_large(desired: &Desired, size: u64) -> Option<Refusal> {
     let quota = desired.quota_bytes();
     (quota != 0 && size >= quota).then(|| Refusal {
@@ -74,7 +75,7 @@ pub fn too_large(desired: &Desired, size: u64) -> Option<Refusal> {
     })
 }
 
-/// What a cluster had in the names that let certificates in, if it had the name of this one.
+/// The certificate scope of the backed-up cluster, if that cluster had the same name as this one.
 pub fn scope(desired: &Desired, backup: &backup::Manifest) -> Option<String> {
     let scope = backup.client_name.split('.').next()?;
     (backup.cluster == desired.name.as_str() && is_scope(scope)).then(|| scope.to_owned())

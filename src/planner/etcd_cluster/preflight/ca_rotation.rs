@@ -15,8 +15,9 @@ use crate::{
     problem::Problems,
 };
 
-/// Whether a change to another CA was cut off, and its end was not reached: some member trusts that one alone. If most
-/// trust the configured one, it was the other way round: the host of that member was away when the others went.
+/// Whether an interrupted rotation left some member trusting only a CA other than the configured
+/// one. If a quorum trusts the configured CA, that member is behind instead: its host was down
+/// during the rotation.
 pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
     let path = |key: &NodeKey| {
         let file = names::configuration(&desired.name, key);
@@ -34,7 +35,8 @@ pub(crate) fn is_ahead(desired: &Desired, observed: &Observed) -> bool {
         && paths.iter().any(is_other)
 }
 
-/// Refuses certificates from the next CA while a member may not have read `trusted_roots`.
+/// Refuses to issue certificates from the new CA while a member may not have loaded
+/// `trusted_roots`.
 pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let path = desired.trusted_roots.path(&desired.name);
     if path.is_some() && (desired.trust != Trust::Issuer || desired.change.was_kept) {
@@ -53,12 +55,12 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
             !trusted(desired, observed, key).contains(path) || owes_restart(observed, key)
         })
     };
-    let mut seen = desired
+    let mut observed_nodes = desired
         .nodes
         .keys()
         .filter(|key| observed.host(key).is_some());
-    // Without trusted_roots the way of one apply is taken, which needs nothing of a lost CA.
-    if path.is_some() && (desired.change.has_new_roots || seen.any(is_behind)) {
+    // Without trusted_roots the rotation runs in a single apply, which does not need the old CA.
+    if path.is_some() && (desired.change.has_new_roots || observed_nodes.any(is_behind)) {
         problems.error(
             &["trusted_roots"],
             "trusted_roots and the CA cannot change in one apply",
@@ -72,7 +74,7 @@ pub(crate) fn check_roots(desired: &Desired, observed: &Observed, problems: &mut
     }
 }
 
-/// Warns where no quorum is left while a member restarts.
+/// Warns if the cluster loses quorum while a member restarts.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let stages = configurations(desired, observed);
     let (first, members) = (&stages[0], desired.nodes.len());
@@ -83,7 +85,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     if members == 1 || tolerance(first).is_some() {
         return;
     }
-    let way = if exceptions.without.is_empty() {
+    let hint = if exceptions.without.is_empty() {
         "add a third member"
     } else {
         "bring the unavailable members back, or move their nodes to other hosts,"
@@ -99,7 +101,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         format!(
             "{} of {members} members are available, and quorum requires {}. Each restarts up to \
              twice, one at a time. No acknowledged write is lost.\nHint: If {former} can still \
-             issue certificates, {way} before this change to avoid the downtime.",
+             issue certificates, {hint} before this change to avoid the downtime.",
             members - exceptions.without.len(),
             Quorum::of(members).size()
         ),

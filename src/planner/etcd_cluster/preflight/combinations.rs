@@ -1,4 +1,4 @@
-//! Which changes of an existing cluster are refused at plan, and the way to them.
+//! Changes to an existing cluster, and combinations of changes, that are refused at plan time.
 
 use crate::{
     etcd_cluster::{
@@ -9,9 +9,9 @@ use crate::{
     problem::Problems,
 };
 
-/// Compares what is with what is configured; collects what this release does not do.
-pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
-    if prior.name != wanted.name {
+/// Compares the prior configuration with the new one and reports unsupported changes.
+pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+    if prior.name != desired.name {
         problems.error(
             &["name"],
             "The name cannot change",
@@ -22,46 +22,46 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
             ),
         );
     }
-    membership::check(prior, wanted, problems);
-    readdress::check(prior, wanted, problems);
+    membership::check(prior, desired, problems);
+    readdress::check(prior, desired, problems);
 
-    takeover::refuse(prior, wanted, problems);
-    if prior.issuer.name != wanted.issuer.name {
-        other_ca(prior, wanted, problems);
+    takeover::refuse(prior, desired, problems);
+    if prior.issuer.name != desired.issuer.name {
+        check_ca_rotation(prior, desired, problems);
     }
 }
 
-/// Going to another CA takes two restarts of each member, so nothing else is done by the way.
-fn other_ca(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
-    let (is, should) = (&prior.issuer.name, &wanted.issuer.name);
+/// A CA rotation restarts each member twice, so it cannot be combined with other changes.
+fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems) {
+    let (old, new) = (&prior.issuer.name, &desired.issuer.name);
     let others = [
-        ("version", prior.version != wanted.version),
-        ("nodes", prior.nodes != wanted.nodes),
-        ("client_port", prior.client_port != wanted.client_port),
-        ("peer_port", prior.peer_port != wanted.peer_port),
-        ("user", prior.user != wanted.user),
-        ("restore", wanted.has_new_restore()),
+        ("version", prior.version != desired.version),
+        ("nodes", prior.nodes != desired.nodes),
+        ("client_port", prior.client_port != desired.client_port),
+        ("peer_port", prior.peer_port != desired.peer_port),
+        ("user", prior.user != desired.user),
+        ("restore", desired.has_new_restore()),
     ];
-    let way = format!(
-        "Apply the CA rotation from {is} to {should} on its own, then apply this change. Nothing \
+    let hint = format!(
+        "Apply the CA rotation from {old} to {new} on its own, then apply this change. Nothing \
          was changed."
     );
-    problems.refuse_together("the CA", &way, others);
-    if wanted.trusted_roots.is_set() {
+    problems.refuse_together("the CA", &hint, others);
+    if desired.trusted_roots.is_set() {
         return;
     }
     problems.warning(
         &["issuer"],
         format!(
-            "Cluster {} will rotate its CA from {is} to {should}",
+            "Cluster {} will rotate its CA from {old} to {new}",
             prior.name
         ),
         format!(
-            "Clients on other hosts are rejected until they have the root certificate of {should} \
+            "Clients on other hosts are rejected until they have the root certificate of {new} \
              and client certificates from it. An etcd_client_certificate receives both at the end \
              of this apply. To avoid the interruption, first apply trusted_roots with the roots \
-             of both CAs.\nHint: If {should} is only a placeholder, such as a value from \
-             Terragrunt's mock_outputs, apply the unit of the CA {is} first. A refused destroy \
+             of both CAs.\nHint: If {new} is only a placeholder, such as a value from \
+             Terragrunt's mock_outputs, apply the unit of the CA {old} first. A refused destroy \
              removes that unit's outputs, and an apply restores them."
         ),
     );

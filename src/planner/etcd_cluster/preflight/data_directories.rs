@@ -7,18 +7,18 @@ use crate::{
     problem::Problems,
 };
 
-/// Refuses a change of directories that cannot be made, or not together with another change.
+/// Refuses a change of directories that is impossible or is combined with another change.
 pub(crate) fn refuse(
     before: &Desired,
-    wanted: &Desired,
+    desired: &Desired,
     is_rerouted: bool,
     problems: &mut Problems,
 ) {
-    if before.disks == wanted.disks {
+    if before.disks == desired.disks {
         return;
     }
-    if wanted.nodes.len() < FEWEST {
-        let attribute = if before.disks.data == wanted.disks.data {
+    if desired.nodes.len() < FEWEST {
+        let attribute = if before.disks.data == desired.disks.data {
             "wal_dir"
         } else {
             "data_dir"
@@ -32,11 +32,11 @@ pub(crate) fn refuse(
         );
     }
     let others = [
-        ("version", before.version != wanted.version),
-        ("nodes", is_rerouted || before.nodes != wanted.nodes),
-        ("issuer", before.issuer.name != wanted.issuer.name),
-        ("take_over", before.trust != wanted.trust),
-        ("restore", wanted.has_new_restore()),
+        ("version", before.version != desired.version),
+        ("nodes", is_rerouted || before.nodes != desired.nodes),
+        ("issuer", before.issuer.name != desired.issuer.name),
+        ("take_over", before.trust != desired.trust),
+        ("restore", desired.has_new_restore()),
     ];
     problems.refuse_together(
         "data_dir or wal_dir",
@@ -45,7 +45,8 @@ pub(crate) fn refuse(
     );
 }
 
-/// Refuses directories that a member is to get, if they are too small or another user could replace what lies in them.
+/// Refuses new directories that have too little space, or whose contents another user could
+/// replace.
 pub(crate) fn admit(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     for (key, node) in &desired.nodes {
         let Some(host) = observed.host(key) else {

@@ -1,7 +1,7 @@
-//! What an earlier creation of the same name left that was begun with other nodes or ports.
+//! Leftovers of an unfinished creation with the same name but different nodes or ports.
 //!
-//! It is removed before the new one begins, so everything is asked that could say that it holds
-//! something: what any host wrote down, and its members themselves, at the ports that it had.
+//! They are removed before the new creation starts, so every source that could show that they hold
+//! data is checked first: the manifests on the hosts, and the old members on their old ports.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -19,31 +19,31 @@ use crate::{
     problem::Problems,
 };
 
-/// What is left of it on the host of a node.
+/// The leftovers on one host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leftover {
-    /// The node of the new creation whose host it is.
+    /// The node of the new creation that uses this host.
     pub key: NodeKey,
-    /// Its operator.
+    /// The operator who started the earlier creation.
     pub by: String,
-    /// What it wrote down there, if it came so far.
+    /// The manifest of the earlier creation, if it wrote one.
     pub manifest: Option<Manifest>,
 }
 
-/// How a member that is left over is reached on its host.
+/// How to connect to a leftover member from its host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reach {
-    /// URL on loopback.
+    /// Client URL on the loopback interface.
     pub endpoint: String,
-    /// Path of the root that it trusts.
+    /// Path of the root certificate that the member trusts.
     pub ca_path: String,
-    /// Path of the client certificate and its key, without the ending.
+    /// Path of the client certificate and key, without the extension.
     pub client_stem: String,
-    /// The log that it has from its first start on.
+    /// Path of the write-ahead log, which exists once the member has started.
     pub wal: String,
 }
 
-/// What other creations of this name than that of `desired` left.
+/// Finds the leftovers of other creations with the name of `desired`.
 pub fn leftovers(desired: &Desired, observed: &Observed) -> Vec<Leftover> {
     let config = desired.fingerprint();
     let left = |key: &NodeKey| {
@@ -58,7 +58,7 @@ pub fn leftovers(desired: &Desired, observed: &Observed) -> Vec<Leftover> {
 }
 
 impl Leftover {
-    /// How its member is reached; `None` if it never came to have one.
+    /// How to connect to the member, or `None` if the creation never configured one.
     pub fn reach(&self, cluster: &Name) -> Option<Reach> {
         let manifest = self.manifest.as_ref()?;
         let mut nodes = manifest.nodes.iter();
@@ -75,33 +75,33 @@ impl Leftover {
     }
 }
 
-/// Says what will be removed, or refuses because it may hold something. `looks` are the answers of the
-/// hosts when they were asked for what [`Leftover::reach`] says.
+/// Warns about leftovers that will be removed, or refuses if they may hold data. `probes` are the
+/// results of probing each host at [`Leftover::reach`].
 pub(crate) fn check_leftovers(
     desired: &Desired,
     left: &[Leftover],
-    looks: &BTreeMap<NodeKey, Fact<HostFacts>>,
+    probes: &BTreeMap<NodeKey, Fact<HostFacts>>,
     problems: &mut Problems,
 ) {
     let Some(first) = left.first() else { return };
     let name = &desired.name;
     let hosts: Vec<String> = left.iter().map(|left| desired.called(&left.key)).collect();
-    let begun = format!(
+    let context = format!(
         "An apply by {} started to create the cluster with different nodes or ports{} and did not \
          finish. It left files on {}",
         first.by,
-        was(left),
+        describe_creation(left),
         hosts.join(", ")
     );
     if let Some(why) = left
         .iter()
-        .find_map(|left| value(desired, left, looks.get(&left.key)))
+        .find_map(|left| data_risk(desired, left, probes.get(&left.key)))
     {
         problems.error(
             &["name"],
             format!("An earlier creation of cluster {name} may hold data"),
             format!(
-                "{begun}. They cannot be removed safely: {why}. Nothing was changed.\nHint: \
+                "{context}. They cannot be removed safely: {why}. Nothing was changed.\nHint: \
                  Configure those nodes and ports again and apply to finish creating that cluster, \
                  which you can then destroy. Alternatively, choose another name."
             ),
@@ -112,14 +112,14 @@ pub(crate) fn check_leftovers(
         &["name"],
         format!("Leftovers of an earlier creation of cluster {name} will be removed first"),
         format!(
-            "{begun}. That cluster never had quorum. Its units will be stopped, its files \
+            "{context}. That cluster never had quorum. Its units will be stopped, its files \
              removed, and its data directories moved aside."
         ),
     );
 }
 
-/// What it was, as far as it was written down.
-fn was(left: &[Leftover]) -> String {
+/// Describes the nodes and ports of the earlier creation, if a manifest records them.
+fn describe_creation(left: &[Leftover]) -> String {
     let Some(manifest) = left.iter().find_map(|left| left.manifest.as_ref()) else {
         return String::new();
     };
@@ -136,15 +136,19 @@ fn was(left: &[Leftover]) -> String {
     )
 }
 
-/// Why there may be something in it.
-fn value(desired: &Desired, left: &Leftover, look: Option<&Fact<HostFacts>>) -> Option<String> {
+/// The reason why a leftover may hold data, if there is one.
+fn data_risk(
+    desired: &Desired,
+    left: &Leftover,
+    probe: Option<&Fact<HostFacts>>,
+) -> Option<String> {
     let manifest = left.manifest.as_ref()?;
     let called = desired.called(&left.key);
     if manifest.bootstrapped {
         return Some(format!("{called} recorded that the cluster had quorum"));
     }
     let reach = left.reach(&desired.name)?;
-    let host = match look {
+    let host = match probe {
         Some(Fact::Known(host)) => host,
         Some(Fact::Unknown(why)) => {
             return Some(format!("{called} could not be checked for quorum: {why}"));
@@ -159,10 +163,10 @@ fn value(desired: &Desired, left: &Leftover, look: Option<&Fact<HostFacts>>) -> 
         return Some(format!("the member on {called} has a leader"));
     }
     // A host that is not observed may have had a quorum with this one.
-    let is_asked = |host: &String| desired.nodes.values().any(|node| node.host == *host);
-    let away = manifest.nodes.iter().find(|(_, host, ..)| !is_asked(host));
-    match away {
-        Some((key, host, ..)) if is_started(&reach, look) => Some(format!(
+    let is_probed = |host: &String| desired.nodes.values().any(|node| node.host == *host);
+    let unprobed = manifest.nodes.iter().find(|(_, host, ..)| !is_probed(host));
+    match unprobed {
+        Some((key, host, ..)) if is_started(&reach, probe) => Some(format!(
             "the member on {called} was started, and its peer \"{key}\" on {host} cannot be \
              checked because that host is not in nodes"
         )),
@@ -170,8 +174,9 @@ fn value(desired: &Desired, left: &Leftover, look: Option<&Fact<HostFacts>>) -> 
     }
 }
 
-fn is_started(reach: &Reach, look: Option<&Fact<HostFacts>>) -> bool {
-    look.and_then(Fact::known)
+fn is_started(reach: &Reach, probe: Option<&Fact<HostFacts>>) -> bool {
+    probe
+        .and_then(Fact::known)
         .is_some_and(|host| host.files.contains_key(&reach.wal))
 }
 

@@ -1,12 +1,12 @@
-//! Hosts that take their own advertised name for themselves: Debian's installer maps the name of a host to
-//! 127.0.1.1, where no member listens.
+//! Detects hosts that resolve their advertised name to a loopback address. Debian's installer maps
+//! the hostname to 127.0.1.1, where no member listens.
 
 use crate::{
     config::address, etcd_cluster::change::Desired, observation::observed::Observed,
     problem::Problems,
 };
 
-/// Warns where clients on a member's host cannot reach it under the name that is published.
+/// Warns if clients on a member's host cannot reach it by its advertised name.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     for (key, node) in &desired.nodes {
         let name = &node.advertise;
@@ -44,7 +44,7 @@ mod tests {
     };
 
     #[test]
-    fn a_name_that_a_host_keeps_to_itself_is_told_before_and_after_the_creation() {
+    fn warns_about_a_name_mapped_to_loopback_before_and_after_creation() {
         let mut config = config(1);
         let node = config.nodes.get_mut("1").expect("a node");
         node.advertise = Some("DB1.example".to_owned());
@@ -65,7 +65,7 @@ mod tests {
         let mut problems = Problems::default();
         admit(&desired, &before, None, &mut problems);
         assert_eq!(problems.0.len(), 1, "{problems:?}");
-        // There it listens.
+        // The member does listen on this address.
         map(&mut seen, "127.0.0.1");
         assert_eq!(warned(&desired, &seen), "");
     }

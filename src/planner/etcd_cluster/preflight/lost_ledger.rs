@@ -1,4 +1,4 @@
-//! Hosts that have a member and a ledger that does not know it.
+//! Detects hosts that have a member's files but no ledger entry for them.
 
 use formats::role::Role;
 
@@ -12,20 +12,21 @@ use crate::{
     observation::{facts::FileFact, observed::Observed},
 };
 
-/// Nodes whose configuration is on their host although the ledger there knows nothing of it: it was lost,
-/// and its copy too. Everything there counts as foreign then, so nothing is done.
+/// Nodes whose host has their configuration file but no ledger entry, because both copies of the
+/// ledger were lost. All files there count as unmanaged, so the provider does not touch them.
 pub(crate) fn forgotten<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     let is_forgotten = |key: &&NodeKey| {
         observed.host(key).is_some_and(|host| {
             let file = host.files.get(&names::configuration(&desired.name, key));
-            let is_nobodys = |file: &FileFact| file.owner.is_empty();
-            host.owner.is_none() && host.journal.is_none() && file.is_some_and(is_nobodys)
+            let is_unowned = |file: &FileFact| file.owner.is_empty();
+            host.owner.is_none() && host.journal.is_none() && file.is_some_and(is_unowned)
         })
     };
     desired.nodes.keys().filter(is_forgotten).collect()
 }
 
-/// Nodes whose host has data of theirs and nothing else: it was installed anew, and its data disk kept.
+/// Nodes whose host has only their data directory, typically after a reinstall that kept the data
+/// disk.
 pub(crate) fn orphaned<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a NodeKey> {
     let is_orphaned = |key: &&NodeKey| {
         observed.host(key).is_some_and(|host| {
@@ -40,10 +41,10 @@ pub(crate) fn orphaned<'a>(desired: &'a Desired, observed: &Observed) -> Vec<&'a
     nodes.filter(|key| !forgotten.contains(key)).collect()
 }
 
-/// The command that takes the member of a node off its host, with everything that is its alone and counts
-/// as foreign without a ledger: afterwards the node joins anew, and gets its data from the others. What
-/// others use too is taken over as it is, if it is as it should be.
-pub(crate) fn clearing(desired: &Desired, key: &NodeKey) -> String {
+/// The shell command that removes a member and its own files from a host without a ledger, so that
+/// the node can rejoin. Shared files are left in place: they are adopted if their content is as
+/// expected.
+pub(crate) fn cleanup_command(desired: &Desired, key: &NodeKey) -> String {
     let cluster = &desired.name;
     let timers = Role::ALL.map(|role| format!("{}.timer", names::renewal(cluster, role.as_str())));
     let mut units = vec![names::unit(cluster, key)];
@@ -69,7 +70,7 @@ mod tests {
     use crate::etcd_cluster::fixture::{bare, desired, host_mut, key, lose, observed};
 
     #[test]
-    fn a_host_without_its_ledger_is_told_from_a_bare_one() {
+    fn distinguishes_a_lost_ledger_from_an_empty_host() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         assert_eq!(forgotten(&desired, &seen), [] as [&NodeKey; 0]);
@@ -87,7 +88,7 @@ mod tests {
         }
         assert_eq!(forgotten(&desired, &seen), [&key("3")]);
         assert_eq!(orphaned(&desired, &seen), [] as [&NodeKey; 0]);
-        // Installed anew, on the same data disk.
+        // The host was reinstalled and kept its data disk.
         let host = host_mut(&mut seen, "3");
         let data = desired.paths(&key("3")).data;
         host.files.retain(|path, _| *path == data);

@@ -13,10 +13,10 @@ use crate::{
     problem::Problems,
 };
 
-/// Refuses changes of membership that would cost the cluster, or that cannot be carried out.
-pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems) {
-    let (former, joining) = (former_members(before, wanted), joining(before, wanted));
-    let moves = moves(before, wanted);
+/// Refuses membership changes that would endanger the cluster or cannot be performed.
+pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems) {
+    let (former, joining) = (former_members(before, desired), joining(before, desired));
+    let moves = moves(before, desired);
     let stays = before.nodes.len() - former.len();
     if stays == 0 && moves.len() < 2 {
         problems.error(
@@ -27,10 +27,10 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
         );
         return;
     }
-    let is_restored = wanted.restore_trigger().is_some()
-        && wanted.restore_trigger() != before.restore_trigger()
-        && !forces_new_cluster(before, wanted);
-    if let Some(gone) = former.first().filter(|_| is_restored) {
+    let is_restored = desired.restore_trigger().is_some()
+        && desired.restore_trigger() != before.restore_trigger()
+        && !forces_new_cluster(before, desired);
+    if let Some(removed) = former.first().filter(|_| is_restored) {
         problems.error(
             &["restore"],
             "Members cannot be removed during a restore",
@@ -38,20 +38,20 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
                 "Node \"{}\" would be removed and keep its old data while the others are restored \
                  from the backup. Nothing was changed.\nHint: Restore first with nodes unchanged, \
                  and list the nodes whose hosts are lost in gone_nodes.",
-                gone.key
+                removed.key
             ),
         );
     }
-    let exchanged = former.len().min(joining.nodes.len());
-    let spare = Quorum::of(before.nodes.len()).fault_tolerance();
-    let is_named = |key: &NodeKey| wanted.nodes[key].machine.is_some();
-    let are_there = moves.len() == exchanged && moves.iter().all(is_named);
-    if exchanged > spare.max(1) && !are_there && !forces_new_cluster(before, wanted) {
+    let replaced = former.len().min(joining.nodes.len());
+    let tolerance = Quorum::of(before.nodes.len()).fault_tolerance();
+    let is_named = |key: &NodeKey| desired.nodes[key].machine.is_some();
+    let are_there = moves.len() == replaced && moves.iter().all(is_named);
+    if replaced > tolerance.max(1) && !are_there && !forces_new_cluster(before, desired) {
         problems.error(
             &["nodes"],
-            format!("{exchanged} members would be replaced at once"),
+            format!("{replaced} members would be replaced at once"),
             format!(
-                "A cluster of {} members tolerates the loss of {spare}, and this apply might \
+                "A cluster of {} members tolerates the loss of {tolerance}, and this apply might \
                  destroy the old machines. Nothing was changed.\nHint: Replace one member per \
                  apply. Alternatively, if the old machines keep running until a later apply, set \
                  machine in these nodes to the IDs of the new machines. The members then move one \
@@ -60,8 +60,8 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
             ),
         );
     }
-    let only_moved = moved(before, wanted, &moves);
-    if moves.len() > 1 && only_moved.is_other(wanted) && !forces_new_cluster(before, wanted) {
+    let only_moved = moved(before, desired, &moves);
+    if moves.len() > 1 && only_moved.is_other(desired) && !forces_new_cluster(before, desired) {
         problems.error(
             &["nodes"],
             "Moving several members requires a separate apply",

@@ -1,4 +1,4 @@
-//! All checks of a cluster, each with the moments at which it runs.
+//! The table of preflight checks for a cluster, and the stages at which each one runs.
 
 pub(crate) mod admission;
 pub(crate) mod backup;
@@ -26,13 +26,13 @@ use crate::{
         },
         names,
         preflight::{
-            admission::{admit, admit_elsewhere, check_name},
+            admission::{admit, admit_readdressed, check_name},
             backup::{check_backup, too_old},
             ca_rotation::{check_roots, is_ahead, warn},
             combinations::refuse,
             leftovers::check_leftovers,
-            lost_ledger::{clearing, forgotten, orphaned},
-            unapplied::check_seen,
+            lost_ledger::{cleanup_command, forgotten, orphaned},
+            unapplied::check_any_host_observed,
             unfinished_create::check_unfinished_create,
             unsupported::{check_settings, check_token_files},
             user::check_user,
@@ -53,17 +53,17 @@ use crate::{
     problem::Problems,
 };
 
-/// All that is known when something is decided about a cluster.
+/// The input of every decision about a cluster.
 pub type View = on_hosts::View<Desired>;
 
-/// What was seen, with newer answers to a question.
-fn with(view: &View, answers: &Observed) -> Observed {
+/// The observed state, with the hosts in `answers` replaced by those newer observations.
+fn with_answers(view: &View, answers: &Observed) -> Observed {
     let mut seen = view.seen.clone();
     seen.hosts.extend(answers.hosts.clone());
     seen
 }
 
-/// What stands against a cluster at this moment, and what a person should know of it.
+/// Runs the checks of a stage and returns their errors and warnings.
 pub(crate) fn check(stage: Stage, view: &View) -> Problems {
     check::run(CHECKS, stage, view)
 }
@@ -72,7 +72,7 @@ const PLANS: &[Stage] = &[Stage::PlanCreation, Stage::PlanChange];
 const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 
 const CHECKS: &[Check<View>] = &[
-    // The apply of a plan that was refused for these never comes.
+    // Plan only: a plan that fails these checks is never applied.
     row(PLANS, |view, problems| {
         check_settings(view.before.as_ref(), &view.wanted, problems);
     }),
@@ -100,11 +100,13 @@ const CHECKS: &[Check<View>] = &[
                 .backup
                 .as_ref()
                 .and_then(|(_, manifest)| manifest.as_ref());
-            let had = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
-            if let Some(had) = had.filter(|had| **had > view.wanted.quota_bytes()) {
+            let previous = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
+            if let Some(previous) =
+                previous.filter(|previous| **previous > view.wanted.quota_bytes())
+            {
                 let detail = format!(
                     "This cluster would have a smaller quota.\nHint: Set quota_backend_bytes = \
-                     {had} to keep the previous one."
+                     {previous} to keep the previous one."
                 );
                 problems.warning(
                     &["quota_backend_bytes"],
@@ -125,14 +127,15 @@ const CHECKS: &[Check<View>] = &[
             }
         },
     ),
-    // Not at plan: the same apply may make the new machine. A last survivor has no working node to lose.
+    // Not at plan time, because the same apply may create the new machine. Recovery from quorum
+    // loss has no working node to lose.
     row(&[Stage::Change], |view, problems| {
         let before = view.before.as_ref();
         if before.is_some_and(|before| !forces_new_cluster(before, &view.wanted)) {
             on_hosts::refuse_unseen_successors(view, problems);
         }
     }),
-    // As for a new cluster, on the hosts that it did not have.
+    // Hosts that join get the same admission checks as the hosts of a new cluster.
     row(CHANGES, |view, problems| {
         let Some(before) = &view.before else { return };
         let mut joining = joining(before, &view.wanted);
@@ -146,8 +149,8 @@ const CHECKS: &[Check<View>] = &[
     }),
     row(CHANGES, |view, problems| {
         if let Some(before) = &view.before {
-            let seen = with(view, &view.answers.places);
-            admit_elsewhere(before, &view.wanted, &seen, problems);
+            let seen = with_answers(view, &view.answers.places);
+            admit_readdressed(before, &view.wanted, &seen, problems);
         }
     }),
     row(&[Stage::PlanChange], |view, problems| {
@@ -156,7 +159,8 @@ const CHECKS: &[Check<View>] = &[
     row(&[Stage::Change], |view, problems| {
         readdress::refuse(&view.wanted, &view.seen, problems);
     }),
-    // Creations: once more after the lock was taken, because another run may have made it meanwhile.
+    // Creation checks run again after the lock is taken, because another run may have created the
+    // cluster in the meantime.
     row(CREATIONS, |view, problems| {
         if view.replaced.is_none() {
             check_unfinished_create(&view.wanted, &view.seen, view.own_id(), problems);
@@ -189,23 +193,24 @@ const CHECKS: &[Check<View>] = &[
         let left = leftovers::leftovers(&view.wanted, &view.seen);
         check_leftovers(&view.wanted, &left, &view.answers.left, problems);
     }),
-    // Before everything else that is said of what is on hosts.
+    // A missing ledger is reported before any other finding about the hosts.
     row(&[Stage::Read, Stage::Removal], |view, problems| {
         for key in forgotten(&view.wanted, &view.seen) {
-            without_ledger(&view.wanted, key, problems);
+            report_lost_ledger(&view.wanted, key, problems);
         }
     }),
     row(&[Stage::Read], |view, problems| {
         for key in orphaned(&view.wanted, &view.seen) {
             if !view.seen.is_gone() {
-                with_data(&view.wanted, key, problems);
+                report_unmanaged_data(&view.wanted, key, problems);
             }
         }
     }),
     row(&[Stage::Read, Stage::Change], |view, problems| {
-        another(&view.wanted, &view.seen, problems);
+        check_other_cluster(&view.wanted, &view.seen, problems);
     }),
-    // A plan looks behind those hosts alone that are reached otherwise; the refresh has seen the others.
+    // A plan only rechecks machines if the route to a host changed. The refresh has checked the
+    // others.
     row(&[Stage::PlanChange], |view, problems| {
         if view.is_rerouted {
             check_machines(&view.wanted, &view.seen, &view.known, problems);
@@ -214,7 +219,7 @@ const CHECKS: &[Check<View>] = &[
     row(&[Stage::Change], |view, problems| {
         check_machines(&view.wanted, &view.seen, &view.known, problems);
     }),
-    // No error at plan, because a destroy plans first.
+    // Not an error at plan time, because a destroy plans first.
     row(&[Stage::Change], |view, problems| {
         let before = view.before.as_ref();
         if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.wanted)) {
@@ -245,7 +250,11 @@ const CHECKS: &[Check<View>] = &[
             Stage::Change,
         ],
         |view, problems| {
-            data_directories::admit(&view.wanted, &with(view, &view.answers.disks), problems);
+            data_directories::admit(
+                &view.wanted,
+                &with_answers(view, &view.answers.disks),
+                problems,
+            );
         },
     ),
     row(
@@ -260,7 +269,7 @@ const CHECKS: &[Check<View>] = &[
             check_quota(
                 before,
                 &view.wanted,
-                &with(view, &view.answers.sizes),
+                &with_answers(view, &view.answers.sizes),
                 problems,
             );
         }
@@ -268,12 +277,16 @@ const CHECKS: &[Check<View>] = &[
     row(CHANGES, |view, problems| {
         let before = view.before.as_ref();
         if before.is_some_and(|before| before.user != view.wanted.user) {
-            check_user(&view.wanted, &with(view, &view.answers.access), problems);
+            check_user(
+                &view.wanted,
+                &with_answers(view, &view.answers.access),
+                problems,
+            );
         }
     }),
     row(&[Stage::PlanChange], |view, problems| {
         if !view.is_forgiving {
-            check_seen(&view.wanted, &view.seen, problems);
+            check_any_host_observed(&view.wanted, &view.seen, problems);
         }
     }),
     row(&[Stage::PlanChange], steps::check),
@@ -286,18 +299,18 @@ const CHECKS: &[Check<View>] = &[
     }),
 ];
 
-fn without_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
-    let anew = format!(
+fn report_lost_ledger(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
+    let fallback = format!(
         " If there is no backup and the other members are healthy, remove the member from its \
          host by running this as root, then apply to rejoin it:\n  {}",
-        clearing(desired, key)
+        cleanup_command(desired, key)
     );
     let what = format!("Cluster {}", desired.name);
-    creation::forgotten(&what, &desired.nodes[key].host, &anew, problems);
+    creation::forgotten(&what, &desired.nodes[key].host, &fallback, problems);
 }
 
-/// A host that holds data of a member and nothing else of the cluster.
-fn with_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
+/// Reports a host that has a member's data directory but no other files of the cluster.
+fn report_unmanaged_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     let (host, data) = (&desired.nodes[key].host, desired.paths(key).data);
     problems.error(
         &[],
@@ -315,8 +328,8 @@ fn with_data(desired: &Desired, key: &NodeKey, problems: &mut Problems) {
     );
 }
 
-/// A host where another cluster has our name.
-fn another(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+/// Reports a host that runs a different cluster with the same name.
+fn check_other_cluster(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let owner = |(key, fact): (_, &Fact<HostFacts>)| Some((key, fact.known()?.owner.clone()?));
     let owners = || observed.hosts.iter().filter_map(owner);
     let Some((key, owner)) = owners().find(|(_, owner)| owner.id != desired.id) else {
@@ -349,7 +362,7 @@ mod tests {
     use super::*;
     use crate::etcd_cluster::fixture::{desired, host_mut, lose, observed};
 
-    fn told(stage: Stage, change: impl Fn(&mut View)) -> Vec<String> {
+    fn diagnostics(stage: Stage, change: impl Fn(&mut View)) -> Vec<String> {
         let wanted = desired(3);
         let seen = observed(&wanted);
         let mut view = View::of(wanted, seen);
@@ -359,31 +372,38 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_that_is_well_passes_at_every_moment() {
+    fn healthy_cluster_passes_at_every_stage() {
         for stage in [
             Stage::PlanChange,
             Stage::Change,
             Stage::Read,
             Stage::Removal,
         ] {
-            assert_eq!(told(stage, |_| {}), Vec::<String>::new(), "{stage:?}");
+            assert_eq!(
+                diagnostics(stage, |_| {}),
+                Vec::<String>::new(),
+                "{stage:?}"
+            );
         }
     }
 
     #[test]
-    fn hosts_of_another_cluster_are_told_alone() {
+    fn host_of_another_cluster_suppresses_other_errors() {
         let other = |view: &mut View| {
             let host = host_mut(&mut view.seen, "2");
             host.owner.as_mut().expect("an owner").id = "another".to_owned();
             host.machine_id = "another".to_owned();
         };
         for stage in [Stage::Change, Stage::Read] {
-            assert_eq!(told(stage, other), ["Another cluster k8s is on 10.0.1.12"]);
+            assert_eq!(
+                diagnostics(stage, other),
+                ["Another cluster k8s is on 10.0.1.12"]
+            );
         }
     }
 
     #[test]
-    fn what_is_gone_everywhere_is_no_fault_of_a_host() {
+    fn cluster_missing_from_all_hosts_is_not_a_host_error() {
         let forget = |view: &mut View, node: &str| {
             let host = host_mut(&mut view.seen, node);
             host.owner = None;
@@ -395,20 +415,23 @@ mod tests {
             let data = host.files.get_mut(&data).expect("data");
             (data.owner, data.populated) = (String::new(), true);
         };
-        let one = told(Stage::Read, |view| forget(view, "1"));
+        let one = diagnostics(Stage::Read, |view| forget(view, "1"));
         assert!(one[0].contains("unmanaged data"), "{one:?}");
         let all = |view: &mut View| ["1", "2", "3"].iter().for_each(|node| forget(view, node));
-        assert_eq!(told(Stage::Read, all), Vec::<String>::new());
+        assert_eq!(diagnostics(Stage::Read, all), Vec::<String>::new());
         let away = |view: &mut View| {
             for node in ["1", "2", "3"] {
                 lose(&mut view.seen, node);
             }
         };
-        assert_eq!(told(Stage::PlanChange, away).len(), 1);
+        assert_eq!(diagnostics(Stage::PlanChange, away).len(), 1);
         let forgiving = |view: &mut View| {
             away(view);
             view.is_forgiving = true;
         };
-        assert_eq!(told(Stage::PlanChange, forgiving), Vec::<String>::new());
+        assert_eq!(
+            diagnostics(Stage::PlanChange, forgiving),
+            Vec::<String>::new()
+        );
     }
 }

@@ -1,7 +1,9 @@
-//! Members that get other ports, another address or another name on the machines that they are on.
+//! Checks for members that change their ports, address or advertised name but stay on their
+//! machines.
 //!
-//! One at a time, in the order that etcd asks for: its certificates get the new names, the member list the new peer URL,
-//! and the restart puts it there. Until then it serves where it was, and is asked there.
+//! Members change one at a time, in the order that etcd requires: reissue the certificates with the
+//! new names, update the peer URL in the member list, and restart. Until its restart, a member
+//! serves and is probed at its old address.
 
 use crate::{
     etcd_cluster::{
@@ -20,24 +22,25 @@ use crate::{
     problem::Problems,
 };
 
-/// Refuses what cannot be done together with other ports, addresses or names, and says what clients must know.
-pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems) {
-    if former_places(before, wanted).is_empty() {
+/// Refuses changes that cannot be combined with new ports or addresses, and warns about new client
+/// endpoints.
+pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems) {
+    if former_places(before, desired).is_empty() {
         return;
     }
     let changes_members =
-        !before.leaving(wanted).is_empty() || !joining(before, wanted).nodes.is_empty();
-    let is_restored = before.restore_trigger() != wanted.restore_trigger();
+        !before.leaving(desired).is_empty() || !joining(before, desired).nodes.is_empty();
+    let is_restored = before.restore_trigger() != desired.restore_trigger();
     let others = [
-        ("version", before.version != wanted.version),
+        ("version", before.version != desired.version),
         ("nodes", changes_members),
         ("restore", is_restored),
     ];
-    let way = "Members are reached at their old addresses until each one has been updated. Apply the \
+    let hint = "Members are reached at their old addresses until each one has been updated. Apply the \
          new ports and addresses first, then this change. Nothing was changed.";
-    problems.refuse_together("ports or addresses", way, others);
-    for (key, _, now) in staying(before, wanted) {
-        let url = wanted.peer_url(now);
+    problems.refuse_together("ports or addresses", hint, others);
+    for (key, _, now) in staying(before, desired) {
+        let url = desired.peer_url(now);
         let mut others = before.nodes.iter().filter(|(other, _)| *other != key);
         if let Some((other, _)) = others.find(|(_, other)| before.peer_url(other) == url) {
             problems.error(
@@ -49,28 +52,28 @@ pub(crate) fn check(before: &Desired, wanted: &Desired, problems: &mut Problems)
             );
         }
     }
-    let urls = staying(before, wanted)
-        .map(|(_, was, now)| (before.client_url(was), wanted.client_url(now)));
-    let (is, should): (Vec<String>, Vec<String>) = urls.unzip();
-    if is != should {
-        let (is, should) = (is.join(","), should.join(","));
+    let urls = staying(before, desired)
+        .map(|(_, was, now)| (before.client_url(was), desired.client_url(now)));
+    let (old, new): (Vec<String>, Vec<String>) = urls.unzip();
+    if old != new {
+        let (old, new) = (old.join(","), new.join(","));
         problems.warning(
             &["client_port"],
             format!(
                 "The client endpoints of cluster {} will change",
-                wanted.name
+                desired.name
             ),
             format!(
                 "Each member stops serving its old endpoint when it restarts.\nHint: Before you \
                  apply, give both the old and the new endpoints to all clients outside this \
-                 configuration, such as Kubernetes API servers:\n  {is},{should}"
+                 configuration, such as Kubernetes API servers:\n  {old},{new}"
             ),
         );
     }
 }
 
-/// Whether the others would reach members where they go, in words.
-fn unreached(desired: &Desired, observed: &Observed) -> Option<String> {
+/// Explains why members could not reach each other at their new addresses, if that is the case.
+fn connectivity_problem(desired: &Desired, observed: &Observed) -> Option<String> {
     if desired.change.former_places.is_empty() {
         return None;
     }
@@ -80,21 +83,21 @@ fn unreached(desired: &Desired, observed: &Observed) -> Option<String> {
     let all: Vec<&NodeKey> = desired.nodes.keys().collect();
     let sentences = cut_off(desired, observed, &all);
     (!sentences.is_empty()).then(|| {
-        let way = firewall_hint(desired).replacen('o', "O", 1);
-        format!("{}.\nHint: {way}", sentences.join("; "))
+        let hint = firewall_hint(desired).replacen('o', "O", 1);
+        format!("{}.\nHint: {hint}", sentences.join("; "))
     })
 }
 
-/// Warns while the way may still be opened by the same apply.
+/// Only warns at plan time, because the same apply may still open the firewall.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if let Some(why) = unreached(desired, observed) {
+    if let Some(why) = connectivity_problem(desired, observed) {
         problems.warning(&["peer_port"], "Members will not reach each other", why);
     }
 }
 
-/// Refuses to restart the first member where the others do not reach it.
+/// Refuses to restart the first member at an address that the others cannot reach.
 pub(crate) fn refuse(desired: &Desired, observed: &Observed, problems: &mut Problems) {
-    if let Some(why) = unreached(desired, observed) {
+    if let Some(why) = connectivity_problem(desired, observed) {
         problems.error(
             &["peer_port"],
             "Members would not reach each other",

@@ -1,11 +1,11 @@
-//! What a deletion left on hosts that it did not reach.
+//! Detects what a destroy left on hosts that it could not reach.
 
 use formats::quorum::Quorum;
 
 use crate::{etcd_cluster::change::Desired, name::NodeKey, observation::observed::Observed};
 
-/// Whether what the host of a node has under this name can never have a quorum again: it had one, and most
-/// hosts of its cluster were seen without it.
+/// Whether the member on a node's host can never regain quorum: its cluster was bootstrapped, and
+/// too many of that cluster's hosts no longer have it.
 pub(crate) fn is_remains(desired: &Desired, observed: &Observed, key: &NodeKey) -> bool {
     let manifest = observed.manifest(key);
     let Some(manifest) = manifest.filter(|manifest| manifest.bootstrapped) else {

@@ -25,7 +25,7 @@ use crate::{
     release::version,
 };
 
-/// Runs them all.
+/// Runs all checks of the planned steps.
 pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
     let (wanted, seen) = (&view.wanted, &view.seen);
     if wanted.change.former_issuer.is_some() || wanted.change.was_kept {
@@ -64,8 +64,9 @@ pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
     }
 }
 
-/// Warns of releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or learners (3.5.25 and 3.6.6) in
-/// the member list. It is no error, because a newer release may not be at hand during an outage.
+/// Warns about releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or
+/// learners (3.5.25 and 3.6.6) in the member list. It is not an error, because a newer release may
+/// be unavailable during an outage.
 fn warn_force_new_cluster(wanted: &Desired, plan: &Plan, problems: &mut Problems) {
     let runs = &wanted.version;
     let is_affected = matches!((runs.minor, runs.patch), (5, ..25) | (6, ..6));
@@ -88,7 +89,7 @@ fn warn_force_new_cluster(wanted: &Desired, plan: &Plan, problems: &mut Problems
 
 /// Refuses a change that etcd's authentication would reject.
 fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
-    let Some([why, way]) = denied(&preview.wanted, &preview.seen) else {
+    let Some([why, hint]) = denied(&preview.wanted, &preview.seen) else {
         return;
     };
     if let Some(action) = needs_root_role(preview, plan) {
@@ -99,7 +100,7 @@ fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
                 preview.wanted.name
             ),
             format!(
-                "The apply cannot {action}: {why}. Nothing was changed.\nHint: As an etcd user with the role root, {way}. \
+                "The apply cannot {action}: {why}. Nothing was changed.\nHint: As an etcd user with the role root, {hint}. \
                  {GRANT_CAVEAT}"
             ),
         );

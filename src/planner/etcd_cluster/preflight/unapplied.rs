@@ -1,4 +1,4 @@
-//! Hosts that were not seen: what waits for them, and where nothing can be said without them.
+//! Reports changes that are pending on hosts that could not be observed.
 
 use formats::role::Role;
 
@@ -17,21 +17,22 @@ use crate::{
     problem::Problems,
 };
 
-/// Nodes whose hosts were not seen and would be otherwise if they had been, in sentences. Without them
-/// an apply would seem to have done what it did not even try.
+/// One sentence for each unobserved host that has pending changes. Without them, an apply would
+/// appear to have completed work that it never attempted.
 pub(crate) fn not_applied(before: &Desired, wanted: &Desired, observed: &Observed) -> Vec<String> {
-    // The others go to another CA without them, and every later plan says what they lack.
+    // A CA rotation proceeds without these hosts, and every later plan reports what they are
+    // missing.
     if wanted.change.former_issuer.is_some() {
         return Vec::new();
     }
-    let waits = |key: &&NodeKey| {
+    let is_pending = |key: &&NodeKey| {
         observed.host(key).is_none()
-            && (!before.nodes.contains_key(*key) || is_other_on(before, wanted, key))
+            && (!before.nodes.contains_key(*key) || affects_host(before, wanted, key))
     };
     wanted
         .nodes
         .keys()
-        .filter(waits)
+        .filter(is_pending)
         .map(|key| {
             format!(
                 "{} could not be observed, so its changes are still pending",
@@ -41,8 +42,13 @@ pub(crate) fn not_applied(before: &Desired, wanted: &Desired, observed: &Observe
         .collect()
 }
 
-/// Refuses to plan for a cluster of which no host was seen: an empty plan would say that all is well.
-pub(crate) fn check_seen(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+/// Refuses to plan if no host could be observed, because an empty plan would suggest that the
+/// cluster is healthy.
+pub(crate) fn check_any_host_observed(
+    desired: &Desired,
+    observed: &Observed,
+    problems: &mut Problems,
+) {
     let hosts = &observed.hosts;
     if hosts.is_empty() || hosts.values().any(|fact| matches!(fact, Fact::Known(_))) {
         return;
@@ -61,10 +67,11 @@ pub(crate) fn check_seen(desired: &Desired, observed: &Observed, problems: &mut 
     );
 }
 
-/// Whether the host of a node would get something else.
-fn is_other_on(before: &Desired, wanted: &Desired, key: &NodeKey) -> bool {
+/// Whether the change affects the host of a node.
+fn affects_host(before: &Desired, wanted: &Desired, key: &NodeKey) -> bool {
     let of = |desired: &Desired| {
-        // Which members there are, only a first start reads from a file.
+        // The member list in the configuration file is only read on first start, so changes to it
+        // are ignored.
         let listed = desired.with(|next| next.nodes.clone_from(&wanted.nodes));
         (
             files(&listed, key, &desired.nodes[key], InitialState::Existing),
@@ -84,12 +91,12 @@ mod tests {
     use crate::etcd_cluster::fixture::{desired, key, lose, observed};
 
     #[test]
-    fn nothing_is_planned_for_a_cluster_of_which_no_host_was_seen() {
+    fn refuses_to_plan_when_no_host_was_observed() {
         let desired = desired(3);
         let mut seen = observed(&desired);
         let check = |seen: &Observed| {
             let mut problems = Problems::default();
-            check_seen(&desired, seen, &mut problems);
+            check_any_host_observed(&desired, seen, &mut problems);
             let mut problems = problems.0.into_iter();
             problems.next().map(|problem| problem.detail)
         };
@@ -97,14 +104,14 @@ mod tests {
         lose(&mut seen, "2");
         assert_eq!(check(&seen), None);
         lose(&mut seen, "3");
-        let said = check(&seen).expect("an error");
-        assert!(said.starts_with("1 (10.0.1.11) is unreachable: connection timed out. 2 ("));
-        // A state without facts, as after an import that was cut off.
+        let reported = check(&seen).expect("an error");
+        assert!(reported.starts_with("1 (10.0.1.11) is unreachable: connection timed out. 2 ("));
+        // A state without observations, as after an interrupted import.
         assert_eq!(check(&Observed::default()), None);
     }
 
     #[test]
-    fn only_what_changes_on_a_host_that_was_not_seen_waits() {
+    fn reports_only_changes_pending_on_unobserved_hosts() {
         let before = desired(3);
         let mut seen = observed(&before);
         let mut wanted = before.clone();

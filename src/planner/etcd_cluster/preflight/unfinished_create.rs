@@ -1,11 +1,11 @@
-//! A creation that was begun, and is resumed, perhaps under another configuration.
+//! Resuming an unfinished creation, possibly with a different configuration.
 
 use formats::role::is_scope;
 
 use crate::{etcd_cluster::change::Desired, observation::observed::Observed, problem::Problems};
 
-/// Refuses to go on with other members than those that were started: what has data is changed by updates
-/// alone, which know what may follow on what. `id` is the uid of the creation that was begun.
+/// Refuses to resume creation `id` with a different version or issuer once a member has started.
+/// Only an update may change a member that has data, because only updates validate the transition.
 pub(crate) fn check_unfinished_create(
     desired: &Desired,
     observed: &Observed,
@@ -15,15 +15,15 @@ pub(crate) fn check_unfinished_create(
     let started = desired.nodes.keys().find_map(|key| {
         let manifest = observed.manifest(key)?;
         let has_data = observed.has_data(desired, key);
-        let is_it = Some(manifest.id.as_str()) == id;
-        (is_it && (has_data || manifest.bootstrapped)).then_some((key, manifest))
+        let is_same_creation = Some(manifest.id.as_str()) == id;
+        (is_same_creation && (has_data || manifest.bootstrapped)).then_some((key, manifest))
     });
     let Some((key, manifest)) = started else {
         return;
     };
     let called = desired.called(key);
     let version = desired.version.to_string();
-    for (attribute, is, should, way) in [
+    for (attribute, actual, configured, hint) in [
         (
             "version",
             &manifest.version,
@@ -37,7 +37,7 @@ pub(crate) fn check_unfinished_create(
             format!("set issuer to the CA {}", manifest.issuer),
         ),
     ] {
-        if is != should {
+        if actual != configured {
             problems.error(
                 &[attribute],
                 format!(
@@ -45,27 +45,27 @@ pub(crate) fn check_unfinished_create(
                     desired.name
                 ),
                 format!(
-                    "The member on {called} was started with {attribute} {is}, but the \
-                     configuration has {should}. Nothing was changed.\nHint: To finish creating \
-                     the cluster, {way} and apply. Make the change afterwards."
+                    "The member on {called} was started with {attribute} {actual}, but the \
+                     configuration has {configured}. Nothing was changed.\nHint: To finish creating \
+                     the cluster, {hint} and apply. Make the change afterwards."
                 ),
             );
         }
     }
 }
 
-/// The cluster under the uid of its creation. Its certificates get names that no other one ever had; a creation
-/// that is resumed keeps those that it began with, or its members would refuse each other.
+/// Assigns the cluster its ID and a unique certificate scope. A resumed creation keeps its original
+/// scope, because its members would otherwise reject each other.
 pub(crate) fn identified(desired: &Desired, observed: &Observed, id: String) -> Desired {
     let mut manifests = desired
         .nodes
         .keys()
         .filter_map(|key| observed.manifest(key));
-    let begun = manifests.find(|manifest| manifest.id == id);
-    let certificate_scope = if let Some(manifest) = begun {
+    let resumed = manifests.find(|manifest| manifest.id == id);
+    let certificate_scope = if let Some(manifest) = resumed {
         manifest.certificate_scope
     } else {
-        // Clients of the cluster that the data is from get in.
+        // Reuse the scope of the backed-up cluster, so that its clients are still accepted.
         let restored = desired
             .restore
             .as_ref()
@@ -98,28 +98,28 @@ mod tests {
     }
 
     #[test]
-    fn a_creation_keeps_the_names_that_its_certificates_began_with() {
+    fn resumed_creation_keeps_its_certificate_scope() {
         let wanted = desired(3);
         let id = wanted.id.clone();
         let scope = |seen: &Observed, id: &str| {
-            let made = identified(&wanted, seen, id.to_owned());
-            assert_eq!(made.id, id);
-            made.spec.certificate_scope
+            let identified_cluster = identified(&wanted, seen, id.to_owned());
+            assert_eq!(identified_cluster.id, id);
+            identified_cluster.spec.certificate_scope
         };
         assert_eq!(scope(&Observed::default(), &id), Some(id.clone()));
-        // An older build began it.
+        // A creation started by an older release has no scope.
         assert_eq!(scope(&observed(&wanted), &id), None);
         let scoped = identified(&wanted, &Observed::default(), id.clone());
         let mut seen = observed(&scoped);
         *host_mut(&mut seen, "1") = bare(&scoped, &key("1"));
         assert_eq!(scope(&seen, &id), Some(id));
-        // What is left of another one says nothing.
+        // Leftovers of another creation are ignored.
         let other = "fedcba9876543210";
         assert_eq!(scope(&seen, other).as_deref(), Some(other));
     }
 
     #[test]
-    fn members_that_were_started_stay_as_they_are() {
+    fn refuses_another_version_or_issuer_once_a_member_has_started() {
         let newer = |wanted: &mut Desired| wanted.version.patch += 1;
         assert_eq!(places(|_, _| {}), [""; 0]);
         assert_eq!(places(|wanted, _| newer(wanted)), ["version"]);
@@ -127,7 +127,7 @@ mod tests {
             wanted.issuer.name = crate::name::Name::parse("other").expect("a name");
         };
         assert_eq!(places(|wanted, _| other(wanted)), ["issuer"]);
-        // One host is enough to know it, and what was not started yet may be anything.
+        // One started host is enough. Before any member has started, everything may change.
         let only_third = |wanted: &mut Desired, seen: &mut Observed| {
             newer(wanted);
             for node in ["1", "2"] {
@@ -140,7 +140,7 @@ mod tests {
             *host_mut(seen, "3") = bare(wanted, &key("3"));
         };
         assert_eq!(places(unstarted), [""; 0]);
-        // Another cluster of the name is told elsewhere.
+        // Another cluster with the same name is reported by a different check.
         let foreign = |wanted: &mut Desired, seen: &mut Observed| {
             newer(wanted);
             for node in ["1", "2", "3"] {

@@ -1,5 +1,5 @@
-//! Settings that a cluster must not begin with. One that has them already is warned of and left alone: a
-//! newer provider knows more, and an unchanged configuration still plans nothing.
+//! Settings that are refused for a new cluster. An existing cluster that already has them only gets
+//! a warning, so that upgrading the provider does not break an unchanged configuration.
 
 use semver::Version;
 
@@ -15,17 +15,17 @@ use crate::{
 };
 
 /// The first patch of 3.5 that reads `allowed-hostname` as a list from its file.
-const CHECKS_NAMES: Version = Version::new(3, 5, 15);
+const FIRST_WITH_HOSTNAME_LIST: Version = Version::new(3, 5, 15);
 
-/// Collects what is wrong with `wanted`: errors, and warnings where `before` has the same fault.
-pub(crate) fn check_settings(before: Option<&Desired>, wanted: &Desired, problems: &mut Problems) {
-    let stands = before.map(faults).unwrap_or_default().0;
+/// Reports unsupported settings as errors, or as warnings if `before` already has them.
+pub(crate) fn check_settings(before: Option<&Desired>, desired: &Desired, problems: &mut Problems) {
+    let existing = before.map(faults).unwrap_or_default().0;
     let leaves_takeover =
-        before.is_some_and(|before| before.trust == Trust::Kept) && wanted.trust == Trust::Issuer;
-    if leaves_takeover && wanted.version < CHECKS_NAMES {
+        before.is_some_and(|before| before.trust == Trust::Kept) && desired.trust == Trust::Issuer;
+    if leaves_takeover && desired.version < FIRST_WITH_HOSTNAME_LIST {
         problems.error(
             &["take_over"],
-            format!("Removing take_over requires etcd {CHECKS_NAMES} or later"),
+            format!("Removing take_over requires etcd {FIRST_WITH_HOSTNAME_LIST} or later"),
             format!(
                 "Without take_over, members are configured with a list in allowed-hostname. etcd 3.5.14 does not start \
                  with that list, and earlier releases ignore it and accept clients of other clusters. Nothing was \
@@ -34,11 +34,11 @@ pub(crate) fn check_settings(before: Option<&Desired>, wanted: &Desired, problem
             ),
         );
     }
-    for mut fault in faults(wanted).0 {
-        // A cluster of another tool runs its version already.
+    for mut fault in faults(desired).0 {
+        // A cluster that is being taken over already runs this version.
         let is_found =
-            before.is_none() && wanted.trust == Trust::Kept && fault.place == ["version"];
-        fault.is_error = !is_found && !stands.contains(&fault);
+            before.is_none() && desired.trust == Trust::Kept && fault.place == ["version"];
+        fault.is_error = !is_found && !existing.contains(&fault);
         problems.0.push(fault);
     }
 }
@@ -53,7 +53,7 @@ fn faults(desired: &Desired) -> Problems {
             .0
             .retain(|fault| fault.place != ["extra_options", GATEWAY]);
     }
-    if desired.version < CHECKS_NAMES {
+    if desired.version < FIRST_WITH_HOSTNAME_LIST {
         let newest = version::default_version();
         faults.error(
             &["version"],
@@ -61,7 +61,7 @@ fn faults(desired: &Desired) -> Problems {
             format!(
                 "This release ignores allowed-hostname in its configuration file, so a client of \
                  any cluster under the CA {} can read and write this cluster's data. etcd \
-                 {CHECKS_NAMES} is the first release that enforces the option.\nHint: Set version \
+                 {FIRST_WITH_HOSTNAME_LIST} is the first release that enforces the option.\nHint: Set version \
                  = \"{newest}\". Until an existing cluster is upgraded, do not share its CA with \
                  untrusted clusters.",
                 desired.issuer.name
@@ -71,20 +71,20 @@ fn faults(desired: &Desired) -> Problems {
     faults
 }
 
-/// Refuses an `auth-token` whose key files are not there or cannot be read: no member would start.
-/// `observed` is an answer to a question for these files.
-pub(crate) fn check_token_files(wanted: &Desired, observed: &Observed, problems: &mut Problems) {
-    for path in wanted.options.token_files() {
-        let can_read = |file: &FileFact| is_readable(file, &wanted.user);
+/// Refuses an `auth-token` whose key files are missing or unreadable, because no member would
+/// start. `observed` must come from a probe that included these files.
+pub(crate) fn check_token_files(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+    for path in desired.options.token_files() {
+        let can_read = |file: &FileFact| is_readable(file, &desired.user);
         let lacks = |key: &&_| {
             let host = observed.host(key);
             host.is_some_and(|host| !host.files.get(&path).is_some_and(can_read))
         };
-        let without: Vec<String> = wanted
+        let without: Vec<String> = desired
             .nodes
             .keys()
             .filter(lacks)
-            .map(|key| wanted.called(key))
+            .map(|key| desired.called(key))
             .collect();
         if !without.is_empty() {
             problems.error(
@@ -94,7 +94,7 @@ pub(crate) fn check_token_files(wanted: &Desired, observed: &Observed, problems:
                     "Members cannot start without the key files in auth-token. Nothing was \
                      changed.\nHint: Copy the file to every host and make it readable by the user \
                      {} or the group {}.",
-                    wanted.user,
+                    desired.user,
                     names::GROUP
                 ),
             );
@@ -102,7 +102,7 @@ pub(crate) fn check_token_files(wanted: &Desired, observed: &Observed, problems:
     }
 }
 
-/// Whether the user of the members may be able to read a file: which groups it is in is not known here.
+/// Whether the members' user might be able to read a file. Its group memberships are unknown here.
 fn is_readable(file: &FileFact, user: &str) -> bool {
     let may = |bit: u32| file.mode & bit != 0;
     file.kind == FileKind::Link

@@ -7,8 +7,8 @@ use crate::{
     system_user,
 };
 
-/// Refuses a user that something else on a host runs as, as far as that can be told. `etcd` is the one that
-/// clusters of older builds share.
+/// Refuses root, and a user that another managed service on the host runs as. `etcd` is exempt,
+/// because clusters created by older releases share it.
 pub(crate) fn check_user(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let user = &desired.user;
     let own = names::owner(&desired.name);

@@ -1,4 +1,4 @@
-//! What a person should know of a cluster although no apply mends it.
+//! Warnings about conditions that need an operator's attention.
 
 use formats::role::Role;
 
@@ -23,7 +23,7 @@ use crate::{
     problem::Problems,
 };
 
-/// Collects it as warnings.
+/// Collects all of these warnings.
 pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let what = format!("Cluster {}", desired.name);
     alarms(desired, observed, &what, problems);
@@ -114,8 +114,8 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
     }
 }
 
-/// No drift: nothing that an apply does opens a port, and one that is needed meanwhile gets its certificates
-/// through the provider.
+/// Warns about hosts that cannot reach the CA. This is not drift: an apply cannot open a port, and
+/// it can still issue certificates for these hosts through the provider.
 fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
     let without_ca = without_ca(desired, observed);
     let Some((_, why)) = without_ca.first() else {
@@ -139,7 +139,8 @@ fn unrenewable(desired: &Desired, observed: &Observed, what: &str, problems: &mu
     );
 }
 
-/// Alarms stay until a person disarms them, also when their cause is gone.
+/// Warns about active alarms. etcd keeps an alarm until it is disarmed, even after its cause is
+/// fixed.
 fn alarms(desired: &Desired, observed: &Observed, what: &str, problems: &mut Problems) {
     for (id, kind) in raised(desired, observed) {
         let who = raiser(desired, observed, id);
@@ -184,13 +185,13 @@ mod tests {
     }
 
     #[test]
-    fn has_none_after_an_apply_and_none_of_a_host_that_was_not_seen() {
+    fn no_warnings_for_a_converged_cluster_or_an_unobserved_host() {
         check(|_| {}, &expect![""]);
         check(|seen| lose(seen, "2"), &expect![""]);
     }
 
     #[test]
-    fn a_drop_in_that_changes_what_is_started_is_told() {
+    fn warns_about_a_drop_in_that_overrides_the_command() {
         let limit = |seen: &mut Observed| {
             let unit = unit_mut(seen, "2");
             unit.drop_ins = vec!["/etc/systemd/system/etcd-k8s-2.service.d/limit.conf".to_owned()];
@@ -210,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_database_its_alarm_and_a_stranger_are_told_with_what_to_do() {
+    fn warns_about_a_full_database_an_alarm_and_an_unmanaged_member() {
         let full = |seen: &mut Observed| {
             etcd_mut(seen, "2").database_size_bytes = 1700 << 20;
         };
@@ -254,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewal_that_failed_is_told() {
+    fn warns_about_a_failed_renewal() {
         let failed = |seen: &mut Observed| {
             let unit = UnitFact {
                 active_state: "failed".to_owned(),
@@ -273,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_that_cannot_reach_the_ca_are_told_once() {
+    fn warns_once_about_hosts_that_cannot_reach_the_ca() {
         let closed = |seen: &mut Observed| {
             for node in ["2", "3"] {
                 host_mut(seen, node).ca_error =

@@ -1,13 +1,13 @@
-//! What the user asks of a cluster that another tool made.
+//! Settings for taking over a cluster that another tool created.
 
 use crate::{name::NodeKey, problem::Problems};
 
-/// How far a cluster is taken from the older tool.
+/// How much of a cluster is taken over from the previous tool.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Adoption {
-    /// Members go to units of this provider now, with one restart each.
+    /// Members move to this provider's units now, with one restart each.
     pub converges: bool,
-    /// Jobs of the older tool that are switched off, each with its node.
+    /// Jobs of the previous tool to disable, each with its node.
     pub retired: Vec<(NodeKey, String)>,
     /// Features that clients may lose when members converge, as the plan names them.
     pub accepted_losses: Vec<String>,
@@ -62,7 +62,7 @@ impl Adoption {
         }
     }
 
-    /// Whether a job on the host of a node is to be switched off.
+    /// Whether a job on a node's host should be disabled.
     pub(crate) fn retires(&self, key: &NodeKey, job: &str) -> bool {
         self.retired
             .iter()

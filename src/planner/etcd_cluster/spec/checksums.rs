@@ -1,4 +1,4 @@
-//! Checksums of release archives of etcd that a cluster names.
+//! Validation of the etcd release checksums that a cluster pins.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::{
     },
 };
 
-/// Where they stand.
+/// The attribute that holds the pins.
 const PINS: &str = "release_sha256";
 
 fn release(version: &Version, architecture: &str) -> Option<Release> {
@@ -24,7 +24,7 @@ fn release(version: &Version, architecture: &str) -> Option<Release> {
     })
 }
 
-/// Refuses pins that would pin nothing: one that is not looked at is worse than none.
+/// Refuses invalid or ineffective pins. A pin that is never verified gives false assurance.
 pub fn check_pins(
     pins: &BTreeMap<String, String>,
     version: &Version,
@@ -69,7 +69,8 @@ pub fn check_pins(
     }
 }
 
-/// The archives that a cluster came from, by architecture, with what is known by now in place of what a mirror said.
+/// The recorded checksums by architecture, with values from a mirror replaced by known checksums
+/// where available.
 pub fn corrected(
     pins: BTreeMap<String, String>,
     version: &Version,
@@ -88,9 +89,9 @@ mod tests {
     use crate::release::version::default_version;
 
     #[test]
-    fn a_pin_that_pins_nothing_is_refused() {
+    fn refuses_invalid_or_ineffective_pins() {
         let good = "0123456789abcdef".repeat(4);
-        let said = |architecture: &str, pin: &str, version: Version| {
+        let reported = |architecture: &str, pin: &str, version: Version| {
             let pins = BTreeMap::from([(architecture.to_owned(), pin.to_owned())]);
             let archives = Archives::trusting("").expect("no pins");
             let mut problems = Problems::default();
@@ -100,12 +101,12 @@ mod tests {
             (summaries.collect::<Vec<_>>().join("; "), corrected)
         };
         let new = || Version::new(3, 5, 99);
-        assert_eq!(said("amd64", &good, new()), (String::new(), false));
-        assert_eq!(said("x86_64", &good, new()).0, "Unknown architecture");
+        assert_eq!(reported("amd64", &good, new()), (String::new(), false));
+        assert_eq!(reported("x86_64", &good, new()).0, "Unknown architecture");
         for bad in ["00", &"x".repeat(64)] {
-            assert_eq!(said("arm64", bad, new()).0, "Invalid SHA-256");
+            assert_eq!(reported("arm64", bad, new()).0, "Invalid SHA-256");
         }
         let known = "Checksum differs from the known SHA-256".to_owned();
-        assert_eq!(said("amd64", &good, default_version()), (known, true));
+        assert_eq!(reported("amd64", &good, default_version()), (known, true));
     }
 }

@@ -25,66 +25,67 @@ use crate::{
     system_user,
 };
 
-/// A cluster as the user wrote it. Types are checked; meaning is not.
+/// The configuration as the user wrote it: type-checked, but not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Config {
     /// Name of the cluster.
     pub name: String,
-    /// Version; the default if there is none.
+    /// The etcd version. Defaults to [`version::default_version`].
     pub version: Option<String>,
     /// The nodes by key.
     pub nodes: BTreeMap<String, NodeConfig>,
-    /// Client port; 2379.
+    /// Client port. Defaults to 2379.
     pub client_port: Option<i64>,
-    /// Peer port; 2380.
+    /// Peer port. Defaults to 2380.
     pub peer_port: Option<i64>,
-    /// Metrics port; none.
+    /// Metrics port. Metrics are disabled if unset.
     pub metrics_port: Option<i64>,
-    /// Where metrics are listened for; `loopback`.
+    /// The addresses that the metrics port listens on. Defaults to `loopback`.
     pub metrics_address: Option<String>,
-    /// Hour of the day at which databases are defragmented; none.
+    /// Hour of the day for scheduled defragmentation, which is disabled if unset.
     pub defragmentation_hour: Option<i64>,
-    /// Directory below which members have their data; `/var/lib/etcd`.
+    /// Parent of the members' data directories. Defaults to `/var/lib/etcd`.
     pub data_dir: Option<String>,
-    /// The same for their write-ahead logs; none.
+    /// Parent of the members' write-ahead log directories, if they are separate.
     pub wal_dir: Option<String>,
-    /// Attributes that are options of etcd, as texts.
+    /// The attributes that map to etcd options, as strings.
     pub options: BTreeMap<&'static str, String>,
-    /// More options of etcd.
+    /// etcd options that have no attribute of their own.
     pub extra_options: BTreeMap<String, String>,
-    /// More names for all server certificates.
+    /// Additional subject alternative names for all server certificates.
     pub server_sans: Vec<String>,
-    /// Lifetime of leaves; `17520h`.
+    /// Lifetime of leaf certificates. Defaults to `17520h`.
     pub certificate_lifetime: Option<String>,
-    /// Whether timers renew certificates; they do.
+    /// Whether timers renew certificates. Defaults to true.
     pub renewal_timers: Option<bool>,
-    /// Another one has all certificates issued anew.
+    /// Changing this value reissues all certificates.
     pub renew_trigger: Option<String>,
     /// Changing it restarts all members, one at a time.
     pub restart_trigger: Option<String>,
-    /// The roots that are trusted, where that is not the one of the issuer alone.
+    /// The trusted roots, if they are not just the issuer's root.
     pub trusted_roots: Roots,
-    /// What the creation put into the names in certificates; none before it, or if an older build made it.
+    /// The cluster's unique part of certificate names. `None` before creation, or if an older
+    /// release created it.
     pub certificate_scope: Option<String>,
-    /// The system user of the members; none if an older build made the cluster.
+    /// The members' system user. `None` if an older release created the cluster.
     pub user: Option<String>,
-    /// What is known of release archives.
+    /// The known checksums of release archives.
     pub archives: Archives,
-    /// The backup that its data comes from, if it does.
+    /// The backup or member to restore from, if any.
     pub restore: Option<Restore>,
-    /// Its members are those of another tool, and keep their certificates.
+    /// The members were created by another tool and keep their certificates.
     pub takes_over: bool,
-    /// `now` moves them to units of this provider.
+    /// `now` moves adopted members to this provider's units.
     pub converge: Option<String>,
-    /// Jobs of that tool that are switched off.
+    /// Jobs of the previous tool to disable.
     pub retire: Vec<String>,
     /// Features that clients may lose when members converge.
     pub accept_losses: Vec<String>,
 }
 
 impl Spec {
-    /// Reads a configuration. Warnings and errors are collected in `problems`; with an error there is no
-    /// result.
+    /// Validates a configuration. Collects diagnostics in `problems`, and returns `None` if there
+    /// is an error.
     pub(crate) fn read(config: &Config, issuer: Issuer, problems: &mut Problems) -> Option<Self> {
         let name = Name::parse(&config.name)
             .map_err(|error| {
@@ -111,7 +112,7 @@ impl Spec {
         if let Some(name) = &name {
             check_roles(name, config, problems);
         }
-        count(config.nodes.len(), problems);
+        check_member_count(config.nodes.len(), problems);
         let client_port = port("client_port", config.client_port, 2379, problems);
         let peer_port = port("peer_port", config.peer_port, 2380, problems);
         let metrics_port = config
@@ -122,7 +123,7 @@ impl Spec {
             config.metrics_port.is_some(),
             problems,
         );
-        different_ports(config, [client_port, peer_port, metrics_port], problems);
+        check_distinct_ports(config, [client_port, peer_port, metrics_port], problems);
         let options = version.as_ref().map(|version| {
             Options::read(&config.options, &config.extra_options, version, problems)
         });
@@ -174,7 +175,7 @@ impl Spec {
     }
 }
 
-/// Names that would let this cluster into another one.
+/// Refuses SANs that would grant access to another cluster.
 fn check_roles(cluster: &Name, config: &Config, problems: &mut Problems) {
     let of_nodes = config.nodes.iter().map(|(key, node)| {
         let place = vec!["nodes", key, "server_sans"];
@@ -200,7 +201,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
     let Some(text) = text else {
         return Some(version::default_version());
     };
-    // One that is written otherwise, such as `v3.5.35`, would stand otherwise in the state.
+    // Require the canonical form: `v3.5.35`, for example, would differ from the value in the state.
     let parsed = Version::parse(text).ok();
     let Some(parsed) = parsed.filter(|parsed| version::plain(text).as_ref() == Some(parsed)) else {
         let proposal = version::plain(text).unwrap_or_else(version::default_version);
@@ -249,7 +250,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
     Some(parsed)
 }
 
-fn count(nodes: usize, problems: &mut Problems) {
+fn check_member_count(nodes: usize, problems: &mut Problems) {
     if nodes > 0 && nodes.is_multiple_of(2) {
         problems.warning(
             &["nodes"],
@@ -301,9 +302,9 @@ fn port(
     port
 }
 
-/// The ports as they are, defaults included, in the order client, peer, metrics. What is wrong is told at the last one
-/// that the user wrote.
-fn different_ports(config: &Config, ports: [Option<u16>; 3], problems: &mut Problems) {
+/// Refuses duplicates among the effective client, peer and metrics ports (in that order). The error
+/// points to the last attribute that the user set.
+fn check_distinct_ports(config: &Config, ports: [Option<u16>; 3], problems: &mut Problems) {
     let named = [
         ("client_port", config.client_port),
         ("peer_port", config.peer_port),
@@ -311,8 +312,8 @@ fn different_ports(config: &Config, ports: [Option<u16>; 3], problems: &mut Prob
     ];
     for (index, ((name, written), port)) in named.iter().zip(ports).enumerate() {
         let mut earlier = named.iter().zip(ports).take(index);
-        let twin = earlier.find(|(_, other)| port.is_some() && *other == port);
-        if let (Some(((other, _), _)), Some(port)) = (twin, port) {
+        let duplicate = earlier.find(|(_, other)| port.is_some() && *other == port);
+        if let (Some(((other, _), _)), Some(port)) = (duplicate, port) {
             let place = if written.is_some() { name } else { other };
             problems.error(
                 &[place],
@@ -339,7 +340,7 @@ fn read_disks(config: &Config, problems: &mut Problems) -> Disks {
     )
 }
 
-/// Reads the hour of the day.
+/// Validates `defragmentation_hour`.
 fn read_hour(hour: Option<i64>, problems: &mut Problems) -> Option<u8> {
     let read = hour.and_then(|hour| u8::try_from(hour).ok().filter(|hour| *hour < 24));
     if let Some(hour) = hour.filter(|_| read.is_none()) {
@@ -352,7 +353,8 @@ fn read_hour(hour: Option<i64>, problems: &mut Problems) -> Option<u8> {
     read
 }
 
-/// It comes back from hosts in an import, and stands in files there.
+/// Validates the scope, because an import reads it from the hosts and it is rendered into files
+/// there.
 fn check_scope(config: &Config, problems: &mut Problems) {
     let scope = config.certificate_scope.as_deref();
     if let Some(scope) = scope.filter(|scope| !is_scope(scope)) {

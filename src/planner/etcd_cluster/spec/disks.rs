@@ -17,12 +17,12 @@ const UNUSABLE: [&str; 12] = [
     "/var/tmp",
 ];
 
-/// The directories below which each member has its own.
+/// The parent directories of the members' own directories.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disks {
-    /// `data_dir`: for the database, and for the log unless that lies apart.
+    /// `data_dir`: holds the database, and the write-ahead log unless `wal` is set.
     pub data: String,
-    /// `wal_dir`: for the log alone.
+    /// `wal_dir`: holds only the write-ahead log.
     pub wal: Option<String>,
 }
 
@@ -71,22 +71,22 @@ impl Disks {
         disks
     }
 
-    /// Whether neither is chosen.
+    /// Whether both directories have their defaults.
     pub fn is_default(&self) -> bool {
         self.data == names::HOME && self.wal.is_none()
     }
 
-    /// Each with the attribute that gives it.
+    /// The directories, each with the attribute that sets it.
     pub fn by_attribute(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let wal = self.wal.as_deref().map(|wal| ("wal_dir", wal));
         std::iter::once(("data_dir", self.data.as_str())).chain(wal)
     }
 
-    /// The chosen directories and all above them, without `/`, each with its attribute.
+    /// The configured directories and their ancestors except `/`, each with its attribute.
     pub fn ancestors(&self) -> impl Iterator<Item = (&'static str, &str)> {
         self.by_attribute().flat_map(|(attribute, path)| {
             let above = Path::new(path).ancestors().filter_map(Path::to_str);
-            // The default one is made root's, whatever it was.
+            // The provider always makes root the owner of the default directory.
             let above = above.take_while(|path| !["/", names::HOME].contains(path));
             above.map(move |path| (attribute, path))
         })
@@ -114,14 +114,15 @@ impl fmt::Display for Disks {
 /// The directories of one member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Paths {
-    /// Its `data-dir`.
+    /// The member's `data-dir`.
     pub data: String,
-    /// etcd makes a log beside `wal-dir` and renames it, so the member must own the directory above.
+    /// etcd creates the log next to `wal-dir` and renames it, so the member must own the parent
+    /// directory.
     wal_parent: Option<String>,
 }
 
 impl Paths {
-    /// Those that are made for it, and belong to its user.
+    /// The directories that are created for the member and owned by its user.
     pub fn directories(&self) -> Vec<String> {
         std::iter::once(&self.data)
             .chain(&self.wal_parent)
@@ -129,20 +130,20 @@ impl Paths {
             .collect()
     }
 
-    /// Its `wal-dir`, if its log lies apart.
+    /// The member's `wal-dir`, if the write-ahead log is separate.
     pub fn separate_wal(&self) -> Option<String> {
         self.wal_parent
             .as_ref()
             .map(|parent| format!("{parent}/wal"))
     }
 
-    /// Its log.
+    /// The write-ahead log directory.
     pub fn wal(&self) -> String {
         self.separate_wal()
             .unwrap_or_else(|| format!("{}/member/wal", self.data))
     }
 
-    /// What exists from its first start on: one directory on each of its disks.
+    /// The directories that exist once the member has started, one on each of its disks.
     pub fn contents(&self) -> Vec<String> {
         let database = self
             .wal_parent
@@ -151,7 +152,7 @@ impl Paths {
         std::iter::once(self.wal()).chain(database).collect()
     }
 
-    /// The first of those that a host lacks.
+    /// The first of [`Self::contents`] that is missing on a host.
     pub fn missing(&self, host: &HostFacts) -> Option<String> {
         self.contents()
             .into_iter()
@@ -164,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_must_be_plain_and_outlast_a_reboot() {
+    fn directory_must_be_a_simple_persistent_path() {
         let is_taken = |path| {
             let mut problems = Problems::default();
             Disks::read(None, Some(path), &mut problems);

@@ -5,15 +5,15 @@ use crate::{
     problem::Problems,
 };
 
-/// Addresses that the metrics port is listened on.
+/// The addresses that the metrics port listens on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MetricsAddress {
-    /// The host's own programs alone.
+    /// Only the loopback address.
     #[default]
     Loopback,
-    /// The node's address too.
+    /// The node's address and the loopback address.
     Node,
-    /// Every address that the host has.
+    /// All addresses of the host.
     All,
 }
 
@@ -47,7 +47,7 @@ impl MetricsAddress {
         }
     }
 
-    /// URLs with commas between them, as `listen-metrics-urls` has them.
+    /// The comma-separated value of `listen-metrics-urls`.
     pub(crate) fn urls(self, node: &Node, port: u16) -> String {
         let loopback = address::loopback(node.address).to_string();
         let addresses = match self {
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn metrics_are_served_where_they_are_asked_for() {
+    fn metrics_listen_on_the_configured_addresses() {
         for (address, urls) in [
             ("loopback", "http://127.0.0.1:2381"),
             ("node", "http://10.0.1.11:2381,http://127.0.0.1:2381"),
@@ -93,13 +93,13 @@ mod tests {
     }
 
     #[test]
-    fn refuses_an_address_without_port_and_other_words() {
-        let said = |config: &Config| problems(config).remove(0).summary;
+    fn refuses_an_address_without_a_port_and_unknown_values() {
+        let reported = |config: &Config| problems(config).remove(0).summary;
         let alone = Config {
             metrics_port: None,
             ..metrics("node")
         };
-        assert_eq!(said(&alone), "metrics_address requires metrics_port");
-        assert_eq!(said(&metrics("0.0.0.0")), "Invalid metrics address");
+        assert_eq!(reported(&alone), "metrics_address requires metrics_port");
+        assert_eq!(reported(&metrics("0.0.0.0")), "Invalid metrics address");
     }
 }

@@ -34,70 +34,72 @@ use crate::{
 /// A cluster as configured: known, valid and complete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// Its name.
+    /// The cluster name, used in units, paths and certificates.
     pub name: Name,
-    /// Its uid; empty while it is being planned for the first time.
+    /// The unique ID. Empty while the creation is being planned.
     pub id: String,
     /// Version of etcd on every member.
     pub version: Version,
-    /// Its nodes.
+    /// One node for each member.
     pub nodes: BTreeMap<NodeKey, Node>,
     /// Client port on every node.
     pub client_port: u16,
     /// Peer port on every node.
     pub peer_port: u16,
-    /// Port of metrics, if wanted.
+    /// Metrics port, if metrics are enabled.
     pub metrics_port: Option<u16>,
-    /// Where it is listened on.
+    /// The addresses that the metrics port listens on.
     pub metrics_address: MetricsAddress,
-    /// Hour of the day, in UTC, at which databases are defragmented, if they are.
+    /// Hour of the day (UTC) for scheduled defragmentation, if enabled.
     pub defragmentation_hour: Option<u8>,
-    /// Where members should have their data.
+    /// The data and write-ahead log directories.
     pub disks: Disks,
-    /// The options of etcd that a user chooses.
+    /// The etcd options that the user can set.
     pub options: Options,
-    /// More names for all server certificates.
+    /// Additional subject alternative names for all server certificates.
     pub server_sans: Vec<String>,
-    /// Lifetime of leaves, in seconds.
+    /// Lifetime of leaf certificates, in seconds.
     pub certificate_lifetime_s: u32,
-    /// Timers on the hosts renew them.
+    /// Whether timers on the hosts renew the certificates.
     pub has_timers: bool,
-    /// Another one has all certificates issued anew.
+    /// Changing this value reissues all certificates.
     pub renew_trigger: Option<String>,
     /// Changing it restarts all members, one at a time.
     pub restart_trigger: Option<String>,
-    /// The roots that are trusted, where that is not the one of the issuer alone.
+    /// The trusted roots, if they are not just the issuer's root.
     pub trusted_roots: Roots,
-    /// What only this creation has in the names that let certificates in; none if an older build made it.
+    /// The part of certificate names that is unique to this cluster. `None` if an older release
+    /// created it.
     pub certificate_scope: Option<String>,
-    /// The system user that its members run as.
+    /// The system user that the members run as.
     pub user: String,
-    /// What the archives of its programs must hash to.
+    /// The expected checksums of the release archives.
     pub archives: Archives,
-    /// The backup that its data comes from, if it does.
+    /// The backup or member to restore from, if any.
     pub restore: Option<Restore>,
-    /// Its CA.
+    /// The CA that issues the cluster's certificates.
     pub issuer: Issuer,
-    /// Whose certificates its members show and accept.
+    /// Whose certificates the members present and accept.
     pub trust: Trust,
-    /// How far it is taken from an older tool.
+    /// The takeover settings.
     pub adoption: Adoption,
-    /// What an import wants to find again on a host; opaque here.
+    /// Opaque data that is stored on the hosts for a later import.
     pub record: String,
 }
 
 impl Spec {
-    /// What asks for a restore in place, if anything does.
+    /// The trigger of an in-place restore, if one is configured.
     pub(crate) fn restore_trigger(&self) -> Option<&str> {
         self.restore.as_ref()?.trigger.as_deref()
     }
 
-    /// `initial-cluster-token`: unique for each cluster ever made, so that two never meet.
+    /// `initial-cluster-token`. It is unique to each cluster, so that members of different clusters
+    /// cannot join each other.
     pub fn token(&self) -> String {
         format!("{}-{}-1", self.name, self.id)
     }
 
-    /// All members, as `initial-cluster` has them.
+    /// The value of `initial-cluster`.
     pub(crate) fn initial_cluster(&self) -> String {
         let members = self.nodes.iter().map(|(key, node)| {
             let name = names::member(&self.name, key);
@@ -106,12 +108,12 @@ impl Spec {
         members.collect::<Vec<_>>().join(",")
     }
 
-    /// Where the member of a node should have its data.
+    /// The data directories of a node's member.
     pub fn paths(&self, key: &NodeKey) -> Paths {
         self.disks.paths(&self.name, key)
     }
 
-    /// Largest database that a member may have.
+    /// The maximum database size.
     pub fn quota_bytes(&self) -> u64 {
         self.options.number("quota-backend-bytes")
     }
@@ -126,7 +128,7 @@ impl Spec {
         address::https(&node.advertise, self.client_port)
     }
 
-    /// How the helper on the host reaches its member.
+    /// The endpoint that the helper uses to reach the member on its own host.
     pub fn local_endpoint(&self, node: &Node) -> String {
         address::https(
             &address::loopback(node.address).to_string(),
@@ -134,14 +136,14 @@ impl Spec {
         )
     }
 
-    /// SHA-256 of what makes a creation the same one: name, nodes with addresses, ports.
+    /// SHA-256 of the settings that identify a creation, such as its name, nodes and ports.
     pub fn fingerprint(&self) -> String {
         let nodes: Vec<String> = self
             .nodes
             .iter()
             .map(|(key, node)| format!("{key}={}/{}/{}", node.host, node.address, node.advertise))
             .collect();
-        // With other data it is another creation.
+        // Restoring different data makes it a different creation.
         let data = self
             .restore
             .as_ref()
@@ -159,13 +161,13 @@ impl Spec {
         sha256(text.as_bytes())
     }
 
-    /// Ports that the cluster takes on each host.
+    /// The ports that the cluster uses on each host.
     pub fn ports(&self) -> Vec<u16> {
         let ports = self.ports_by_attribute().into_iter();
         ports.map(|(_, port)| port).collect()
     }
 
-    /// The same, each with the attribute that gives it.
+    /// The ports, each with the attribute that sets it.
     pub fn ports_by_attribute(&self) -> Vec<(&'static str, u16)> {
         let metrics = self.metrics_port.map(|port| ("metrics_port", port));
         let always = [

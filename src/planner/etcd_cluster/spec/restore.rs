@@ -1,53 +1,54 @@
-//! Which backup the data of a cluster is from, as a person asks for it and as hosts write it down.
+//! A restore as the user configures it, and as the hosts record it.
 
 use serde::{Deserialize, Serialize};
 
 use crate::name::NodeKey;
 
-/// What a source begins with that is a member and no backup.
+/// Prefix of a restore source that names a member instead of a backup.
 const MEMBER: &str = "member:";
 
-/// What a person asks for.
+/// The `restore` block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Restore {
-    /// `latest`, or which backup.
+    /// `latest`, the name of a backup, or `member:` and a node key.
     pub from: String,
-    /// A new one replaces the data of a cluster that exists; without one only a creation restores.
+    /// Changing it replaces the data of an existing cluster. Without it, the restore only happens
+    /// at creation.
     pub trigger: Option<String>,
-    /// Nodes whose hosts are lost for good, by key: no step waits for them.
+    /// Keys of the nodes whose hosts are permanently lost. No step waits for them.
     pub gone: Vec<String>,
-    /// What the cluster of the backup had in the names that let certificates in. A creation finds it out.
+    /// The certificate scope of the backed-up cluster, determined during creation.
     pub scope: Option<String>,
 }
 
 impl Restore {
-    /// The node whose member is to go on alone, if one is named.
+    /// The node to force a new cluster from, if the source is a member.
     pub fn survivor(&self) -> Option<&str> {
         self.from.strip_prefix(MEMBER)
     }
 
-    /// Whether the host of a node is lost for good.
+    /// Whether a node's host is permanently lost.
     pub(crate) fn is_gone(&self, key: &NodeKey) -> bool {
         self.gone.iter().any(|gone| gone == key.as_str())
     }
 }
 
-/// What a host has written down of a restore.
+/// A host's record of a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restored {
-    /// What asked for it; none for a creation.
+    /// The trigger of the restore. `None` for a restore at creation.
     pub trigger: Option<String>,
-    /// The backup that all members get.
+    /// The backup that all members restore.
     pub backup: String,
-    /// What all members add to its revision.
+    /// The amount that all members add to the backup's revision.
     #[serde(default)]
     pub revision_bump: i64,
-    /// The member here has its data.
+    /// The member on this host has the restored data.
     pub is_done: bool,
 }
 
 impl Restored {
-    /// What a host writes down before its member is touched.
+    /// The record that a host writes before its member is modified.
     pub fn begin(restore: Option<&Restore>, backup: String, revision_bump: i64) -> Self {
         Self {
             trigger: restore.and_then(|restore| restore.trigger.clone()),
@@ -57,7 +58,7 @@ impl Restored {
         }
     }
 
-    /// Whether the data is that of a member that goes on alone.
+    /// Whether the data comes from a member that forced a new cluster.
     pub(crate) fn is_of_survivor(&self) -> bool {
         self.backup.starts_with(MEMBER)
     }

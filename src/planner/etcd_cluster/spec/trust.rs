@@ -1,7 +1,9 @@
-//! Certificates of an older tool, which members keep after they were taken over: clients know no others yet.
+//! Certificates of the previous tool, which members keep after a takeover because clients trust no
+//! others yet.
 //!
-//! A member shows one certificate to all clients, so these stay until every client trusts the CA of the cluster. Those of
-//! that CA are issued and renewed meanwhile, and only clients use them.
+//! A member presents the same certificate to all clients, so it keeps the old one until every
+//! client trusts the cluster's CA. In the meantime, certificates from that CA are issued and
+//! renewed, but only clients use them.
 
 use formats::role::{self, Role};
 
@@ -11,33 +13,34 @@ use crate::{
     name::{Name, NodeKey},
 };
 
-/// What the name of a file ends with that holds the roots of an older tool and of the cluster's CA.
+/// File name suffix of the bundle with the roots of the previous tool and of the cluster's CA.
 const ROOTS: &str = "-kept-roots.crt";
 
-/// Whose certificates members show, and whose they accept.
+/// Whose certificates members present and accept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Trust {
-    /// Those of their CA, and of that alone.
+    /// Members present and accept only certificates from their issuer.
     #[default]
     Issuer,
-    /// They show those of the older tool, and accept both.
+    /// Members present certificates of the previous tool, and accept both.
     Kept,
-    /// They show those of their CA, and accept both: on the way to it alone.
+    /// Members present certificates from their issuer, and accept both. This is the transition to
+    /// `Issuer`.
     Both,
 }
 
-/// Path of a certificate that a member keeps, without the ending.
+/// Path of a kept certificate, without the extension.
 pub fn stem(cluster: &Name, key: &NodeKey, role: Role) -> String {
     format!("{}/{}-kept-{role}", names::TLS, names::member(cluster, key))
 }
 
-/// The file with all roots that members accept certificates of.
+/// Path of the bundle with all roots that members accept during a takeover.
 pub(crate) fn roots_path(cluster: &Name) -> String {
     format!("{}/{cluster}{ROOTS}", names::TLS)
 }
 
-/// The name in the server certificates of a cluster whose members look for `client_name` in those of clients. Empty
-/// where clients verify them by the roots of an older tool: its certificates have no such name.
+/// The server name that corresponds to `client_name`. Empty if clients verify members with the
+/// previous tool's roots, because its certificates have no such name.
 pub fn server_name(client_name: &str, ca_file: &str) -> String {
     if ca_file.ends_with(ROOTS) {
         String::new()
@@ -46,11 +49,11 @@ pub fn server_name(client_name: &str, ca_file: &str) -> String {
     }
 }
 
-/// That file, from what the older tool trusts and the root of the cluster's CA. Anything but certificates is left out: the
-/// older member's user chooses what is read.
-pub fn roots(cluster: &Name, older: &[String], root: &str) -> RenderedFile {
+/// Builds the bundle from the previous tool's roots and the root of the cluster's CA. Everything
+/// but certificates is dropped, because the previous member's user controls which files are read.
+pub fn roots(cluster: &Name, previous: &[String], root: &str) -> RenderedFile {
     let mut all: Vec<&str> = Vec::new();
-    let texts = older.iter().map(String::as_str).chain([root]);
+    let texts = previous.iter().map(String::as_str).chain([root]);
     for certificate in texts.flat_map(certificates) {
         if !all.contains(&certificate) {
             all.push(certificate);
@@ -59,7 +62,7 @@ pub fn roots(cluster: &Name, older: &[String], root: &str) -> RenderedFile {
     RenderedFile::public(roots_path(cluster), all.join("\n") + "\n")
 }
 
-/// The certificates in a text in PEM.
+/// The certificates in a PEM text.
 fn certificates(text: &str) -> impl Iterator<Item = &str> {
     const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
     const END: &str = "-----END CERTIFICATE-----";
@@ -74,11 +77,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn roots_are_certificates_and_each_is_there_once() {
+    fn bundle_contains_only_certificates_without_duplicates() {
         let pem = |what: &str, text: &str| {
             format!("-----BEGIN {what}-----\n{text}\n-----END {what}-----\n")
         };
-        let older = [
+        let previous = [
             format!(
                 "# peers\n{}{}",
                 pem("CERTIFICATE", "a"),
@@ -88,7 +91,7 @@ mod tests {
             "root:x:0:0".to_owned(),
         ];
         let cluster = Name::parse("k8s").expect("a name");
-        let file = roots(&cluster, &older, &pem("CERTIFICATE", "b"));
+        let file = roots(&cluster, &previous, &pem("CERTIFICATE", "b"));
         assert_eq!(
             file.content,
             pem("CERTIFICATE", "a") + &pem("CERTIFICATE", "b")

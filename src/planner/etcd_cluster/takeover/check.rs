@@ -1,4 +1,4 @@
-//! What stands against taking a cluster over, and what a person should know before it.
+//! Preflight checks and warnings for a takeover.
 
 use formats::role::Role;
 use semver::Version;
@@ -35,7 +35,7 @@ use crate::{
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
-/// What a creation is announced as that takes members over.
+/// The steps that the plan shows for a creation that takes over existing members.
 pub(crate) fn announce(desired: &Desired) -> Vec<String> {
     let hosts = desired.nodes.keys().map(|key| desired.called(key));
     let hosts: Vec<String> = hosts.collect();
@@ -59,12 +59,12 @@ pub(crate) fn announce(desired: &Desired) -> Vec<String> {
     steps
 }
 
-/// Refuses to take over what cannot be, or only a part of a cluster, and says what changes for each member.
+/// Refuses unsupported members and partial clusters, and reports what will change for each member.
 pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if desired.trust != Trust::Kept {
         return;
     }
-    // One that was prepared before was checked then.
+    // A host that has a manifest was checked before it was prepared.
     for key in desired
         .nodes
         .keys()
@@ -74,17 +74,17 @@ pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Probl
             continue;
         };
         let refusal = match Origin::find(desired, key, host) {
-            Ok(origin) => name_taken(desired, key, host)
-                .or_else(|| conflict(desired, key, host, &origin))
-                .or_else(|| unfit(desired, key, host, &origin)),
+            Ok(origin) => path_conflict(desired, key, host)
+                .or_else(|| unit_conflict(desired, key, host, &origin))
+                .or_else(|| obstacle(desired, key, host, &origin)),
             Err(Refusal { why, hint }) => Some((why, hint)),
         };
         if let Some((why, hint)) = refusal {
-            refused(desired, key, &why, &hint, problems);
+            report_refusal(desired, key, &why, &hint, problems);
         }
     }
     if !problems.has_errors() {
-        whole(desired, observed, problems);
+        check_all_members_listed(desired, observed, problems);
     }
     if !problems.has_errors() && desired.converges() {
         check_side_effects(desired, observed, problems);
@@ -94,10 +94,11 @@ pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Probl
     }
 }
 
-/// Refuses changes that must wait until all members have converged, and to converge what is no longer fit for it.
+/// Refuses changes that must wait until all members have converged, and rechecks the members before
+/// they converge.
 pub(crate) fn check_change(
     before: &Desired,
-    wanted: &Desired,
+    desired: &Desired,
     observed: &Observed,
     problems: &mut Problems,
 ) {
@@ -109,18 +110,18 @@ pub(crate) fn check_change(
         return;
     }
     let changes = [
-        ("take_over", before.trust != wanted.trust),
-        ("nodes", !before.nodes.keys().eq(wanted.nodes.keys())),
-        ("client_port", before.client_port != wanted.client_port),
-        ("peer_port", before.peer_port != wanted.peer_port),
-        // While the cluster is only adopted, `version` may follow an upgrade by the older tool.
+        ("take_over", before.trust != desired.trust),
+        ("nodes", !before.nodes.keys().eq(desired.nodes.keys())),
+        ("client_port", before.client_port != desired.client_port),
+        ("peer_port", before.peer_port != desired.peer_port),
+        // While the cluster is only adopted, `version` may follow an upgrade by the previous tool.
         (
             "version",
-            before.version.minor != wanted.version.minor && !observed.is_adopted(),
+            before.version.minor != desired.version.minor && !observed.is_adopted(),
         ),
-        ("renew_trigger", wanted.change.is_renewed),
-        ("restart_trigger", wanted.change.is_restart_requested),
-        ("restore", wanted.has_new_restore()),
+        ("renew_trigger", desired.change.is_renewed),
+        ("restart_trigger", desired.change.is_restart_requested),
+        ("restore", desired.has_new_restore()),
     ];
     for (attribute, _) in changes.into_iter().filter(|(_, changes)| *changes) {
         problems.error(
@@ -130,31 +131,31 @@ pub(crate) fn check_change(
              converge = \"now\" on its own, then make this change.",
         );
     }
-    if problems.has_errors() || !wanted.converges() || !observed.is_adopted() {
+    if problems.has_errors() || !desired.converges() || !observed.is_adopted() {
         return;
     }
-    // The older tool may have changed much since the adoption.
-    for key in wanted.nodes.keys() {
+    // The previous tool may have changed the members since the adoption.
+    for key in desired.nodes.keys() {
         let Some((host, origin)) = observed.host(key).zip(observed.origin(key)) else {
             continue;
         };
-        // A host that did not answer during the plan has no list of processes.
-        let refusal = Origin::find(wanted, key, host)
+        // A host that did not respond during the plan has no process list.
+        let refusal = Origin::find(desired, key, host)
             .err()
             .filter(|_| !host.processes.is_empty());
         let refusal = refusal.map(|Refusal { why, hint }| (why, hint));
         // The helper queries the member with the copies. The apply renews them, and stops no member before it has an answer.
         let awaits_copies =
-            observed.member(key).is_none() && !stale_copies(wanted, observed, key).is_empty();
-        let refusal = refusal.or_else(|| conflict(wanted, key, host, &origin));
+            observed.member(key).is_none() && !stale_copies(desired, observed, key).is_empty();
+        let refusal = refusal.or_else(|| unit_conflict(desired, key, host, &origin));
         let refusal =
-            refusal.or_else(|| unfit(wanted, key, host, &origin).filter(|_| !awaits_copies));
+            refusal.or_else(|| obstacle(desired, key, host, &origin).filter(|_| !awaits_copies));
         if let Some((why, hint)) = refusal {
-            refused(wanted, key, &why, &hint, problems);
+            report_refusal(desired, key, &why, &hint, problems);
         }
     }
-    whole(wanted, observed, problems);
-    check_side_effects(wanted, observed, problems);
+    check_all_members_listed(desired, observed, problems);
+    check_side_effects(desired, observed, problems);
 }
 
 /// Refuses to converge members if neighbouring services or clients would be harmed.
@@ -179,8 +180,8 @@ fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Pro
     losses::refuse(desired, &lost, problems);
 }
 
-/// A certificate or key of the older tool that lies where this provider writes one.
-fn name_taken(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(String, String)> {
+/// Detects a certificate or key of the previous tool at a path that this provider writes.
+fn path_conflict(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(String, String)> {
     let own = Role::ALL.map(|role| names::certificate_stem(&desired.name, key, role.as_str()));
     let kept = [Role::Peer, Role::Server].map(|role| trust::stem(&desired.name, key, role));
     let path = own.iter().chain(&kept).find_map(|stem| {
@@ -198,7 +199,13 @@ fn name_taken(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Option<(Str
     ))
 }
 
-fn refused(desired: &Desired, key: &NodeKey, why: &str, hint: &str, problems: &mut Problems) {
+fn report_refusal(
+    desired: &Desired,
+    key: &NodeKey,
+    why: &str,
+    hint: &str,
+    problems: &mut Problems,
+) {
     let host = &desired.nodes[key].host;
     problems.error(
         &["nodes", key.as_str()],
@@ -207,8 +214,8 @@ fn refused(desired: &Desired, key: &NodeKey, why: &str, hint: &str, problems: &m
     );
 }
 
-/// What on the host is in the way of the member's new unit.
-fn conflict(
+/// Detects a drop-in or a used port that conflicts with the new unit of a member.
+fn unit_conflict(
     desired: &Desired,
     key: &NodeKey,
     host: &HostFacts,
@@ -248,11 +255,11 @@ pub(crate) fn why_unfit(desired: &Desired, observed: &Observed, key: &NodeKey) -
         .host(key)
         .zip(observed.origin(key))
         .filter(|_| is_known)?;
-    unfit(desired, key, host, &origin).map(|(why, _)| why)
+    obstacle(desired, key, host, &origin).map(|(why, _)| why)
 }
 
-/// Why a member that was found cannot be taken over as it is.
-fn unfit(
+/// The reason why a member cannot be taken over in its current state, and a hint.
+fn obstacle(
     desired: &Desired,
     key: &NodeKey,
     host: &HostFacts,
@@ -274,7 +281,7 @@ fn unfit(
         let hint = "Bring a majority of the members back first.".to_owned();
         return Some((format!("{} has no quorum", origin.unit), hint));
     }
-    other_version(desired, etcd).or_else(|| {
+    version_mismatch(desired, etcd).or_else(|| {
         let (size, quota) = (etcd.database_size_bytes, desired.quota_bytes());
         (size >= quota).then(|| {
             let why = format!(
@@ -290,8 +297,8 @@ fn unfit(
     })
 }
 
-/// A takeover changes no more than the patch of a version: everything else is an upgrade, which has its own order.
-fn other_version(desired: &Desired, etcd: &EtcdFact) -> Option<(String, String)> {
+/// A takeover may only raise the patch version. A minor upgrade has its own procedure.
+fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, String)> {
     let runs = Version::parse(&etcd.version).ok();
     let Some((runs, line)) = runs.and_then(|runs| Some((runs.clone(), version::line(&runs)?)))
     else {
@@ -304,11 +311,11 @@ fn other_version(desired: &Desired, etcd: &EtcdFact) -> Option<(String, String)>
              Alternatively, migrate the data: etcd 3.5 can restore a snapshot of 3.4.";
         return Some((why, hint.to_owned()));
     };
-    let (now, wanted) = (
+    let (now, target) = (
         (runs.minor, runs.patch),
         (desired.version.minor, desired.version.patch),
     );
-    if now.0 == wanted.0 && now.1 <= wanted.1 {
+    if now.0 == target.0 && now.1 <= target.1 {
         return None;
     }
     let same = line.newest_version().max(runs.clone());
@@ -323,8 +330,8 @@ fn other_version(desired: &Desired, etcd: &EtcdFact) -> Option<(String, String)>
     ))
 }
 
-/// Refuses a part of a cluster: the rest would go on under the older tool.
-fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
+/// Refuses a partial takeover, which would leave some members under the previous tool.
+fn check_all_members_listed(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let others: Vec<String> = unknown_members(desired, observed)
         .into_iter()
         .map(called)
@@ -369,10 +376,11 @@ fn whole(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     }
 }
 
-/// Days before its end from which on a person is told of a certificate that nothing renews.
-const SOON_DAYS: i64 = 30;
+/// How many days before its expiry a kept certificate causes a warning.
+const EXPIRY_WARNING_DAYS: i64 = 30;
 
-/// Warns of kept certificates that end soon. The older tool renews those that they are copies of, if any.
+/// Warns about kept certificates that expire soon. Only the previous tool can renew their
+/// originals.
 pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if desired.trust != Trust::Kept {
         return;
@@ -387,7 +395,7 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
         Some((ends.min()?, key))
     };
     let first = desired.nodes.keys().filter_map(of_node).min();
-    if let Some((days, key)) = first.filter(|(days, _)| *days <= SOON_DAYS) {
+    if let Some((days, key)) = first.filter(|(days, _)| *days <= EXPIRY_WARNING_DAYS) {
         problems.warning(
             &["take_over"],
             format!(
@@ -405,11 +413,11 @@ pub(crate) fn warn(desired: &Desired, observed: &Observed, problems: &mut Proble
     }
 }
 
-/// Refuses changes that a cluster with certificates of an older tool cannot go through.
-pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems) {
+/// Refuses changes that are impossible while members use the certificates of the previous tool.
+pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems) {
     let place = ["take_over"];
     if prior.trust != Trust::Kept {
-        if wanted.trust == Trust::Kept {
+        if desired.trust == Trust::Kept {
             problems.error(
                 &place,
                 "This provider already manages the cluster",
@@ -420,8 +428,8 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
         return;
     }
     let name = &prior.name;
-    if wanted.trust == Trust::Kept {
-        if prior.issuer.name != wanted.issuer.name {
+    if desired.trust == Trust::Kept {
+        if prior.issuer.name != desired.issuer.name {
             problems.error(
                 &["issuer"],
                 "The CA cannot change while take_over is set",
@@ -431,14 +439,14 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
                 ),
             );
         }
-        let is_readdressed = wanted.nodes.iter().any(|(key, node)| {
+        let is_readdressed = desired.nodes.iter().any(|(key, node)| {
             prior.nodes.get(key).is_some_and(|was| {
                 was.host == node.host
                     && (was.address, &was.advertise) != (node.address, &node.advertise)
             })
         });
         for (attribute, _) in [
-            ("user", prior.user != wanted.user),
+            ("user", prior.user != desired.user),
             ("nodes", is_readdressed),
         ]
         .into_iter()
@@ -452,7 +460,7 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
                  this change.",
             );
         }
-        let joins = wanted.nodes.iter().find(|(key, node)| {
+        let joins = desired.nodes.iter().find(|(key, node)| {
             let before = prior.nodes.get(key);
             before.is_none_or(|before| before.host != node.host && before.address != node.address)
         });
@@ -464,21 +472,21 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
                     "The members of {name} still present certificates of the previous tool, and a \
                      new member would have none. Nothing was changed.\nHint: Configure clients to \
                      also trust the CA {}, remove take_over, and apply. Then add this node.",
-                    wanted.issuer.name
+                    desired.issuer.name
                 ),
             );
         }
         return;
     }
     let others = [
-        ("issuer", prior.issuer.name != wanted.issuer.name),
-        ("version", prior.version != wanted.version),
-        ("nodes", prior.nodes != wanted.nodes),
-        ("user", prior.user != wanted.user),
+        ("issuer", prior.issuer.name != desired.issuer.name),
+        ("version", prior.version != desired.version),
+        ("nodes", prior.nodes != desired.nodes),
+        ("user", prior.user != desired.user),
     ];
-    let way = "First apply the removal of take_over on its own, then make this change. Nothing was \
+    let hint = "First apply the removal of take_over on its own, then make this change. Nothing was \
          changed.";
-    problems.refuse_together("take_over", way, others);
+    problems.refuse_together("take_over", hint, others);
     if prior.adoption.keeps_gateway {
         problems.warning(
             &place,
@@ -492,7 +500,7 @@ pub(crate) fn refuse(prior: &Desired, wanted: &Desired, problems: &mut Problems)
         &place,
         format!(
             "Members of {name} will switch to certificates from {}",
-            wanted.issuer.name
+            desired.issuer.name
         ),
         "After this apply, members accept only certificates from that CA.\nHint: Before you \
          apply, add its root certificate to every client's trust bundle and give each client a \

@@ -25,7 +25,7 @@ pub(super) fn list(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<S
         .collect()
 }
 
-/// Refuses to converge a member that has any.
+/// Refuses to converge a member that has dependent units.
 pub(super) fn refuse(desired: &Desired, key: &NodeKey, process: &Process, problems: &mut Problems) {
     let dependents = list(desired, key, process);
     if dependents.is_empty() {

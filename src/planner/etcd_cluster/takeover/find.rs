@@ -1,4 +1,4 @@
-//! Finds the member of a node as another tool runs it, and says what of it cannot be taken over.
+//! Finds the member that the previous tool runs for a node, and checks that it can be taken over.
 
 use std::{
     collections::BTreeMap,
@@ -18,12 +18,13 @@ use crate::{
     observation::facts::{HostFacts, Process},
 };
 
-/// The way to take data over that cannot stay where it is.
+/// The hint for clusters that cannot be taken over in place.
 pub(super) const BY_SNAPSHOT: &str = "Migrate the data instead: create a new cluster without take_over, on other ports or hosts, \
      and restore a snapshot of this one into it. See the guide \"Take over an existing cluster\".";
 
-/// Options of an etcd by the names of its flags, and for TLS as in a configuration file. If it has a file, etcd reads
-/// nothing else.
+/// The options of an etcd process, keyed by flag name (or by nested key for TLS options in a
+/// configuration file). Like etcd, this ignores flags and environment variables if there is a
+/// configuration file.
 pub fn options_of(process: &Process) -> BTreeMap<String, String> {
     let bare = |value: &str| {
         let value = value.trim_matches(['"', '\'']);
@@ -74,10 +75,10 @@ fn refuse<T>(why: impl Into<String>, hint: impl Into<String>) -> Result<T, Refus
 }
 
 impl Origin {
-    /// Finds the member of a node on its host, by its peer URL.
+    /// Finds the member of a node on its host by its peer URL.
     ///
     /// # Errors
-    /// It does not run there, or not in a way that can be taken over.
+    /// The member is not running there, or runs in a way that cannot be taken over.
     pub fn find(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Result<Self, Refusal> {
         let node = &desired.nodes[key];
         let url = desired.peer_url(node);
@@ -220,7 +221,7 @@ impl Origin {
     }
 }
 
-/// A path in its shortest form.
+/// Removes redundant separators and `.` components from a path.
 fn plain(path: &str) -> String {
     let parts = Path::new(path).components();
     parts.collect::<PathBuf>().display().to_string()

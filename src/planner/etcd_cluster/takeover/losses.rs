@@ -1,4 +1,4 @@
-//! What clients can use of a member of the previous tool, and cannot after it has converged.
+//! Features of the previous tool's members that clients lose when the members converge.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -13,7 +13,7 @@ use crate::{
     problem::Problems,
 };
 
-/// Descriptions by the entry of `accept_losses` that acknowledges each.
+/// Descriptions of losses, keyed by the `accept_losses` entry that acknowledges each.
 pub(super) type Losses = BTreeMap<String, String>;
 
 /// Options with listeners for clients, each with the option that has to cover them afterwards.

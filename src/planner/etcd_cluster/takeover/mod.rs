@@ -1,9 +1,9 @@
-//! Taking over a cluster that another tool runs, in place and member by member.
+//! In-place takeover of a cluster that another tool manages, one member at a time.
 //!
-//! Each member keeps its data, its URLs, and so its id; its certificates are kept too (`spec/trust.rs`). First those are
-//! copied and everything else is checked, on all hosts: the cluster is adopted, and runs on as it is. When it converges, one
-//! member after the other is stopped, and started again by a unit of this provider. What a host wrote down says how far it
-//! came, so a run that was cut off is resumed.
+//! Each member keeps its data, URLs, member ID and certificates (see `spec/trust.rs`). Adoption
+//! copies the certificates and runs all checks on every host, without restarting anything.
+//! Convergence then stops each member in turn and starts it under this provider's unit. Each host
+//! records its progress, so an interrupted run can resume.
 
 mod check;
 mod dependents;

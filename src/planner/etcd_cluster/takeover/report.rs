@@ -1,4 +1,5 @@
-//! What differs between members of another tool and the configuration, and what that tool still runs.
+//! Reports how the previous tool's members differ from the configuration, and which of its jobs
+//! still run.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,7 @@ use crate::{
     problem::Problems,
 };
 
-/// Says it in warnings, so that the plan stays empty.
+/// Reports the differences as warnings, so that the plan stays empty.
 pub(crate) fn report(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     if desired.trust == Trust::Kept {
         members(desired, observed, problems);
@@ -118,13 +119,13 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     problems.warning(&["take_over"], summary, lines.join("\n"));
 }
 
-/// What becomes of the unit, the data and the files of a member.
+/// Describes what happens to a member's unit, data and files.
 fn member(desired: &Desired, key: &NodeKey, origin: &Origin, process: Option<&Process>) -> String {
-    let change = |is: &str, becomes: String| {
-        if is == becomes {
-            format!("{is} is kept")
+    let change = |current: &str, target: String| {
+        if current == target {
+            format!("{current} is kept")
         } else {
-            format!("{is} becomes {becomes}")
+            format!("{current} becomes {target}")
         }
     };
     let mut parts = vec![
@@ -168,11 +169,13 @@ fn jobs(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     }
 }
 
-/// Options that the older tool chose, and that the configuration does not: in words.
+/// Describes the options whose current values differ from the configuration.
 fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<String> {
     let bare = |name: &str| name.trim_start_matches("experimental-").to_owned();
-    let wanted = effective(desired, key, &desired.nodes[key]).into_iter();
-    let wanted: Vec<(String, String)> = wanted.map(|(name, value)| (bare(&name), value)).collect();
+    let configured = effective(desired, key, &desired.nodes[key]).into_iter();
+    let configured: Vec<(String, String)> = configured
+        .map(|(name, value)| (bare(&name), value))
+        .collect();
     let is_own = |name: &str| {
         name.contains("url")
             || name.contains("transport-security")
@@ -186,7 +189,7 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
     let options = with_defaults(options_of(process), &desired.version)
         .into_iter()
         .filter(|(name, _)| {
-            // Clients may depend on where it listens, and security on the names that it lets in.
+            // Clients may depend on the listen addresses, and security on the allowed names.
             !is_own(name) || name.starts_with("listen-") || name.contains("allowed-")
         });
     let items = |list: &str| {
@@ -194,13 +197,13 @@ fn differences(desired: &Desired, key: &NodeKey, process: &Process) -> Vec<Strin
             .map(|item| item.trim_matches(['[', ']', '"', ' ']).to_lowercase())
             .collect::<BTreeSet<_>>()
     };
-    let differs = |(name, is): (String, String)| {
-        let wanted = wanted.iter().find(|(other, _)| *other == bare(&name));
-        match wanted.map(|(_, value)| value.trim_matches('"')) {
-            Some(should) if items(should) == items(&is) || is.is_empty() => None,
-            Some(should) => Some(format!("{name} from {is} to {should}")),
-            None if is_switched_off(&name, &is) => None,
-            None => Some(format!("{name} from {is} to its default")),
+    let differs = |(name, current): (String, String)| {
+        let configured = configured.iter().find(|(other, _)| *other == bare(&name));
+        match configured.map(|(_, value)| value.trim_matches('"')) {
+            Some(target) if items(target) == items(&current) || current.is_empty() => None,
+            Some(target) => Some(format!("{name} from {current} to {target}")),
+            None if is_switched_off(&name, &current) => None,
+            None => Some(format!("{name} from {current} to its default")),
         }
     };
     options.filter_map(differs).collect()

@@ -25,7 +25,7 @@ use crate::{
     problem::Problems,
 };
 
-/// `k8s` as it is to be taken over.
+/// The configuration that takes over `k8s`.
 fn wanted(members: usize) -> Desired {
     desired(members).with(|next| {
         next.trust = Trust::Kept;
@@ -37,7 +37,7 @@ fn wanted(members: usize) -> Desired {
     })
 }
 
-/// The member of a node as etcd-ansible leaves it.
+/// The process of a member that etcd-ansible installed.
 fn process(desired: &Desired, key: &NodeKey) -> Process {
     let (node, name) = (&desired.nodes[key], names::member(&desired.name, key));
     let (client, peer) = (desired.client_url(node), desired.peer_url(node));
@@ -66,7 +66,7 @@ fn process(desired: &Desired, key: &NodeKey) -> Process {
 }
 
 /// Hosts on which etcd-ansible runs all members.
-fn older(desired: &Desired) -> Observed {
+fn previous_tool(desired: &Desired) -> Observed {
     let of = |key: &NodeKey| {
         let (host, member) = (bare(desired, key), host(desired, key).etcd);
         let host = HostFacts {
@@ -79,7 +79,7 @@ fn older(desired: &Desired) -> Observed {
     Observed::of(desired.nodes.keys().map(of).collect())
 }
 
-fn write_down(desired: &Desired, seen: &mut Observed, place: &str, note: Note) {
+fn record_manifest(desired: &Desired, seen: &mut Observed, place: &str, note: Note) {
     let mut notes = Notes::default();
     notes.take(seen);
     let manifest = notes.manifest(desired, &key(place), note);
@@ -89,10 +89,10 @@ fn write_down(desired: &Desired, seen: &mut Observed, place: &str, note: Note) {
     });
 }
 
-/// The host has copies of its certificates, and programs.
+/// Simulates a host with copied certificates and installed binaries.
 fn prepare(desired: &Desired, seen: &mut Observed, node: &str) {
     let origin = Origin::find(desired, &key(node), host_mut(seen, node)).expect("a member");
-    write_down(desired, seen, node, Note::Found(origin));
+    record_manifest(desired, seen, node, Note::Found(origin));
     let mut files = host(desired, &key(node)).files;
     files.retain(|path, _| path.starts_with("/opt"));
     host_mut(seen, node).files = files;
@@ -103,22 +103,23 @@ fn take(desired: &Desired, seen: &mut Observed, node: &str) {
     let owner = host_mut(seen, node).owner.clone();
     *host_mut(seen, node) = host(desired, &key(node));
     host_mut(seen, node).owner = owner;
-    write_down(desired, seen, node, Note::TakenOver);
-    write_down(desired, seen, node, Note::Started);
+    record_manifest(desired, seen, node, Note::TakenOver);
+    record_manifest(desired, seen, node, Note::Started);
 }
 
-fn told(desired: &Desired, seen: &Observed) -> String {
+fn diagnostics(desired: &Desired, seen: &Observed) -> String {
     let mut problems = Problems::default();
     check(desired, seen, &mut problems);
-    let told = problems.0.iter();
-    let told = told.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail));
-    told.collect()
+    let diagnostics = problems.0.iter();
+    let diagnostics =
+        diagnostics.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail));
+    diagnostics.collect()
 }
 
 #[test]
 fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     let desired = wanted(3);
-    let mut seen = older(&desired);
+    let mut seen = previous_tool(&desired);
     expect![[r#"
         copy the certificates of etcd-k8s-1.service on 1
         install etcd 3.5.35 on 1
@@ -142,7 +143,7 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     "#]]
     .assert_eq(&planned(&desired, &seen));
     take(&desired, &mut seen, "2");
-    // It was stopped, and the apply was cut off.
+    // The apply was interrupted after it stopped the member.
     host_mut(&mut seen, "3").processes.clear();
     silence(&mut seen, "3");
     expect![[r#"
@@ -170,9 +171,9 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
 }
 
 #[test]
-fn a_member_that_is_left_to_the_older_tool_is_drift_and_nothing_else() {
+fn member_left_to_the_previous_tool_is_only_drift() {
     let desired = wanted(3);
-    let mut seen = older(&desired);
+    let mut seen = previous_tool(&desired);
     for node in ["1", "2", "3"] {
         prepare(&desired, &mut seen, node);
     }
@@ -189,9 +190,9 @@ fn a_member_that_is_left_to_the_older_tool_is_drift_and_nothing_else() {
 }
 
 #[test]
-fn a_plan_says_what_changes() {
+fn plan_reports_what_a_takeover_changes() {
     let desired = wanted(3);
-    let mut seen = older(&desired);
+    let mut seen = previous_tool(&desired);
     host_mut(&mut seen, "2").jobs = vec!["etcd-backup.timer".to_owned()];
     expect![[r#"
         Cluster k8s takes over members of another tool
@@ -204,35 +205,35 @@ fn a_plan_says_what_changes() {
         They go on, and may serve other clusters too:
           "2: etcd-backup.timer",
         Hint: Copy each that you no longer need into retire = [...]. Keep a backup job until an etcd_backup_schedule has taken its place.
-    "#]].assert_eq(&told(&desired, &seen));
+    "#]].assert_eq(&diagnostics(&desired, &seen));
 }
 
 #[test]
-fn half_a_cluster_is_refused_with_the_rest_of_it() {
+fn refuses_a_partial_takeover_and_lists_the_missing_members() {
     let whole = wanted(3);
     let mut half = whole.clone();
     half.nodes.remove(&key("3"));
-    let mut seen = older(&whole);
+    let mut seen = previous_tool(&whole);
     seen.hosts.remove(&key("3"));
     expect![[r#"
         The cluster has more members
         It is taken over whole, and no node has member 8e9e0033 (https://10.0.1.13:2380). Nothing was changed.
         Hint: Add a node for each, or remove those that you do not need with `etcdctl member remove`.
-    "#]].assert_eq(&told(&half, &seen));
-    let mut seen = older(&whole);
+    "#]].assert_eq(&diagnostics(&half, &seen));
+    let mut seen = previous_tool(&whole);
     relist(&mut seen, |members| members[2].is_learner = true);
-    let said = told(&whole, &seen);
-    assert!(said.contains("It is a learner"), "{said}");
+    let message = diagnostics(&whole, &seen);
+    assert!(message.contains("It is a learner"), "{message}");
 }
 
 fn refused(change: impl Fn(&mut Process, &mut HostFacts), expected: &Expect) {
     let desired = wanted(1);
-    let mut seen = older(&desired);
+    let mut seen = previous_tool(&desired);
     let host = host_mut(&mut seen, "1");
     let mut process = host.processes.remove(0);
     change(&mut process, host);
     host.processes.push(process);
-    expected.assert_eq(&told(&desired, &seen));
+    expected.assert_eq(&diagnostics(&desired, &seen));
 }
 
 fn replaced(from: &str, to: &str, expected: &Expect) {
@@ -243,7 +244,7 @@ fn replaced(from: &str, to: &str, expected: &Expect) {
 }
 
 #[test]
-fn what_cannot_be_taken_over_is_refused_with_the_way() {
+fn refuses_unsupported_members_with_a_hint() {
     refused(
         |process, _| process.is_contained = true,
         &expect![[r#"
@@ -351,9 +352,9 @@ fn what_cannot_be_taken_over_is_refused_with_the_way() {
 }
 
 #[test]
-fn kubespray_configures_by_variables() {
+fn reads_kubespray_environment_variables() {
     let desired = wanted(1);
-    let mut seen = older(&desired);
+    let mut seen = previous_tool(&desired);
     let variables = [
         ("ETCD_DATA_DIR", "/var/lib/etcd"),
         ("ETCD_ADVERTISE_CLIENT_URLS", "https://10.0.1.11:2379"),
@@ -403,34 +404,34 @@ fn kubespray_configures_by_variables() {
 
 #[test]
 fn nothing_else_changes_while_certificates_are_kept() {
-    let said = |prior: &Desired, wanted: &Desired| {
+    let message = |prior: &Desired, wanted: &Desired| {
         let mut problems = Problems::default();
         refuse(prior, wanted, &mut problems);
-        let told = problems.0.into_iter().map(|problem| problem.summary);
-        told.collect::<Vec<_>>().join("; ")
+        let diagnostics = problems.0.into_iter().map(|problem| problem.summary);
+        diagnostics.collect::<Vec<_>>().join("; ")
     };
     let kept = wanted(3);
-    assert_eq!(said(&kept, &kept), "");
+    assert_eq!(message(&kept, &kept), "");
     assert_eq!(
-        said(&desired(3), &kept),
+        message(&desired(3), &kept),
         "This provider already manages the cluster"
     );
     assert_eq!(
-        said(&kept, &wanted(4)),
+        message(&kept, &wanted(4)),
         "A member cannot be added while take_over is set"
     );
-    assert_eq!(said(&kept, &wanted(2)), "");
+    assert_eq!(message(&kept, &wanted(2)), "");
     let mut own = desired(3);
     assert_eq!(
-        said(&kept, &own),
+        message(&kept, &own),
         "Members of k8s stop serving the gRPC gateway; Members of k8s will switch to certificates from main"
     );
     own.version.patch -= 1;
-    assert!(said(&kept, &own).starts_with("version cannot change together with take_over"));
+    assert!(message(&kept, &own).starts_with("version cannot change together with take_over"));
 }
 
 #[test]
-fn members_show_new_certificates_before_the_former_are_refused() {
+fn members_present_new_certificates_before_old_ones_are_rejected() {
     let kept = wanted(3);
     let mut seen = Observed::of(
         kept.nodes
@@ -479,10 +480,10 @@ fn members_show_new_certificates_before_the_former_are_refused() {
 }
 
 #[test]
-fn a_kept_certificate_that_ends_soon_is_told() {
+fn warns_about_a_kept_certificate_that_expires_soon() {
     let kept = wanted(1);
     let mut seen = Observed::of([(key("1"), Fact::Known(host(&kept, &key("1"))))].into());
-    let mut told = |days: i64| {
+    let mut diagnostics = |days: i64| {
         let host = host_mut(&mut seen, "1");
         let fact = CertificateFact {
             present: true,
@@ -493,34 +494,34 @@ fn a_kept_certificate_that_ends_soon_is_told() {
         host.certificates.insert(path, fact);
         let mut problems = Problems::default();
         warn(&kept, &seen, &mut problems);
-        let told = problems.0.into_iter().map(|problem| problem.summary);
-        told.collect::<Vec<_>>().join("; ")
+        let diagnostics = problems.0.into_iter().map(|problem| problem.summary);
+        diagnostics.collect::<Vec<_>>().join("; ")
     };
-    assert_eq!(told(31), "");
+    assert_eq!(diagnostics(31), "");
     assert_eq!(
-        told(12),
+        diagnostics(12),
         "Cluster k8s: certificates of the previous tool expire in 12 days"
     );
 }
 
 #[test]
-fn listeners_and_limits_that_go_are_told_and_a_taken_port_is_refused() {
+fn reports_dropped_listeners_and_limits_and_refuses_a_port_in_use() {
     let desired = wanted(1).with(|next| next.metrics_port = Some(9100));
-    let mut seen = older(&desired);
+    let mut seen = previous_tool(&desired);
     host_mut(&mut seen, "1").processes[0].configuration +=
         "  allowed-cn: member\nlisten-client-urls: https://0.0.0.0:2379\n";
-    let said = told(&desired, &seen);
+    let message = diagnostics(&desired, &seen);
     assert!(
-        said.contains("listen-client-urls from https://0.0.0.0:2379 to https://10.0.1.11")
-            && said.contains("allowed-cn from member"),
-        "{said}"
+        message.contains("listen-client-urls from https://0.0.0.0:2379 to https://10.0.1.11")
+            && message.contains("allowed-cn from member"),
+        "{message}"
     );
     host_mut(&mut seen, "1")
         .ports
         .entry(9100)
         .or_default()
         .listening = true;
-    assert!(told(&desired, &seen).contains("port 9100 is already in use"));
+    assert!(diagnostics(&desired, &seen).contains("port 9100 is already in use"));
 }
 
 #[test]
@@ -535,7 +536,7 @@ fn kept_certificates_keep_their_user_and_names() {
 /// A cluster after the apply that adopts it.
 fn adopted() -> (Desired, Observed) {
     let desired = wanted(3).with(|next| next.adoption = Adoption::default());
-    let mut seen = older(&desired);
+    let mut seen = previous_tool(&desired);
     for node in ["1", "2", "3"] {
         prepare(&desired, &mut seen, node);
     }
@@ -545,7 +546,7 @@ fn adopted() -> (Desired, Observed) {
          member of node 3\n"
     );
     for node in ["1", "2", "3"] {
-        write_down(&desired, &mut seen, node, Note::Bootstrapped);
+        record_manifest(&desired, &mut seen, node, Note::Bootstrapped);
     }
     (desired, seen)
 }
@@ -574,15 +575,15 @@ fn adopted_members_stay_until_they_are_asked_to_converge() {
     assert_eq!(restarts(&next, &stored), 0);
     next.version.patch += 1;
     assert_eq!(restarts(&next, &stored), 3);
-    // An apply was cut off, perhaps with this member stopped.
-    write_down(&desired, &mut seen, "2", Note::TakenOver);
+    // An apply was interrupted, possibly with this member stopped.
+    record_manifest(&desired, &mut seen, "2", Note::TakenOver);
     assert_eq!(restarts(&desired, &seen), 3);
 }
 
 #[test]
 fn other_changes_wait_until_members_have_converged() {
     let (before, seen) = adopted();
-    let said = |next: &Desired| {
+    let message = |next: &Desired| {
         let mut problems = Problems::default();
         check_change(&before, next, &seen, &mut problems);
         problems
@@ -591,12 +592,12 @@ fn other_changes_wait_until_members_have_converged() {
             .map(|problem| problem.summary + &problem.detail)
             .collect::<String>()
     };
-    assert_eq!(said(&wanted(3)), "");
-    assert!(said(&desired(3)).starts_with("take_over cannot change"));
-    assert!(said(&wanted(1)).starts_with("nodes cannot change"));
+    assert_eq!(message(&wanted(3)), "");
+    assert!(message(&desired(3)).starts_with("take_over cannot change"));
+    assert!(message(&wanted(1)).starts_with("nodes cannot change"));
     let mut newer = wanted(3);
     newer.version.minor += 1;
-    assert!(said(&newer).contains("You can change the minor version after the takeover"));
+    assert!(message(&newer).contains("You can change the minor version after the takeover"));
 }
 
 #[test]
@@ -627,20 +628,22 @@ fn a_lost_copy_is_drift_also_after_converging() {
         planned(&desired, &seen),
         "copy the certificates of etcd-k8s-2.service on node 2\n"
     );
-    assert!(told(&desired, &seen).contains("accept every certificate from main"));
+    assert!(diagnostics(&desired, &seen).contains("accept every certificate from main"));
 }
 
 #[test]
 fn two_members_and_files_under_our_names_are_refused_at_plan() {
-    assert!(told(&wanted(2), &older(&wanted(2))).starts_with("A cluster of two members"));
-    let mut seen = older(&wanted(3));
+    assert!(
+        diagnostics(&wanted(2), &previous_tool(&wanted(2))).starts_with("A cluster of two members")
+    );
+    let mut seen = previous_tool(&wanted(3));
     let path = "/etc/etcd/ssl/etcd-k8s-1-peer.crt".to_owned();
     host_mut(&mut seen, "1")
         .certificates
         .entry(path)
         .or_default()
         .present = true;
-    assert!(told(&wanted(3), &seen).contains("etcd-k8s-1-peer.crt belongs to another tool"));
+    assert!(diagnostics(&wanted(3), &seen).contains("etcd-k8s-1-peer.crt belongs to another tool"));
 }
 
 #[test]
@@ -681,11 +684,13 @@ fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
         "{errors}"
     );
     assert_eq!(converge_errors(&before, &before, &seen), "");
-    assert!(told(&before, &seen).contains("which blocks converging"));
+    assert!(diagnostics(&before, &seen).contains("which blocks converging"));
 
-    let mut seen = older(&next);
+    let mut seen = previous_tool(&next);
     host_mut(&mut seen, "2").processes[0].dependents = dependents.into();
-    assert!(told(&next, &seen).starts_with("Converging would stop other services on 10.0.1.12"));
+    assert!(
+        diagnostics(&next, &seen).starts_with("Converging would stop other services on 10.0.1.12")
+    );
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! What is looked after while `take_over` is set: copies of certificates, and jobs of the older tool.
+//! Maintenance while `take_over` is set: refreshing certificate copies and retiring jobs of the
+//! previous tool.
 
 use formats::role::Role;
 
@@ -14,7 +15,7 @@ use crate::{
     observation::observed::Observed,
 };
 
-/// Steps for it. None stops a member.
+/// The maintenance steps. None of them stops a member.
 pub(crate) fn upkeep(desired: &Desired, observed: &Observed) -> Vec<Step> {
     let mut steps = Vec::new();
     if desired.trust != Trust::Kept || !observed.bootstrapped() {
@@ -40,7 +41,8 @@ pub(crate) fn upkeep(desired: &Desired, observed: &Observed) -> Vec<Step> {
 }
 
 impl Origin {
-    /// Where the certificates of a node are copied from: its member as the older tool runs it now, else as it last did.
+    /// The source of a node's certificate copies: the previous tool's running member, or else its
+    /// last recorded setup.
     pub fn of_copies(desired: &Desired, observed: &Observed, key: &NodeKey) -> Option<Self> {
         let running = || Self::find(desired, key, observed.host(key)?).ok();
         let Some(manifest) = observed.manifest(key) else {
@@ -53,7 +55,7 @@ impl Origin {
     }
 }
 
-/// Why they must be copied again, as sentences of drift.
+/// The reasons why a node's certificates must be copied again, as drift sentences.
 pub(crate) fn stale_copies(desired: &Desired, observed: &Observed, key: &NodeKey) -> Vec<String> {
     let mut found = Vec::new();
     let Some(host) = observed.host(key).filter(|_| desired.trust == Trust::Kept) else {

@@ -23,7 +23,7 @@ fn bare_hosts() -> Observed {
     Observed::of(desired.nodes.keys().map(host).collect())
 }
 
-/// What is said of three bare hosts after a change of the second.
+/// The diagnostics for three empty hosts after `change` is applied to the second.
 fn check(change: impl Fn(&mut HostFacts)) -> Vec<String> {
     let mut observed = bare_hosts();
     change(host_mut(&mut observed, "2"));
@@ -31,7 +31,7 @@ fn check(change: impl Fn(&mut HostFacts)) -> Vec<String> {
 }
 
 #[test]
-fn admits_bare_hosts_and_warns_of_those_that_were_not_seen() {
+fn admits_empty_hosts_and_warns_about_unobserved_ones() {
     let mut observed = bare_hosts();
     assert_eq!(admitted(&observed, None), Vec::<String>::new());
     lose(&mut observed, "2");
@@ -84,7 +84,7 @@ fn refuses_two_names_of_one_machine() {
 }
 
 #[test]
-fn clones_of_one_disk_are_told_as_such() {
+fn reports_cloned_machines() {
     let clones = check(|host| host.machine_id = "machine-1".to_owned());
     assert_eq!(
         clones,
@@ -103,7 +103,7 @@ fn refuses_an_address_that_the_host_does_not_have() {
 }
 
 #[test]
-fn refuses_ports_of_others() {
+fn refuses_ports_in_use() {
     let port = |number: u16, fact: PortFact| {
         check(move |host| {
             host.ports.insert(number, fact.clone());
@@ -131,7 +131,7 @@ fn refuses_ports_of_others() {
 }
 
 #[test]
-fn the_way_to_be_rid_of_a_creation_that_was_given_up_is_named() {
+fn port_conflict_explains_how_to_remove_an_abandoned_creation() {
     let mut observed = bare_hosts();
     let claimed = PortFact {
         claimed_by: "etcd_cluster/one".to_owned(),
@@ -141,12 +141,12 @@ fn the_way_to_be_rid_of_a_creation_that_was_given_up_is_named() {
     let mut problems = Problems::default();
     admit(&desired(3), &observed, None, &mut problems);
     let detail = &problems.0.first().expect("an error").detail;
-    let way = "`tofu import etcd_cluster.ADDRESS one@10.0.1.12` and destroy it";
-    assert!(detail.contains(way), "{detail}");
+    let hint = "`tofu import etcd_cluster.ADDRESS one@10.0.1.12` and destroy it";
+    assert!(detail.contains(hint), "{detail}");
 }
 
 #[test]
-fn a_name_that_the_ca_knows_as_anothers_is_refused() {
+fn refuses_a_name_registered_to_another_cluster() {
     let (desired, observed) = (desired(3), observed(&desired(3)));
     let refused = |observed: &Observed, id: Option<&str>, registered: &str| {
         let registered = Registered {
@@ -161,12 +161,12 @@ fn a_name_that_the_ca_knows_as_anothers_is_refused() {
     assert!(refused(&bare_hosts(), None, "another"));
     assert!(refused(&bare_hosts(), Some("begun"), "another"));
     assert!(!refused(&bare_hosts(), Some("begun"), "begun"));
-    // It is on these hosts: that is told by itself.
+    // A cluster on the same hosts is reported by a different check.
     assert!(!refused(&observed, None, &desired.id));
 }
 
 #[test]
-fn a_member_without_its_ledger_is_nobodys_left_over() {
+fn member_without_a_ledger_is_not_reported_as_a_leftover() {
     let mut observed = bare_hosts();
     let host = host_mut(&mut observed, "2");
     let unit = "etcd-k8s-2.service";
@@ -193,7 +193,7 @@ fn a_member_without_its_ledger_is_nobodys_left_over() {
 }
 
 #[test]
-fn refuses_what_another_tool_made() {
+fn refuses_unmanaged_files() {
     let path = "/etc/etcd/etcd-k8s-2-conf.yaml";
     let data = "/var/lib/etcd/etcd-k8s-2";
     let put = |path: &'static str, fact: FileFact| {
@@ -214,11 +214,11 @@ fn refuses_what_another_tool_made() {
         put(data, directory(true)),
         ["error name: /var/lib/etcd/etcd-k8s-2 on 10.0.1.12 is not managed by this provider"]
     );
-    // A disk that was mounted for it.
+    // An empty directory may be a mount point for the cluster.
     assert_eq!(put(data, directory(false)), [""; 0]);
 }
 
-/// The root of another CA of the same name, that another cluster uses.
+/// The root of another CA with the same name, used by another cluster.
 fn other_root(host: &mut HostFacts) {
     let path = "/etc/etcd/ssl/main-root_ca.crt".to_owned();
     let file = FileFact {
@@ -245,7 +245,7 @@ fn refuses_a_second_ca_of_a_name_that_others_trust() {
         certificate.fingerprint = sha256(b"root");
     });
     assert_eq!(same, [""; 0]);
-    // One that is made in the same apply will have a root of its own.
+    // A CA that the same apply creates will have a different root.
     let mut later = desired(3);
     later.issuer.fingerprint = None;
     let mut observed = bare_hosts();
@@ -254,7 +254,7 @@ fn refuses_a_second_ca_of_a_name_that_others_trust() {
     admit(&later, &observed, None, &mut problems);
     assert_eq!(problems.0.len(), 1);
     assert!(problems.0[0].detail.contains("has not been created yet"));
-    // What an earlier try of this creation left is the helper's to judge.
+    // The helper decides about files from an earlier attempt at this creation.
     let owner = |host: &mut HostFacts| {
         other_root(host);
         let path = "/etc/etcd/ssl/main-root_ca.crt";
@@ -265,7 +265,7 @@ fn refuses_a_second_ca_of_a_name_that_others_trust() {
 }
 
 #[test]
-fn a_finished_cluster_is_imported_and_an_unfinished_one_goes_on() {
+fn finished_cluster_must_be_imported_and_unfinished_one_resumes() {
     let desired = desired(3);
     let mut observed = observed(&desired);
     for node in ["1", "2", "3"] {
@@ -278,7 +278,7 @@ fn a_finished_cluster_is_imported_and_an_unfinished_one_goes_on() {
     }
     assert_eq!(admitted(&observed, Some(&desired.id)), [""; 0]);
     let exists = admitted(&observed, Some("another"));
-    // Once for all hosts, and no word of ports that are its own.
+    // One error covers all hosts, and the cluster's own ports are not reported.
     let summary = "error name: Cluster k8s already exists on 10.0.1.11, 10.0.1.12, 10.0.1.13";
     assert_eq!(exists, [summary]);
     let mut problems = Problems::default();
@@ -291,7 +291,7 @@ fn a_finished_cluster_is_imported_and_an_unfinished_one_goes_on() {
 }
 
 #[test]
-fn remains_of_a_deleted_cluster_are_named_with_the_command() {
+fn reports_leftovers_of_a_deleted_cluster_with_the_cleanup_command() {
     let desired = desired(3);
     let whole = observed(&desired);
     let left_on = |nodes: &[&str]| {
@@ -301,7 +301,7 @@ fn remains_of_a_deleted_cluster_are_named_with_the_command() {
         }
         observed
     };
-    // A creation that was begun, and goes on, does not hide them either.
+    // Resuming an unfinished creation does not hide them either.
     for id in [None, Some(desired.id.as_str())] {
         let mut problems = Problems::default();
         admit(&desired, &left_on(&["3"]), id, &mut problems);
@@ -315,15 +315,15 @@ fn remains_of_a_deleted_cluster_are_named_with_the_command() {
         let command = format!("etcd-node leave etcd_cluster/k8s {}", desired.id);
         assert!(problem.detail.ends_with(&command), "{}", problem.detail);
     }
-    // Two of three may be a cluster that lives.
+    // Two of three members may be a live cluster.
     let exists = ["error name: Cluster k8s already exists on 10.0.1.12, 10.0.1.13"];
     assert_eq!(admitted(&left_on(&["2", "3"]), None), exists);
-    // So may one whose others were not seen.
+    // So may one member, if the other hosts could not be observed.
     let mut observed = left_on(&["3"]);
     lose(&mut observed, "1");
-    let said = admitted(&observed, None);
+    let reported = admitted(&observed, None);
     assert_eq!(
-        said.last().map(String::as_str),
+        reported.last().map(String::as_str),
         Some("error name: Cluster k8s already exists on 10.0.1.13")
     );
 }

@@ -5,7 +5,7 @@ use crate::{
     problem::Problem,
 };
 
-/// Places and summaries of what is refused after a change of the configuration.
+/// The attribute paths and summaries of the diagnostics for a configuration change.
 fn check(change: impl Fn(&mut Desired)) -> Vec<String> {
     let prior = desired(3);
     let mut wanted = prior.clone();
@@ -24,7 +24,7 @@ fn node(wanted: &mut Desired) -> &mut Node {
 }
 
 #[test]
-fn lets_through_what_a_restart_or_less_can_do() {
+fn allows_changes_that_need_at_most_a_restart() {
     let harmless = check(|wanted| {
         wanted.options.set("snapshot-count", "1");
         wanted.metrics_port = Some(2381);
@@ -45,7 +45,7 @@ fn refuses_another_name() {
 }
 
 #[test]
-fn other_ports_and_names_are_changed_by_an_apply_of_their_own() {
+fn port_and_name_changes_require_a_separate_apply() {
     const CLIENTS: &str = "warning client_port: The client endpoints of cluster k8s will change";
     assert_eq!(check(|wanted| wanted.client_port = 1), [CLIENTS]);
     assert_eq!(check(|wanted| wanted.peer_port = 1), [""; 0]);
@@ -66,7 +66,7 @@ fn other_ports_and_names_are_changed_by_an_apply_of_their_own() {
 }
 
 #[test]
-fn members_do_not_exchange_their_names() {
+fn refuses_swapping_advertised_names() {
     let exchanged = check(|wanted| {
         node(wanted).advertise = "10.0.1.13".to_owned();
         let third = wanted.nodes.get_mut(&key("3")).expect("a node");

@@ -4,8 +4,8 @@ use crate::{
     observation::facts::{EtcdFact, FileFact, JournalFact},
 };
 
-/// Three hosts with what a creation on other ports left there; those of `finished` wrote down that it
-/// had its quorum.
+/// Three hosts with leftovers of a creation on other ports. The hosts in `finished` recorded
+/// quorum.
 fn left(finished: &[&str]) -> Observed {
     let earlier = desired(3);
     let of = |key: &NodeKey| {
@@ -14,7 +14,7 @@ fn left(finished: &[&str]) -> Observed {
         } else {
             begun(&earlier, key)
         };
-        // At the new ports nothing answers.
+        // Nothing responds on the new ports.
         host.etcd = None;
         host.journal = Some(JournalFact {
             id: earlier.id.clone(),
@@ -33,8 +33,8 @@ fn with_ports() -> Desired {
     read(&config)
 }
 
-/// What is said when the members of the earlier creation answer so.
-fn said(desired: &Desired, observed: &Observed, etcd: &EtcdFact, wal: bool) -> String {
+/// The diagnostics for the given responses from the members of the earlier creation.
+fn reported(desired: &Desired, observed: &Observed, etcd: &EtcdFact, wal: bool) -> String {
     let left = leftovers(desired, observed);
     let looks = left.iter().map(|left| {
         let mut host = HostFacts {
@@ -59,52 +59,55 @@ fn said(desired: &Desired, observed: &Observed, etcd: &EtcdFact, wal: bool) -> S
 }
 
 #[test]
-fn one_host_that_saw_the_quorum_saves_all() {
-    let said = said(&with_ports(), &left(&["3"]), &EtcdFact::default(), true);
+fn keeps_leftovers_if_any_host_recorded_quorum() {
+    let reported = reported(&with_ports(), &left(&["3"]), &EtcdFact::default(), true);
     assert!(
-        said.starts_with("error: An earlier creation of cluster k8s may hold data"),
-        "{said}"
+        reported.starts_with("error: An earlier creation of cluster k8s may hold data"),
+        "{reported}"
     );
     assert!(
-        said.contains("3 (10.0.1.13) recorded that the cluster had quorum"),
-        "{said}"
+        reported.contains("3 (10.0.1.13) recorded that the cluster had quorum"),
+        "{reported}"
     );
-    assert!(said.contains("client_port 2379, peer_port 2380"), "{said}");
-    assert!(said.contains("Nothing was changed."), "{said}");
+    assert!(
+        reported.contains("client_port 2379, peer_port 2380"),
+        "{reported}"
+    );
+    assert!(reported.contains("Nothing was changed."), "{reported}");
 }
 
 #[test]
-fn a_member_with_a_leader_saves_all_whatever_was_written_down() {
+fn keeps_leftovers_if_any_member_has_a_leader() {
     let leader = EtcdFact {
         reachable: true,
         leader_id: 7,
         ..EtcdFact::default()
     };
-    let said = said(&with_ports(), &left(&[]), &leader, true);
+    let reported = reported(&with_ports(), &left(&[]), &leader, true);
     assert!(
-        said.contains("the member on 1 (10.0.1.11) has a leader"),
-        "{said}"
+        reported.contains("the member on 1 (10.0.1.11) has a leader"),
+        "{reported}"
     );
 }
 
 #[test]
-fn what_had_no_quorum_is_announced_and_removed() {
+fn warns_before_removing_leftovers_that_never_had_quorum() {
     let silent = EtcdFact::default();
-    let said = said(&with_ports(), &left(&[]), &silent, true);
+    let reported = reported(&with_ports(), &left(&[]), &silent, true);
     assert!(
-        said.starts_with(
+        reported.starts_with(
             "warning: Leftovers of an earlier creation of cluster k8s will be removed"
         ),
-        "{said}"
+        "{reported}"
     );
     assert!(
-        said.contains("1 (10.0.1.11), 2 (10.0.1.12), 3 (10.0.1.13)"),
-        "{said}"
+        reported.contains("1 (10.0.1.11), 2 (10.0.1.12), 3 (10.0.1.13)"),
+        "{reported}"
     );
 }
 
 #[test]
-fn a_host_that_cannot_be_asked_may_have_seen_a_quorum() {
+fn keeps_leftovers_if_a_host_cannot_be_checked() {
     let mut moved = config(3);
     moved.nodes.get_mut("3").expect("a node").host = "10.0.1.30".to_owned();
     let moved = read(&moved);
@@ -112,12 +115,12 @@ fn a_host_that_cannot_be_asked_may_have_seen_a_quorum() {
     let bare = crate::etcd_cluster::fixture::bare(&moved, &key("3"));
     *host_mut(&mut observed, "3") = bare;
     let silent = EtcdFact::default();
-    let started = said(&moved, &observed, &silent, true);
+    let started = reported(&moved, &observed, &silent, true);
     assert!(
         started.contains("its peer \"3\" on 10.0.1.13 cannot be checked"),
         "{started}"
     );
-    let never = said(&moved, &observed, &silent, false);
+    let never = reported(&moved, &observed, &silent, false);
     assert!(never.starts_with("warning"), "{never}");
     let left = leftovers(&moved, &observed);
     let mut problems = Problems::default();
@@ -126,15 +129,15 @@ fn a_host_that_cannot_be_asked_may_have_seen_a_quorum() {
 }
 
 #[test]
-fn the_same_configuration_leaves_nothing_over() {
+fn same_configuration_has_no_leftovers() {
     let desired = desired(3);
     assert_eq!(leftovers(&desired, &left(&["3"])), []);
-    let said = said(&desired, &left(&["3"]), &EtcdFact::default(), true);
-    assert_eq!(said, "");
+    let reported = reported(&desired, &left(&["3"]), &EtcdFact::default(), true);
+    assert_eq!(reported, "");
 }
 
 #[test]
-fn knows_where_the_former_member_is() {
+fn finds_the_endpoint_of_a_leftover_member() {
     let left = leftovers(&with_ports(), &left(&[]));
     let reach = left[1].reach(&with_ports().name).expect("a member");
     assert_eq!(reach.endpoint, "https://127.0.0.1:2379");

@@ -20,7 +20,7 @@ use crate::{
 
 const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-1-conf.yaml";
 
-/// A cluster of three after a change of its configuration, and its hosts before it.
+/// The changed configuration of a three-member cluster, and its hosts before the change.
 fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
     let before = desired(3);
     let mut wanted = before.clone();
@@ -38,7 +38,7 @@ fn renamed(wanted: &mut Desired) {
     }
 }
 
-/// The member of a node has come to where it should be.
+/// Simulates that a member runs at its new address.
 fn arrive(wanted: &Desired, seen: &mut Observed, node: &str) {
     let arrived = host(wanted, &key(node));
     let etcd = host_mut(seen, node).etcd.take();
@@ -47,7 +47,7 @@ fn arrive(wanted: &Desired, seen: &mut Observed, node: &str) {
     enter(wanted, seen, node);
 }
 
-/// The member list has its new peer URL.
+/// Simulates that the member list has the member's new peer URL.
 fn enter(wanted: &Desired, seen: &mut Observed, node: &str) {
     let url = wanted.peer_url(&wanted.nodes[&key(node)]);
     relist(seen, |members| {
@@ -62,7 +62,7 @@ fn check(wanted: &Desired, seen: &Observed, expected: &Expect) {
 }
 
 #[test]
-fn members_get_other_ports_one_after_the_other() {
+fn members_change_ports_one_at_a_time() {
     let (wanted, mut seen) = changed(other_ports);
     check(
         &wanted,
@@ -123,11 +123,11 @@ fn certificates_get_new_names_right_before_their_member_is_restarted() {
 }
 
 #[test]
-fn certificates_lose_former_names_when_the_member_has_arrived() {
+fn certificates_drop_old_names_after_the_restart() {
     let mut before = desired(3);
     renamed(&mut before);
     let (wanted, mut seen) = (desired(3).succeeding(&before), observed(&before));
-    // It was restarted with certificates for both.
+    // The member was restarted with certificates for both names.
     arrive(&wanted, &mut seen, "1");
     let certificates = &host_mut(&mut seen, "1").certificates;
     let names = &certificates["/etc/etcd/ssl/etcd-k8s-1-peer.crt"].dns_names;
@@ -137,7 +137,7 @@ fn certificates_lose_former_names_when_the_member_has_arrived() {
 }
 
 #[test]
-fn nobody_goes_elsewhere_whom_etcd_does_not_let_say_so() {
+fn member_is_not_readdressed_without_permission_to_update_it() {
     let (wanted, mut seen) = changed(other_ports);
     "permission denied".clone_into(&mut etcd_mut(&mut seen, "2").denied);
     let plan = crate::etcd_cluster::plan(&wanted, &seen);
@@ -146,10 +146,10 @@ fn nobody_goes_elsewhere_whom_etcd_does_not_let_say_so() {
 }
 
 #[test]
-fn a_change_that_was_cut_off_is_gone_on_with_or_taken_back() {
+fn interrupted_change_is_resumed_or_rolled_back() {
     let (wanted, mut seen) = changed(other_ports);
     enter(&wanted, &mut seen, "2");
-    // Its file is written, and it still runs where it was.
+    // The new configuration is written, but the member still runs at its old address.
     let file = file_mut(&mut seen, "2", "/etc/etcd/etcd-k8s-2-conf.yaml");
     let arrived = host(&wanted, &key("2"));
     *file = arrived.files["/etc/etcd/etcd-k8s-2-conf.yaml"].clone();
@@ -186,15 +186,15 @@ fn a_change_that_was_cut_off_is_gone_on_with_or_taken_back() {
 }
 
 #[test]
-fn a_member_that_is_down_is_known_by_where_it_was_and_where_it_was_to_be() {
+fn stopped_member_is_recognized_by_its_old_or_new_peer_url() {
     let (wanted, mut seen) = changed(other_ports);
     stop(&mut seen, "3");
     assert_eq!(stands(&wanted, &seen, "3"), "voter");
     arrive(&wanted, &mut seen, "3");
     stop(&mut seen, "3");
-    // The configuration is as it was again.
+    // The configuration is reverted.
     assert_eq!(stands(&desired(3), &seen, "3"), "voter");
-    // A host cannot pass its member for another one.
+    // A host cannot pass its member off as another one.
     let text = file_mut(&mut seen, "1", CONFIGURATION).content.as_mut();
     let text = text.expect("a text");
     *text = text.replace("10.0.1.11:2380", "10.0.1.12:2380");
@@ -207,7 +207,7 @@ fn a_member_that_is_down_is_known_by_where_it_was_and_where_it_was_to_be() {
 }
 
 #[test]
-fn one_that_joins_meanwhile_finds_the_others_where_they_are() {
+fn joining_member_uses_the_current_peer_urls() {
     let (wanted, mut seen) = changed(other_ports);
     arrive(&wanted, &mut seen, "1");
     enter(&wanted, &mut seen, "3");
@@ -229,8 +229,8 @@ fn one_that_joins_meanwhile_finds_the_others_where_they_are() {
 }
 
 #[test]
-fn ports_of_others_and_addresses_that_a_host_lacks_are_refused() {
-    let told = |change: &dyn Fn(&mut Desired), see: &dyn Fn(&mut Observed)| {
+fn refuses_ports_in_use_and_missing_addresses() {
+    let diagnostics = |change: &dyn Fn(&mut Desired), see: &dyn Fn(&mut Observed)| {
         let before = desired(3);
         let (wanted, mut seen) = changed(change);
         see(&mut seen);
@@ -242,7 +242,7 @@ fn ports_of_others_and_addresses_that_a_host_lacks_are_refused() {
             .map(|problem| problem.summary)
             .collect::<Vec<_>>()
     };
-    assert_eq!(told(&other_ports, &|_| {}), [""; 0]);
+    assert_eq!(diagnostics(&other_ports, &|_| {}), [""; 0]);
     let taken = |seen: &mut Observed| {
         let fact = PortFact {
             claimed_by: "etcd_cluster/events".to_owned(),
@@ -251,7 +251,7 @@ fn ports_of_others_and_addresses_that_a_host_lacks_are_refused() {
         host_mut(seen, "2").ports.insert(2479, fact);
     };
     assert_eq!(
-        told(&other_ports, &taken),
+        diagnostics(&other_ports, &taken),
         ["Port 2479 on 10.0.1.12 belongs to etcd_cluster/events"]
     );
     let moved = |wanted: &mut Desired| {
@@ -259,7 +259,7 @@ fn ports_of_others_and_addresses_that_a_host_lacks_are_refused() {
         node.address = [10, 0, 9, 9].into();
     };
     assert_eq!(
-        told(&moved, &|_| {}),
+        diagnostics(&moved, &|_| {}),
         ["Host 10.0.1.13 has no address 10.0.9.9"]
     );
     let shut = |seen: &mut Observed| {
@@ -267,13 +267,13 @@ fn ports_of_others_and_addresses_that_a_host_lacks_are_refused() {
         cut_off.insert("10.0.1.12:2480".to_owned(), "no answer".to_owned());
     };
     assert_eq!(
-        told(&other_ports, &shut),
+        diagnostics(&other_ports, &shut),
         ["Members would not reach each other"]
     );
 }
 
 #[test]
-fn a_leader_hands_over_before_it_goes_elsewhere() {
+fn leader_transfers_leadership_before_it_is_readdressed() {
     let (wanted, mut seen) = changed(other_ports);
     for node in ["2", "3"] {
         arrive(&wanted, &mut seen, node);
@@ -293,7 +293,7 @@ fn a_leader_hands_over_before_it_goes_elsewhere() {
     );
 }
 
-/// The first host writes down what it does before `node` gets its new peer URL.
+/// Records on the first host that `node` is about to get its new peer URL.
 fn note(wanted: &Desired, seen: &mut Observed, node: &str) {
     let step = update(wanted, seen, &key(node)).expect("a step");
     let (_, manifest) = notes_before(&step, wanted, seen, |_| false).swap_remove(0);
@@ -305,7 +305,7 @@ fn note(wanted: &Desired, seen: &mut Observed, node: &str) {
 }
 
 #[test]
-fn an_entry_of_a_change_that_was_taken_back_is_known_without_its_host() {
+fn peer_url_of_a_reverted_change_is_recognized_without_its_host() {
     let (wanted, mut seen) = changed(other_ports);
     note(&wanted, &mut seen, "2");
     enter(&wanted, &mut seen, "2");
@@ -314,7 +314,7 @@ fn an_entry_of_a_change_that_was_taken_back_is_known_without_its_host() {
 }
 
 #[test]
-fn without_a_quorum_a_member_starts_where_the_list_has_it() {
+fn without_quorum_a_member_starts_at_its_listed_peer_url() {
     let writes = |is_entered: bool| {
         let (wanted, mut seen) = changed(other_ports);
         if is_entered {
@@ -330,7 +330,7 @@ fn without_a_quorum_a_member_starts_where_the_list_has_it() {
 }
 
 #[test]
-fn a_member_that_got_another_port_is_not_taken_for_its_successor() {
+fn member_with_a_new_port_is_not_mistaken_for_its_replacement() {
     let (before, mut seen) = changed(other_ports);
     note(&before, &mut seen, "2");
     enter(&before, &mut seen, "2");

@@ -18,12 +18,13 @@ fn with(version: &str, extra: &[(&str, &str)]) -> Desired {
     })
 }
 
-fn said(problem: &Problem) -> String {
+fn reported(problem: &Problem) -> String {
     let kind = if problem.is_error { "error" } else { "warning" };
     format!("{kind} {}: {}", problem.place.join("."), problem.summary)
 }
 
-/// What is said of a new cluster. Where it stands already, the same is a warning, and nothing new.
+/// The diagnostics for a new cluster. Also asserts that an existing cluster gets the same ones as
+/// warnings.
 fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
     let wanted = with(version, extra);
     let mut new = Problems::default();
@@ -36,11 +37,11 @@ fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
     check_settings(Some(&wanted), &wanted, &mut standing);
     assert_eq!(standing.0.len(), new.0.len());
     assert!(!standing.has_errors(), "{standing:?}");
-    new.0.iter().map(said).collect()
+    new.0.iter().map(reported).collect()
 }
 
 #[test]
-fn refuses_versions_that_let_clients_of_other_clusters_in() {
+fn refuses_versions_that_accept_clients_of_other_clusters() {
     for version in ["3.5.0", "3.5.13", "3.5.14"] {
         let wrong = format!("error version: etcd {version} accepts clients of other clusters");
         assert_eq!(check(version, &[]), [wrong]);
@@ -51,7 +52,7 @@ fn refuses_versions_that_let_clients_of_other_clusters_in() {
 }
 
 #[test]
-fn refuses_options_with_which_a_cluster_is_of_no_use() {
+fn refuses_options_that_make_a_cluster_unusable() {
     const RANGE: &str = "Value out of range";
     const SUITES: &str = "Members cannot start with these cipher suites";
     const TOKEN: &str = "Members cannot start with this auth-token";
@@ -112,7 +113,7 @@ fn refuses_options_with_which_a_cluster_is_of_no_use() {
 }
 
 #[test]
-fn refuses_suites_for_rsa_alone_where_tls_1_3_is_ruled_out() {
+fn refuses_rsa_only_suites_when_tls_1_3_is_disabled() {
     let rsa = ("cipher-suites", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256");
     assert_eq!(check("3.5.35", &[rsa]), [""; 0]);
     assert_eq!(
@@ -146,7 +147,7 @@ fn refuses_a_token_whose_keys_etcd_cannot_read() {
     let check = |seen: &Observed| {
         let mut problems = Problems::default();
         check_token_files(&wanted, seen, &mut problems);
-        problems.0.iter().map(said).collect::<Vec<_>>()
+        problems.0.iter().map(reported).collect::<Vec<_>>()
     };
     assert_eq!(
         check(&seen),

@@ -1,14 +1,15 @@
 use super::*;
 use crate::etcd_cluster::fixture::{config, desired, key, problems, read};
 
-/// What is said of three nodes after a change of the configuration: kind, place, summary.
+/// The diagnostics (severity, attribute path, summary) for three nodes after a configuration
+/// change.
 fn check(change: impl Fn(&mut Config)) -> Vec<String> {
     let mut config = config(3);
     change(&mut config);
-    said(&config)
+    reported(&config)
 }
 
-fn said(config: &Config) -> Vec<String> {
+fn reported(config: &Config) -> Vec<String> {
     problems(config)
         .into_iter()
         .map(|problem| {
@@ -19,8 +20,8 @@ fn said(config: &Config) -> Vec<String> {
 }
 
 #[test]
-fn takes_the_defaults() {
-    assert_eq!(said(&config(3)), Vec::<String>::new());
+fn applies_defaults() {
+    assert_eq!(reported(&config(3)), Vec::<String>::new());
     let desired = desired(3);
     assert_eq!(desired.version, version::default_version());
     assert_eq!((desired.client_port, desired.peer_port), (2379, 2380));
@@ -65,7 +66,7 @@ fn counts_members() {
         (9, &["warning nodes: More than seven members"]),
         (11, &["error nodes: Too many members"]),
     ] {
-        assert_eq!(said(&config(members)), expected, "{members}");
+        assert_eq!(reported(&config(members)), expected, "{members}");
     }
     let detail = &problems(&config(4))[0].detail;
     assert!(detail.contains("4 members has a fault tolerance of 1, the same as a cluster of 3"));
@@ -80,7 +81,7 @@ fn two_nodes_need_two_addresses() {
 }
 
 #[test]
-fn knows_versions() {
+fn validates_the_version() {
     let version = |text: &str| check(|config| config.version = Some(text.to_owned()));
     for good in ["3.5.35", "3.6.16", "3.7.3"] {
         assert_eq!(version(good), Vec::<String>::new(), "{good}");
@@ -118,14 +119,14 @@ fn knows_versions() {
 }
 
 #[test]
-fn ports_are_ports_and_differ() {
+fn ports_must_be_valid_and_distinct() {
     for port in [0, -1, 65_536] {
         let bad = check(|config| config.client_port = Some(port));
         assert_eq!(bad, ["error client_port: Invalid port"]);
     }
     let same = check(|config| config.peer_port = Some(2379));
     assert_eq!(same, ["error peer_port: Ports must differ"]);
-    // The other one is a default.
+    // The conflicting port is a default.
     let other = check(|config| config.client_port = Some(2380));
     assert_eq!(other, ["error client_port: Ports must differ"]);
     let metrics = check(|config| config.metrics_port = Some(2380));
@@ -134,7 +135,7 @@ fn ports_are_ports_and_differ() {
 }
 
 #[test]
-fn lifetimes_are_what_the_ca_allows() {
+fn lifetime_must_be_within_the_limits_of_the_ca() {
     for (text, good) in [
         ("1h", true),
         ("26280h", true),
@@ -142,13 +143,13 @@ fn lifetimes_are_what_the_ca_allows() {
         ("26281h", false),
         ("two years", false),
     ] {
-        let said = check(|config| config.certificate_lifetime = Some(text.to_owned()));
-        assert_eq!(said.is_empty(), good, "{text}: {said:?}");
+        let reported = check(|config| config.certificate_lifetime = Some(text.to_owned()));
+        assert_eq!(reported.is_empty(), good, "{text}: {reported:?}");
     }
 }
 
 #[test]
-fn tells_everything_that_is_wrong_at_once() {
+fn reports_all_errors_at_once() {
     let all = check(|config| {
         config.name.clear();
         config.version = Some("new".to_owned());
@@ -160,7 +161,7 @@ fn tells_everything_that_is_wrong_at_once() {
 }
 
 #[test]
-fn urls_are_those_of_the_node() {
+fn builds_urls_from_the_node() {
     let mut config = config(1);
     let node = config.nodes.get_mut("1").expect("a node");
     node.address = Some("fd00::1".to_owned());
@@ -174,7 +175,7 @@ fn urls_are_those_of_the_node() {
 }
 
 #[test]
-fn the_same_configuration_is_the_same_creation() {
+fn same_configuration_has_the_same_fingerprint() {
     let of = |change: fn(&mut Config)| {
         let mut config = config(3);
         change(&mut config);
