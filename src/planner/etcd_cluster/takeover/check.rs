@@ -21,6 +21,7 @@ use crate::{
             find::BY_SNAPSHOT,
             losses::{self, Losses},
             report::report,
+            unconverged,
             upkeep::stale_copies,
         },
     },
@@ -161,21 +162,13 @@ pub(crate) fn check_change(
 /// Refuses to converge members if neighbouring services or clients would be harmed.
 fn check_side_effects(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let mut lost = Losses::new();
-    for key in desired.nodes.keys() {
-        let Some(host) = observed.host(key) else {
-            continue;
-        };
-        let origin = match observed.manifest(key) {
-            Some(manifest) => manifest.origin,
-            None => Origin::find(desired, key, host).ok(),
-        };
-        let Some(origin) = origin else { continue };
-        port_conflict::refuse_enabled(desired, observed, key, Some(&origin.unit), problems);
-        let mut processes = host.processes.iter();
-        if let Some(process) = processes.find(|process| process.unit == origin.unit) {
+    for member in unconverged::members(desired, observed) {
+        let (key, unit) = (member.key, &member.origin.unit);
+        port_conflict::refuse_enabled(desired, observed, key, Some(unit), problems);
+        if let Some(process) = member.process {
             dependents::refuse(desired, key, process, problems);
-            lost.extend(losses::find(desired, key, host, process));
         }
+        lost.extend(member.losses);
     }
     losses::refuse(desired, &lost, problems);
 }

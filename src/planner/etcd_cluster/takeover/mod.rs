@@ -10,6 +10,7 @@ mod dependents;
 mod find;
 mod losses;
 mod report;
+mod unconverged;
 mod upkeep;
 
 pub(crate) use check::warn;

@@ -10,11 +10,7 @@ use crate::{
         render::files::effective,
         spec::trust::Trust,
         state::origin::Origin,
-        takeover::{
-            dependents,
-            find::options_of,
-            losses::{self, Losses},
-        },
+        takeover::{dependents, find::options_of, losses::Losses, unconverged},
     },
     name::NodeKey,
     observation::{facts::Process, observed::Observed},
@@ -34,22 +30,11 @@ fn members(desired: &Desired, observed: &Observed, problems: &mut Problems) {
     let (name, issuer) = (&desired.name, &desired.issuer.name);
     let (mut lines, mut options) = (Vec::new(), BTreeSet::new());
     let mut lost = Losses::new();
-    for key in desired.nodes.keys() {
-        let Some(host) = observed.host(key) else {
-            continue;
-        };
-        let origin = match observed.manifest(key) {
-            Some(manifest) => manifest.origin,
-            None => Origin::find(desired, key, host).ok(),
-        };
-        let Some(origin) = origin else { continue };
-        let process = host
-            .processes
-            .iter()
-            .find(|process| process.unit == origin.unit);
-        lines.push(member(desired, key, &origin, process));
+    for found in unconverged::members(desired, observed) {
+        let (key, process) = (found.key, found.process);
+        lines.push(member(desired, key, &found.origin, process));
+        lost.extend(found.losses);
         if let Some(process) = process {
-            lost.extend(losses::find(desired, key, host, process));
             let dependents = dependents::list(desired, key, process).into_iter();
             lines.extend(dependents.map(|clause| {
                 format!(

@@ -1,0 +1,42 @@
+//! The members that the previous tool still manages.
+
+use crate::{
+    etcd_cluster::{
+        change::Desired,
+        state::origin::Origin,
+        takeover::losses::{self, Losses},
+    },
+    name::NodeKey,
+    observation::{facts::Process, observed::Observed},
+};
+
+/// A member that has not converged yet.
+pub(super) struct Member<'a> {
+    pub(super) key: &'a NodeKey,
+    pub(super) origin: Origin,
+    /// The process of the previous tool's unit, if it is running.
+    pub(super) process: Option<&'a Process>,
+    /// What clients lose when the member converges. Empty if it is not running.
+    pub(super) losses: Losses,
+}
+
+/// Lists the unconverged members on the hosts that were observed.
+pub(super) fn members<'a>(desired: &'a Desired, observed: &'a Observed) -> Vec<Member<'a>> {
+    let member = |key: &'a NodeKey| {
+        let host = observed.host(key)?;
+        let origin = match observed.manifest(key) {
+            Some(manifest) => manifest.origin?,
+            None => Origin::find(desired, key, host).ok()?,
+        };
+        let mut processes = host.processes.iter();
+        let process = processes.find(|process| process.unit == origin.unit);
+        let losses = process.map(|process| losses::find(desired, key, host, process));
+        Some(Member {
+            key,
+            origin,
+            process,
+            losses: losses.unwrap_or_default(),
+        })
+    };
+    desired.nodes.keys().filter_map(member).collect()
+}
