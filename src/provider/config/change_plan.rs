@@ -7,10 +7,9 @@ use tf_plugin::{Diagnostics, Value};
 
 use crate::common::texts;
 
-/// The attribute.
 pub(crate) const CHANGE_PLAN: &str = "change_plan";
 
-/// Plans the steps that an apply will take, as the change after the one that `prior` records.
+/// Plans the steps of an apply, numbered as the change after the one that `prior` records.
 pub(crate) fn announce(planned: &mut Value, prior: &Value, steps: Vec<String>) {
     set(planned, number(prior) + 1, steps);
 }
@@ -38,7 +37,7 @@ pub(crate) fn correct(state: &mut Value, steps: &[String]) {
 }
 
 fn set(values: &mut Value, number: u64, steps: Vec<String>) {
-    // Builds that did not number their changes left records without numbers, and those stay.
+    // Older provider versions stored steps without a number, and those stay unchanged.
     let sentence = |step| match number {
         0 => step,
         _ => format!("change {number}: {step}"),
@@ -95,7 +94,7 @@ mod tests {
     #[test]
     fn no_sentence_of_a_change_equals_one_of_the_last() {
         let restart = steps(&["write files on 1", "restart 1"]);
-        // Made by a build that did not number its changes.
+        // Written by a version that did not number its changes.
         let mut state = Value::object([(CHANGE_PLAN, Value::strings(restart.clone()))]);
         for number in 1..4 {
             let prior = state.clone();

@@ -1,5 +1,5 @@
-//! Clusters whose creation failed: they are in no state, so no destroy would reach them, and their CA could
-//! never go.
+//! Clusters whose creation failed. They are in no state, so no destroy reaches them, and they would block the removal
+//! of their CA.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::{
     remote::{hosts::Hosts, session},
 };
 
-/// A cluster by what its CA knows of it: how it was configured, and where it is.
+/// Reconstructs a cluster's configuration and hosts from its registration at the CA.
 fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Value, Target<Desired>)> {
     let record = serde_json::from_str(&consumer.record).ok()?;
     let mut state = json::from_json(&record, &schema::schema().block.ty()).ok()?;
@@ -30,7 +30,7 @@ fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Value, Tar
     Some((state, target))
 }
 
-/// Whether a cluster was begun and never had a quorum, so that it does not need the CA.
+/// Whether a cluster's creation is unfinished and never reached quorum, so that it does not need the CA.
 pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) -> bool {
     let Some((state, target)) = registered(context, consumer) else {
         return false;
@@ -39,7 +39,7 @@ pub(crate) async fn is_abandoned(context: &Arc<Context>, consumer: &Consumer) ->
     left.is_some()
 }
 
-/// Whether a cluster has gone to another CA without telling this one.
+/// Whether a cluster has moved to another CA without deregistering from this one.
 pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> bool {
     let Some((state, target)) = registered(context, consumer) else {
         return false;
@@ -49,8 +49,8 @@ pub(crate) async fn has_left(context: &Arc<Context>, consumer: &Consumer) -> boo
     etcd_cluster::has_left(&target.desired, &Observed::of(facts))
 }
 
-/// Takes a cluster off its hosts that was begun and never had a quorum, by what its CA knows of it. `None` if
-/// another state may have it, if an apply is at work on it, or if a host does not answer.
+/// Removes an unfinished cluster that never reached quorum from its hosts. Returns `None` if another state may own it,
+/// an apply is in progress, or a host is unreachable.
 pub(crate) async fn take_away(
     context: &Arc<Context>,
     ca: &Hosts,
@@ -81,7 +81,7 @@ pub(crate) async fn take_away(
     Some(diagnostics)
 }
 
-/// What is on the hosts of a cluster, if all were seen and it was begun there and never had a quorum.
+/// The observed state of a cluster, if all hosts responded and its creation is unfinished and never reached quorum.
 async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Value) -> Option<Observed> {
     let limit = timeouts::limit(state, "read");
     let (facts, _) = observe::all(hosts, desired, limit, false).await;

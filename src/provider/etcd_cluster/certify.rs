@@ -1,4 +1,4 @@
-//! What a cluster is to its CA: a consumer, and the names signed for it.
+//! A cluster's registration as a consumer of its CA, and its certificate requests.
 
 use std::time::Duration;
 
@@ -16,18 +16,18 @@ use crate::{
     remote::hosts::{Hosts, soon},
 };
 
-/// Limit for reading the register of a CA.
+/// Timeout for reading a CA's consumer register.
 const LOOK: Duration = Duration::from_secs(20);
 
-/// The holder of the cluster's name in the register of its CA.
+/// The consumer that holds the cluster's name in its CA's register.
 ///
 /// # Errors
-/// Why no host of the CA can say so.
+/// No host of the CA could answer.
 pub(super) async fn registered(
     ca: &Hosts,
     desired: &Desired,
 ) -> Result<Option<Registered>, String> {
-    // A CA that others run has no register, and the scope of the creation keeps clusters of one name apart.
+    // An unmanaged CA has no register. The certificate scope distinguishes clusters with the same name.
     if desired.issuer.is_foreign() && !desired.issuer.urls.is_empty() {
         return Ok(None);
     }
@@ -69,7 +69,7 @@ pub(super) async fn registered(
     Err(why)
 }
 
-/// The certificate of a member for `role`. `sources` are the addresses from which its host calls the other members.
+/// The certificate request of a member for `role`. `sources` are the source addresses of its connections to its peers.
 pub(super) fn order<'a>(
     desired: &'a Desired,
     key: &NodeKey,
@@ -101,7 +101,7 @@ fn consumer(desired: &Desired) -> Consumer {
     }
 }
 
-/// Enters the cluster into the register on all nodes of its CA that answer; warns if none has taken it.
+/// Registers the cluster on all reachable CA nodes, and warns if none accepted it.
 pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
     let requests = ca.keys().map(|key| {
         let request = EnterConsumerRequest {
@@ -131,7 +131,7 @@ pub(super) async fn enter(ca: &Hosts, desired: &Desired) -> Diagnostics {
     diagnostics
 }
 
-/// Takes the cluster out of the CA's register; warns of what went wrong.
+/// Removes the cluster from the CA's register. A failure is a warning.
 pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Diagnostics {
     let requests = ca.keys().map(|key| {
         let request = ForgetConsumerRequest {
@@ -164,7 +164,7 @@ pub(super) async fn forget(ca: &Hosts, desired: &Desired) -> Diagnostics {
 /// Node keys in the record of a cluster.
 fn node_keys(record: &str) -> Vec<String> {
     let record: serde_json::Value = serde_json::from_str(record).unwrap_or_default();
-    // A dynamic value is written beside its type.
+    // A dynamic value is stored next to its type.
     let nodes = record["nodes"]["value"].as_object().into_iter().flatten();
     nodes.map(|(key, _)| key.clone()).collect()
 }

@@ -1,4 +1,4 @@
-//! From a configuration or state to what the planner knows.
+//! Converts a configuration or state to the planner's desired state.
 
 use planner::{
     etcd_cluster::{self as cluster, Config, Desired, Restore, names},
@@ -22,13 +22,13 @@ use crate::{
     pki::root_certificate,
 };
 
-/// The backup that the data was taken from.
+/// The attribute that names the backup from which the data was restored.
 pub(super) const RESTORED: &str = "restored_from";
 
 /// Checksums of release archives by architecture.
 const PINS: &str = "release_sha256";
 
-/// Attributes that must be known for anything to be said.
+/// Attributes that must be known before steps can be planned.
 fn decisive() -> impl Iterator<Item = &'static str> {
     let own = [
         "name",
@@ -84,7 +84,7 @@ pub(super) fn read(
     let has_bad_parts = has_bad_parts || bad_numbers.has_errors();
     diagnostics.extend(bad_numbers);
     let mut problems = Problems::default();
-    // All but the issuer can be wrong before the issuer is known.
+    // Everything else can be validated before the issuer is known.
     let known = issuer.as_ref().map(|handle| handle.issuer.clone());
     let signer = known.unwrap_or_else(issuer_handle::anonymous);
     let desired = Desired::read(&config, signer, &mut problems)
@@ -105,7 +105,7 @@ pub(super) fn read(
     }
 }
 
-/// Attributes that decide what is done and are known only after apply.
+/// Attributes that determine the steps and are known only after apply.
 pub(super) fn unknown(values: &Value) -> Vec<&'static str> {
     let others = decisive().filter(|name| !values.get(name).is_wholly_known());
     let mut issuer = values.get("issuer").plain().clone();
@@ -161,7 +161,7 @@ fn config(values: &Value, nodes: &Nodes, diagnostics: &mut Diagnostics) -> Confi
     }
 }
 
-/// Which backup is asked for: the one that a plan has named, where it has.
+/// The requested restore, pinned to the backup that the plan selected, if any.
 fn restore(values: &Value) -> Option<Restore> {
     let block = values.get("restore");
     block.as_map()?;
@@ -173,7 +173,7 @@ fn restore(values: &Value) -> Option<Restore> {
     })
 }
 
-/// Lets a plan find the backup anew that a new restore asks for.
+/// Clears the selected backup when a new restore is triggered, so that the plan selects one again.
 fn forget_backup(change: &Change, planned: &mut Value) {
     let trigger = |values: &Value| text(values.get("restore"), "trigger");
     let wanted = trigger(planned);
@@ -182,7 +182,7 @@ fn forget_backup(change: &Change, planned: &mut Value) {
     }
 }
 
-/// Plans version, user and checksums where a person leaves them out.
+/// Plans the defaults of version, user and checksums.
 pub(super) fn complete(change: &Change, planned: &mut Value, archives: &Archives) {
     if planned.get("version").is_null() {
         let version = version::default_version().to_string();
@@ -208,7 +208,7 @@ pub(super) fn complete(change: &Change, planned: &mut Value, archives: &Archives
     }
 }
 
-/// The default user of the members of a new cluster; nothing if its name is wrong.
+/// The default user of a new cluster's members; null if the cluster's name is invalid.
 fn own_user(name: &Value) -> Value {
     if name.is_unknown() {
         return Value::unknown();
@@ -217,7 +217,7 @@ fn own_user(name: &Value) -> Value {
     name.map_or(Value::Null, |name| Value::string(names::user(&name)))
 }
 
-/// The version of a configuration, as far as it is known.
+/// The configured version, if it is known.
 fn version(values: &Value) -> Option<Version> {
     if values.get("version").is_null() {
         return Some(version::default_version());
@@ -225,7 +225,7 @@ fn version(values: &Value) -> Option<Version> {
     Version::parse(&text(values, "version")?).ok()
 }
 
-/// What is wrong with the checksums of archives that a person gives.
+/// Validates the configured archive checksums.
 pub(super) fn check_pins(config: &Value, archives: &Archives) -> Problems {
     let mut problems = Problems::default();
     if let Some(version) = version(config) {
@@ -234,7 +234,7 @@ pub(super) fn check_pins(config: &Value, archives: &Archives) -> Problems {
     problems
 }
 
-/// Checksums that a mirror gave earlier, with what is known by now in their place.
+/// Replaces checksums that came from a mirror with those that the provider now knows.
 fn corrected(values: &Value, archives: &Archives) -> Value {
     let (pins, Some(version)) = (text_map(values, PINS), version(values)) else {
         return values.get(PINS).clone();

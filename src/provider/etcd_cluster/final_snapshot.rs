@@ -1,4 +1,4 @@
-//! The block `final_snapshot`: a last backup before a cluster is removed.
+//! The `final_snapshot` block: a last backup before a cluster is destroyed.
 
 use planner::{
     backup::{BackupName, Destination, FINAL_NAME, Listed, complete, instant},
@@ -23,7 +23,7 @@ use crate::{
 
 const NAME: &str = "final_snapshot";
 
-/// A removal that was cut off cannot take another snapshot: one of the last day counts.
+/// An interrupted destroy cannot take another snapshot, so it accepts one from the last day.
 const RECENT_S: i64 = 24 * 3600;
 
 pub(super) fn block() -> NestedBlock {
@@ -42,7 +42,7 @@ pub(super) fn block() -> NestedBlock {
     }
 }
 
-/// What is wrong with the block, if all of it is known.
+/// Validates the block, if it is fully known.
 pub(super) fn check(values: &Value) -> Problems {
     let (mut problems, block) = (Problems::default(), values.get(NAME));
     if !block.is_null()
@@ -70,10 +70,10 @@ pub(super) fn check_removal(state: &Value) -> Problems {
     problems
 }
 
-/// Takes the snapshot, if one is wanted, and says where it lies.
+/// Takes the snapshot, if one is configured, and reports its location.
 ///
 /// # Errors
-/// There is none, so the cluster stays.
+/// The snapshot failed, so the cluster must not be removed.
 pub(super) async fn take(
     target: &Target<Desired>,
     state: &Value,
@@ -104,7 +104,8 @@ pub(super) async fn take(
     Ok(diagnostics)
 }
 
-/// The snapshot of a removal that was cut off. It counts only if no member serves: else the cluster may have taken writes since.
+/// The snapshot of an interrupted destroy. It is valid only if no member is healthy, because the cluster could
+/// otherwise have accepted writes since.
 async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> Option<String> {
     let limit = timeouts::limit(state, "read");
     let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;

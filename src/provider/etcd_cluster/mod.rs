@@ -39,7 +39,6 @@ use crate::{
     remote::{facts::Facts, hosts::Hosts},
 };
 
-/// The resource.
 pub(crate) struct EtcdCluster;
 
 #[async_trait]
@@ -147,7 +146,7 @@ impl Kind for EtcdCluster {
         )
     }
 
-    /// The name may stand for a creation that was removed just now: the CA would sign nothing for this one.
+    /// The name may still be registered to a creation that was just removed, and the CA would then refuse to sign.
     async fn make_room(target: &Target<Desired>, view: &View, id: &str) {
         let registered = view.answers.registered.as_ref();
         let Some(former) = registered.filter(|known| known.id != id) else {
@@ -174,7 +173,8 @@ impl Kind for EtcdCluster {
         final_snapshot::take(target, state).await
     }
 
-    /// A CA that signs for it no more must not keep its name. One on other hosts may come from a backup that lacks it.
+    /// A previous CA must forget the cluster's name. A CA on new hosts may have been restored from a backup that lacks
+    /// it.
     async fn after_change(
         context: &Arc<Context>,
         target: &Target<Desired>,

@@ -1,4 +1,4 @@
-//! What is looked at on the host of a member.
+//! The observation requests for the hosts of members.
 
 use std::{net::SocketAddr, time::Duration};
 
@@ -23,9 +23,8 @@ use crate::{
     },
 };
 
-/// Looks at all hosts side by side, and once more at those whose data seems lost: it may have been
-/// made while the others were asked, or lie in other directories than it should.
-/// `tries_ca` is whether each host tries to reach the CA.
+/// Observes all hosts concurrently, and again those whose data appears lost: it may have been created during the first
+/// round, or be in other directories than configured. With `tries_ca`, each host also probes the CA.
 pub(super) async fn all(
     hosts: &Hosts,
     desired: &Desired,
@@ -38,7 +37,7 @@ pub(super) async fn all(
     if added.is_empty() {
         return (observed.hosts, troubles);
     }
-    // Whether they may leave depends on their health, and they were not asked.
+    // Their removal depends on their health, which the first round did not query.
     let mut desired = desired.clone();
     desired.change.former.extend(added);
     Box::pin(of_nodes(hosts, &desired, limit, tries_ca)).await
@@ -51,7 +50,7 @@ async fn of_nodes(
     tries_ca: bool,
 ) -> (Facts, Vec<HostError>) {
     let owner = names::owner(&desired.name);
-    // A CA that is away costs seconds, and what needs no certificate does not wait for it.
+    // Probing an unreachable CA takes seconds, and steps that need no certificate must not wait for that.
     let issuers = if tries_ca {
         vec![desired.issuer.file_path()]
     } else {
@@ -76,14 +75,14 @@ async fn of_nodes(
     };
     for key in desired.nodes.keys() {
         if observed.is_on_other_disks(desired, key) {
-            // Data that was not looked for must not count as lost.
+            // Data that was not checked must not count as lost.
             let fact = again(&observed, key)
                 .await
                 .unwrap_or_else(|| Fact::Unknown("it stopped responding".to_owned()));
             observed.hosts.insert(key.clone(), fact);
         }
     }
-    // Last, so that no member list is newer than this look.
+    // Last, so that no member list is newer than this observation.
     for key in without_data(desired, &observed) {
         if let Some(fact) = again(&observed, key).await {
             observed.hosts.insert(key.clone(), fact);
@@ -103,14 +102,14 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
         return member(&before, key);
     }
     let stem = match desired.trust {
-        // Those that are not taken over yet accept no other.
+        // Members that have not converged yet accept no other certificate.
         Trust::Kept => kept_stem(&desired.name, key, Role::Server),
         Trust::Issuer | Trust::Both => {
             names::certificate_stem(&desired.name, key, Role::Client.as_str())
         }
     };
     if desired.trust != Trust::Issuer {
-        // Certificates of another tool are for what clients call the member, and for nothing else for certain.
+        // The previous tool's certificates are only certain to be valid for the name that clients use.
         return EtcdQuery {
             endpoint: desired.client_url(&desired.nodes[key]),
             ca_path: desired.trusted_path(),
@@ -137,7 +136,7 @@ pub(super) fn member(desired: &Desired, key: &NodeKey) -> EtcdQuery {
     }
 }
 
-/// The same for a member on another host.
+/// Like [`member`], for a member on another host.
 pub(super) fn distant(desired: &Desired, key: &NodeKey, endpoint: String) -> EtcdQuery {
     EtcdQuery {
         endpoint,
@@ -147,7 +146,7 @@ pub(super) fn distant(desired: &Desired, key: &NodeKey, endpoint: String) -> Etc
     }
 }
 
-/// How the helper on a node's host reaches members that leave, and those that the others would go on without.
+/// How the helper on a node's host reaches departing members, and those that a forced new cluster would exclude.
 fn beside(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
     let former = desired
         .change
@@ -165,7 +164,7 @@ fn beside(desired: &Desired, key: &NodeKey) -> Vec<EtcdQuery> {
     former.chain(left).map(query).collect()
 }
 
-/// Whether the member that an earlier creation left was started, and whether it has a leader.
+/// Queries whether the member left by an earlier creation was started and has a leader.
 pub(super) fn leftover(reach: &Reach) -> ObserveRequest {
     ObserveRequest {
         files: vec![FileQuery {
@@ -183,8 +182,8 @@ pub(super) fn leftover(reach: &Reach) -> ObserveRequest {
     }
 }
 
-/// The same before a cluster is made, when no member listens yet that would notice the call: also whether
-/// members will reach each other.
+/// The request before a creation. It also probes peer connectivity, since no member is listening yet that the probe
+/// could disturb.
 pub(super) fn first(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         dials: peer_ports(desired, key),
@@ -192,7 +191,7 @@ pub(super) fn first(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     }
 }
 
-/// Why a member does not come up: its log, and whether its host reaches the others.
+/// Diagnoses a member that does not start: its log, and whether its host can reach the peers.
 pub(super) fn doubts(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let unit = names::unit(&desired.name, key);
     ObserveRequest {
@@ -204,7 +203,7 @@ pub(super) fn doubts(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     }
 }
 
-/// Whether files are there and their permissions, and what a user is.
+/// Queries the existence and permissions of files, and a user's account.
 pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
     let query = |path| FileQuery {
         path,
@@ -217,7 +216,7 @@ pub(super) fn access(paths: Vec<String>, user: &str) -> ObserveRequest {
     }
 }
 
-/// Whether the ports are free that members are to get, and whether they reach each other there.
+/// Queries whether the members' new ports are free and reachable from their peers.
 pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     ObserveRequest {
         ports: desired.ports().into_iter().map(u32::from).collect(),
@@ -227,7 +226,7 @@ pub(super) fn places(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     }
 }
 
-/// Whether a member has its directories, and its data in them.
+/// Queries whether a member's directories exist and contain its data.
 pub(super) fn data(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     let paths = desired.paths(key);
     let all = paths.contents().into_iter().chain(paths.directories());
@@ -255,7 +254,7 @@ fn listeners(desired: &Desired, key: &NodeKey) -> ListenerQuery {
     }
 }
 
-/// Everything that drift, plan and status are made of.
+/// Queries everything that drift, plan and status are derived from.
 pub(super) fn request(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let renewals = Role::ALL.map(|role| names::renewal(&desired.name, role.as_str()));
     let renewals = renewals
@@ -338,7 +337,7 @@ fn file_queries(desired: &Desired, key: &NodeKey) -> Vec<FileQuery> {
     }));
     let [defragmentation, _] = defragmentation_units(&desired.name);
     if desired.defragmentation_hour.is_none() {
-        // It may be left from when it was wanted.
+        // It may remain from an earlier configuration.
         queries.push(plain(format!("/etc/systemd/system/{defragmentation}")));
     }
     queries

@@ -1,4 +1,4 @@
-//! What is asked before a cluster is made or changed, beside what its hosts have.
+//! Additional queries before a cluster is created or changed.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -24,7 +24,7 @@ use crate::{
     remote::facts::{Facts, from_response},
 };
 
-/// Limit for observing a host that a cluster is to get.
+/// Timeout for observing a new host of a cluster.
 const LOOK: Duration = Duration::from_secs(20);
 
 pub(super) async fn ask(
@@ -36,7 +36,7 @@ pub(super) async fn ask(
     match stage {
         Stage::PlanCreation => {
             offered(target, &view.seen.hosts, diagnostics).await;
-            // A CA not yet made has no consumers.
+            // A CA that does not exist yet has no consumers.
             if target.desired.issuer.fingerprint.is_some() {
                 view.answers.registered = registered(target, diagnostics).await;
             }
@@ -44,7 +44,7 @@ pub(super) async fn ask(
             ask_access(target, view).await;
         }
         Stage::Creation => {
-            // Without an answer nothing is signed either, and that says why.
+            // If the CA does not respond, signing fails too and reports the cause.
             view.answers.registered = registered(target, diagnostics).await;
             ask_leftovers(target, view).await;
         }
@@ -65,8 +65,8 @@ pub(super) async fn ask(
     }
 }
 
-/// The holder of the cluster's name at its CA. One that should be there and cannot be asked is warned of: it may be
-/// a value that only stands for an issuer.
+/// The consumer that holds the cluster's name at its CA. Warns if a CA that should exist is unreachable, because the
+/// issuer may be a placeholder.
 async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> Option<Registered> {
     let desired = &target.desired;
     certify::registered(&target.ca, desired)
@@ -86,7 +86,7 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> 
         })
 }
 
-/// Asks members that an earlier creation left, at the ports that it had.
+/// Queries the members left by an earlier creation, on the ports that it used.
 async fn ask_leftovers(target: &Target<Desired>, view: &mut View) {
     let left = leftovers(&target.desired, &view.seen);
     let queries = left.iter().filter_map(|left| {
@@ -103,7 +103,7 @@ async fn ask_leftovers(target: &Target<Desired>, view: &mut View) {
     view.answers.left = join_all(queries).await.into_iter().collect();
 }
 
-/// Looks at the directories that the data is to move to.
+/// Observes the directories that the data will move to.
 async fn ask_disks(target: &Target<Desired>, view: &mut View) {
     if view
         .before
@@ -122,8 +122,8 @@ async fn ask_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mu
     view.seen.hosts.extend(facts);
 }
 
-/// Asks about the files that a new `auth-token` names or another user has to read, and about that user. A creation is
-/// asked about its user together with everything else.
+/// Observes the files that a new `auth-token` names or a new user must read, and that user. For a creation, the user
+/// is part of the main observation.
 async fn ask_access(target: &Target<Desired>, view: &mut View) {
     let files = |desired: &Desired| desired.options.token_files();
     let (before, desired) = (view.before.as_ref(), &target.desired);
@@ -135,7 +135,7 @@ async fn ask_access(target: &Target<Desired>, view: &mut View) {
     }
 }
 
-/// Asks for the sizes of databases that may become smaller only: those that the refresh stored may be as old as the
+/// Queries the current database sizes when their limit may shrink. The sizes that the refresh stored may date from the
 /// last change.
 async fn ask_sizes(target: &Target<Desired>, view: &mut View) {
     let desired = &target.desired;
@@ -145,7 +145,7 @@ async fn ask_sizes(target: &Target<Desired>, view: &mut View) {
     }
 }
 
-/// Asks about ports and addresses that members are to get on the hosts that they are on.
+/// Checks the new ports and addresses of members that stay on their hosts.
 async fn ask_places(target: &Target<Desired>, view: &mut View) {
     let desired = &target.desired;
     let before = view.before.as_ref();
@@ -155,7 +155,7 @@ async fn ask_places(target: &Target<Desired>, view: &mut View) {
     }
 }
 
-/// What hosts answer that can be reached now.
+/// The responses of the hosts that are reachable.
 async fn answers(
     target: &Target<Desired>,
     request: impl Fn(&NodeKey) -> ObserveRequest,
@@ -166,7 +166,7 @@ async fn answers(
     Observed::of(facts)
 }
 
-/// Says whether the version can be had for the architectures of the hosts that were seen.
+/// Checks that the version is available for the architectures of the observed hosts.
 async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diagnostics) {
     let (desired, context) = (&target.desired, target.hosts.context());
     let seen: BTreeSet<Architecture> = facts
@@ -175,7 +175,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
         .collect();
     let path = cluster::version_path(desired, &Observed::of(facts.clone()));
     let path = path.unwrap_or_else(|_| vec![desired.version.clone()]);
-    // A cluster that is not well first gets well with the version that it has.
+    // An unhealthy cluster is first repaired on its current version.
     let is_needed = |version: &Version| {
         let program = format!("{}/etcd", names::programs(version));
         let mut hosts = facts.values().filter_map(Fact::known);
@@ -230,7 +230,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
     }
 }
 
-/// Finds the backup that the cluster gets its data from, where it gets any.
+/// Finds the backup to restore, if this plan restores one.
 pub(super) async fn ask_backup(
     stage: Stage,
     view: &mut View,
@@ -275,7 +275,8 @@ pub(super) async fn ask_backup(
         Err(error) => {
             let (cause, hint) = (diagnostics::sentence(&error.to_string()), error.hint());
             let summary = "The backup is not available";
-            // The apply that creates a cluster may also create its backup. No user agrees to lose data for a missing one.
+            // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for
+            // a missing one.
             let told = if is_new && !error.is_permanent() {
                 Diagnostic::warning(summary, format!("{cause} {hint}").trim())
             } else {

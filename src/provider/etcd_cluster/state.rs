@@ -1,4 +1,4 @@
-//! From configuration and facts to the state of a cluster.
+//! Builds a cluster's state from its configuration and the observed facts.
 
 use planner::{
     config::node::Node,
@@ -37,13 +37,13 @@ fn member(desired: &Desired, key: &NodeKey, node: &Node) -> Value {
     ])
 }
 
-/// Whether an older build wrote what other resources are given, without the names in certificates.
+/// Whether an older version wrote the `cluster` output, without the certificate names.
 pub(super) fn is_outdated(state: &Value) -> bool {
     let handle = state.get("cluster");
     handle.as_map().is_some() && handle.get("id").is_null()
 }
 
-/// Sets what follows from the configuration alone.
+/// Sets the attributes that are derived from the configuration alone.
 pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
     let members = Value::object(
         desired
@@ -56,7 +56,7 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
         .values()
         .map(|node| desired.client_url(node))
         .collect();
-    // Names in certificates hold what the creation makes.
+    // Certificate names contain a value that the creation generates.
     let made = |text: &str| match state.get("id") {
         id if id.is_unknown() => Value::unknown(),
         _ if is_outdated(state) => Value::Null,
@@ -83,7 +83,7 @@ pub(super) fn set_derived(state: &mut Value, desired: &Desired) {
     state.set("cluster", handle);
 }
 
-/// Sets what was seen, and what follows from the configuration: after an import nothing else is there.
+/// Sets the observed attributes, and also the derived ones, which are missing after an import.
 pub(super) fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed) {
     set_derived(state, desired);
     let scope = desired.certificate_scope.as_ref();

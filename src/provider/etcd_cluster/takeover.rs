@@ -1,4 +1,4 @@
-//! What is asked of members that another tool runs, before they are taken over.
+//! Observes the members that another tool runs, before they are adopted.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// Asks each by its own certificate how it is, and of which cluster.
+/// Queries each member's health and cluster ID, using its own certificate.
 pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View) {
     let desired = &target.desired;
     if stage == Stage::PlanChange {
@@ -68,7 +68,7 @@ pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View)
     }
 }
 
-/// Limit for listing the processes of a host.
+/// Timeout for listing the processes of a host.
 const LIMIT: Duration = Duration::from_secs(20);
 
 /// Adds the processes of members that are about to converge, which a refresh does not store. The apply checks a host again
@@ -96,7 +96,8 @@ async fn add_processes(hosts: &Hosts, view: &mut View) {
     }
 }
 
-/// Adds the certificates that adopted members use: the older tool may have renewed them. Only manifests tell their paths.
+/// Adds the certificates that adopted members use, which the previous tool may have renewed. Only the manifests record
+/// their paths.
 pub(super) async fn add_originals(hosts: &Hosts, observed: &mut Observed, limit: Duration) {
     let queries = hosts.keys().filter_map(|key| {
         let origin = observed.origin(key).filter(|origin| origin.is_untouched)?;
@@ -123,7 +124,7 @@ pub(super) async fn add_originals(hosts: &Hosts, observed: &mut Observed, limit:
     }
 }
 
-/// Path and text of a file with roots that such a member trusts, behind one link at most.
+/// Path and content of an adopted member's trusted roots, following at most one symlink.
 pub(super) async fn read_roots(
     hosts: &Hosts,
     key: &NodeKey,

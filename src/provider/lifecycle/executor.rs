@@ -1,7 +1,7 @@
-//! Observe, plan, run the next wave, observe again, until nothing is left to do.
+//! Observes, plans and runs the next wave of steps until none is left.
 //!
-//! Decides order, retries, deadlines and cancellation. It knows no resource: what the steps mean,
-//! and whether one may be done now, is the planner's, asked again before every wave on fresh facts.
+//! The executor handles order, retries, deadlines and cancellation, and knows no resource type. The planner decides
+//! what the steps are and whether they are safe, from a fresh observation before every wave.
 
 use std::{
     collections::BTreeMap,
@@ -18,62 +18,60 @@ use tokio::{
 };
 use tracing::{debug, info, warn};
 
-/// What a resource brings to the executor.
+/// The interface between a resource and the executor.
 #[async_trait]
 pub(crate) trait Work: Send + Sync {
-    /// One step as data.
     type Step: Clone + PartialEq + Debug + Display + Send + Sync;
     /// Why a step or an observation failed.
     type Error: std::error::Error + Send + Sync + 'static;
 
-    /// Looks at the hosts and says what is left to do.
+    /// Observes the hosts and plans the remaining steps.
     async fn next(&self) -> Result<Next<Self::Step>, Self::Error>;
 
-    /// Does one step.
+    /// Performs one step.
     async fn apply(&self, step: &Self::Step) -> Result<Ensure, Self::Error>;
 
-    /// Steps with the same lane run one after the other, lanes side by side: the node key, mostly.
+    /// Steps in the same lane run in order, and lanes run concurrently. The lane is usually the node key.
     fn lane(&self, step: &Self::Step) -> String;
 
-    /// Whether to try the step again after this error.
+    /// Whether to retry the step after this error.
     fn retry(&self, error: &Self::Error) -> Retry;
 
-    /// Whether a step may be cut off where it is when the person asks to stop. Else it is brought to its
-    /// end, and no other one begins.
+    /// Whether an interrupt may abort the step. Otherwise it runs to completion, and no further step starts.
     fn may_be_cut(&self, _step: &Self::Step) -> bool {
         false
     }
 
-    /// Where a person sees why a step does not come to its end, if there is such a place.
+    /// Where the user can find out why a step does not complete.
     fn log_hint(&self, _step: &Self::Step) -> Option<String> {
         None
     }
 }
 
-/// What is left to do, by the current facts.
+/// The remaining work, according to the latest observation.
 #[derive(Clone, Debug)]
 pub(crate) struct Next<S> {
-    /// The steps that may run now; empty when nothing is left or everything waits.
+    /// The steps that may run now; empty if all are done or blocked.
     pub(crate) wave: Vec<S>,
-    /// All steps that are left, the wave included: for the account of what was not done.
+    /// All remaining steps, including the wave, for error reports.
     pub(crate) left: Vec<S>,
-    /// What is waited on, in words.
+    /// The reasons why steps are blocked.
     pub(crate) blocked: Vec<String>,
 }
 
 /// What a step did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ensure {
-    /// Something is there now that was not.
+    /// Something was created.
     Added,
-    /// Something is different now.
+    /// Something was changed.
     Updated,
-    /// It was as it should be.
+    /// Nothing had to change.
     NotNeeded,
 }
 
 impl Ensure {
-    /// What two parts of a step did together.
+    /// Combines the outcomes of two parts of a step.
     pub(crate) fn or(self, other: Self) -> Self {
         if self == Self::NotNeeded { other } else { self }
     }
@@ -82,60 +80,57 @@ impl Ensure {
 /// Whether the same step can succeed without intervention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retry {
-    /// A connection was cut, a lock is held: try again with growing pauses.
+    /// A dropped connection or a held lock: retry with backoff.
     Transient,
-    /// The cluster is on its way: ask again until the deadline.
+    /// The cluster is converging: poll until the deadline.
     NotYet,
-    /// The user has to do something first.
+    /// The user must intervene.
     Permanent,
 }
 
-/// How a run ended when it did not reach its end.
+/// Why a run did not complete.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error<S: Debug + Display, E: std::error::Error + 'static> {
-    /// The hosts could not be looked at.
+    /// The hosts could not be observed.
     #[error("observing the current state failed")]
     Observe(#[source] E),
-    /// A step failed for good.
+    /// A step failed permanently.
     #[error("{step} failed")]
     Step {
-        /// The step.
         step: S,
-        /// Why.
         #[source]
         source: E,
-        /// What was not done because of it.
+        /// The steps that did not run as a result.
         left: Vec<S>,
     },
-    /// Everything that is left waits for something.
+    /// All remaining steps are blocked.
     #[error("no step can run now: {}", .0.join("; "))]
     Blocked(Vec<String>),
-    /// The same steps were done again and again, and the facts did not change for good.
+    /// The same steps ran repeatedly without a lasting effect.
     #[error("the step \"{0}\" was completed, but it is still needed")]
     Stuck(S),
-    /// The time that the configuration gives is over.
+    /// The configured timeout expired.
     #[error("timed out after {} s before completing: {}", .timeout.as_secs(), .left)]
     Deadline {
-        /// The limit.
         timeout: Duration,
         /// The first step that was not finished.
         left: String,
-        /// Where a person sees why.
+        /// Where the user can find the cause.
         log_hint: Option<String>,
     },
-    /// The person asked to stop.
+    /// The user interrupted the run.
     #[error("interrupted before: {0}")]
     Cancelled(String),
 }
 
 impl<S: Debug + Display, E: std::error::Error + 'static> Error<S, E> {
-    /// The same, whatever steps are.
+    /// Converts the steps in the error to text.
     pub(crate) fn in_words(self) -> Error<String, E> {
         let words = |steps: Vec<S>| steps.iter().map(ToString::to_string).collect();
         match self {
             Self::Observe(source) => Error::Observe(source),
             Self::Step { step, source, left } => Error::Step {
-                // It becomes the title of the error, so it is the action alone, without the plan's warning.
+                // This becomes the error's summary, so it is only the action, without the plan's caveat.
                 step: format!("{step:#}"),
                 source,
                 left: words(left),
@@ -165,18 +160,16 @@ pub(crate) struct Limits {
     pub(crate) stop: watch::Receiver<bool>,
 }
 
-/// Waves that undo each other come again in turns: one that has changed something so often never ends.
+/// Waves that undo each other would alternate forever, so a wave may change something only this many times.
 const TURNS: usize = 3;
 
-/// First and longest pause between two tries.
+/// The initial and the maximum delay between retries.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
 
-/// Runs `work` to its end.
-///
-/// Returns the steps that changed something, in the order in which they were done.
+/// Runs `work` to completion, and returns the steps that changed something, in order.
 ///
 /// # Errors
-/// [`Error`]; what was done before it stays done, and the next run goes on from there.
+/// See [`Error`]. Completed steps are kept, and the next run continues from there.
 pub(crate) async fn run<W: Work>(
     work: &W,
     limits: Limits,
@@ -219,7 +212,7 @@ pub(crate) async fn run<W: Work>(
     }
 }
 
-/// How often this wave has changed something by now.
+/// Counts how often this wave has changed something.
 fn turn<S: Clone + PartialEq>(turns: &mut Vec<(Vec<S>, usize)>, wave: &[S]) -> usize {
     if let Some((_, count)) = turns.iter_mut().find(|(known, _)| known == wave) {
         *count += 1;
@@ -248,7 +241,7 @@ async fn observe<W: Work>(
     }
 }
 
-/// Runs all steps of a wave; the first failure is told after every lane has come to its own end.
+/// Runs all steps of a wave. The first failure is returned after every lane has finished.
 async fn wave<W: Work>(
     work: &W,
     next: &Next<W::Step>,
@@ -280,7 +273,7 @@ async fn wave<W: Work>(
     let ended = ended.into_inner().expect("no holder panics");
     if let Err(mut error) = results.into_iter().collect::<Result<(), _>>() {
         if let Error::Step { step, left, .. } = &mut error {
-            // Lanes beside the one that failed went on to their own ends.
+            // The other lanes ran to completion.
             let is_done = |other: &W::Step| ended.iter().any(|(step, _)| step == other);
             let rest = next.left.iter();
             left.extend(
@@ -322,7 +315,7 @@ async fn one<W: Work>(
             Ok(Ok(ensure)) => return Ok(ensure),
             Ok(Err(error)) => error,
             Err(_) => {
-                // Why it did not come to its end before says more than that it was cut off.
+                // The previous error is more informative than the interruption.
                 return Err(last.map_or_else(
                     || Error::Deadline {
                         timeout: limits.timeout,
@@ -354,19 +347,19 @@ async fn one<W: Work>(
     }
 }
 
-/// Ends when the person asks to stop.
+/// Completes when the user interrupts the run.
 async fn stopped(limits: &Limits) {
     let mut stop = limits.stop.clone();
     if stop.wait_for(|stop| *stop).await.is_err() {
-        // No sender is left to ask.
+        // The sender is gone, so no interrupt can arrive.
         std::future::pending::<()>().await;
     }
 }
 
-/// Waits for `pause`, or less if the person asks to stop; the next pause is twice as long.
+/// Sleeps for `pause` or until an interrupt, and doubles `pause`.
 async fn rest(pause: &mut Duration, limits: &Limits) {
     let mut stop = limits.stop.clone();
-    // Both ends are normal: time over, or a stop request that the caller checks.
+    // Both outcomes are normal: the delay has passed, or the caller will see the interrupt.
     let _ = tokio::time::timeout(*pause, stop.wait_for(|stop| *stop)).await;
     *pause = (*pause * 2).min(PAUSES.1);
 }

@@ -1,4 +1,4 @@
-//! A creation: from nothing, or from where an earlier one was cut off.
+//! Creates a resource, or resumes an interrupted creation.
 
 use planner::{
     lifecycle::{
@@ -34,7 +34,7 @@ async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     let context = ready(setup)?;
     let target = Target::read::<K>(&context, &change.planned)?;
     let owner = target.desired.owner();
-    // Before anything is locked: what a person must mend, and in which order machines are locked.
+    // Before locking: find problems that the user must fix, and the order in which to lock the machines.
     let view = admitted::<K>(&target, change).await?;
     creation::begin(&context, &owner, &view.seen.hosts)?;
     let locked = session::lock(&target.hosts, &owner, &view.seen.hosts)
@@ -45,7 +45,7 @@ async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     outcome
 }
 
-/// The hosts as they are now, if nothing stands against the creation.
+/// Observes the hosts, and fails if anything prevents the creation.
 async fn admitted<K: Kind>(
     target: &Target<K::Desired>,
     change: &Change,
@@ -71,7 +71,7 @@ async fn create_locked<K: Kind>(
     locked: &Locked<'_>,
     change: &Change,
 ) -> Result<Outcome, Diagnostics> {
-    // The lock's previous holder may have made it meanwhile.
+    // The lock's previous holder may have created the resource meanwhile.
     let view = admitted::<K>(target, change).await?;
     let hosts = &target.hosts;
     let (owner, fingerprint) = (
@@ -102,7 +102,7 @@ async fn create_locked<K: Kind>(
     let what = format!("Creation of {} {}", K::Desired::WHAT, desired.name());
     let outcome = match std::mem::replace(&mut ran.result, Ok(())) {
         Ok(()) => stored::<K>(change, &desired, ran, Diagnostics::new()),
-        // Something of value may be in it by now: it must stand in the state, and not be tainted.
+        // It may already hold data, so it must be stored in the state and not be tainted.
         Err(error) if ran.exists => {
             let next = format!(
                 "The {} exists. The next apply completes it in place.",

@@ -1,4 +1,4 @@
-//! The removal from hosts.
+//! Removes a resource from its hosts.
 
 use planner::{
     lifecycle::{
@@ -24,7 +24,7 @@ use crate::{
     remote::session,
 };
 
-/// What stands against a removal that is planned.
+/// Checks a planned removal.
 pub(super) async fn plan<K: Kind>(setup: &Setup, state: &Value) -> Diagnostics {
     let mut diagnostics = check::<K>(state);
     let Ok(context) = ready(setup) else {
@@ -36,7 +36,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, state: &Value) -> Diagnostics {
     if let Some(id) = common::text(state, "id") {
         context.in_state.leaves(&id);
     }
-    // What is wrong with its hosts is told by the removal itself.
+    // The removal itself reports problems with the hosts.
     if let Ok(target) = Target::read::<K>(&context, state) {
         diagnostics.extend(K::plan_removal(&context, &target).await);
     }
@@ -69,10 +69,10 @@ async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnos
     Ok(diagnostics)
 }
 
-/// Takes it off the hosts of a target, under their locks.
+/// Removes the resource from the target's hosts, holding their locks.
 ///
 /// # Errors
-/// Something is left on one of them.
+/// The removal failed on a host.
 pub(super) async fn take_off<K: Kind>(
     target: &Target<K::Desired>,
     state: &Value,
@@ -80,7 +80,7 @@ pub(super) async fn take_off<K: Kind>(
     let Target { hosts, desired, .. } = target;
     let limit = timeouts::limit(state, "read");
     let (facts, _) = K::observe(target, Stage::Removal, limit).await;
-    // Without its ledger a host would let go of what other resources need, and leave what is there running.
+    // Without its ledger, a host would remove what other resources need and leave this one running.
     let view = View::of(desired.clone(), Observed::of(facts));
     let mut diagnostics = diagnostics::problems(K::Desired::check(Stage::Removal, &view));
     if diagnostics.has_errors() {

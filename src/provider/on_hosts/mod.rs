@@ -1,7 +1,6 @@
-//! The life that all resources on hosts have: plan, read, create, update, delete, import.
+//! The lifecycle shared by all resources on hosts: plan, read, create, update, delete and import.
 //!
-//! A resource brings a [`Kind`]. Everything that is decided stands in the planner, behind its configuration
-//! ([`OnHosts`]).
+//! Each resource implements [`Kind`]. All decisions are made in the planner, through [`OnHosts`].
 
 mod create;
 mod delete;
@@ -56,22 +55,22 @@ use crate::{
     },
 };
 
-/// Limit for observing the hosts within a change.
+/// Timeout for observing the hosts during a change.
 const LOOK: Duration = Duration::from_secs(30);
 
-/// What a resource on hosts has of its own beside its planner.
+/// The provider-side behaviour that is specific to one resource type.
 #[async_trait]
 pub(crate) trait Kind: Sized + Send + Sync + 'static {
     /// Its configuration.
     type Desired: OnHosts;
 
-    /// Attributes that follow from the configuration alone.
+    /// Attributes that are derived from the configuration alone.
     const DERIVED: &'static [&'static str];
 
-    /// What an apply may do although no plan announced it.
+    /// What an apply may do when the plan could not list its steps.
     const MAY: &'static str;
 
-    /// What a person should know of data that a deletion moves aside.
+    /// A note about the data that a deletion moves aside.
     const KEPT: &'static str = "";
 
     /// Whether a failed creation is removed from the hosts again. Only for a resource that holds no data.
@@ -86,13 +85,13 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         diagnostics: &mut Diagnostics,
     ) -> Read<Self::Desired>;
 
-    /// Attributes that decide what is done and are known only after apply.
+    /// Attributes that determine the steps and are known only after apply.
     fn unknown(values: &Value) -> Vec<&'static str>;
 
-    /// Plans what a person may leave out.
+    /// Plans the defaults of omitted attributes.
     fn complete(_change: &Change, _planned: &mut Value, _archives: &Archives) {}
 
-    /// What is wrong with a configuration that its reading does not find.
+    /// Validation beyond what [`Kind::read`] checks.
     fn check(_values: &Value, _archives: &Archives) -> Diagnostics {
         Diagnostics::new()
     }
@@ -102,22 +101,22 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Diagnostics::new()
     }
 
-    /// Sets what follows from the configuration alone.
+    /// Sets the attributes that are derived from the configuration alone.
     fn set_derived(state: &mut Value, desired: &Self::Desired);
 
-    /// Drops from a state what an older build wrote with less in it: a refresh writes it anew, and no plan does.
+    /// Clears values that an older version wrote incompletely. A refresh rewrites them, and a plan does not.
     fn drop_outdated(_state: &mut Value) {}
 
-    /// Sets what was seen. What was not seen stays as it was.
+    /// Sets the observed attributes. Those that could not be observed keep their values.
     fn set_seen(state: &mut Value, desired: &Self::Desired, seen: &Observed) {
         Self::set_derived(state, desired);
         set_sentences(state, &desired.drift(seen), &desired.status(seen));
     }
 
-    /// What is looked at on the host of a node.
+    /// The observation request for a node's host.
     fn request(desired: &Self::Desired, key: &NodeKey, stage: Stage) -> ObserveRequest;
 
-    /// Looks at all hosts side by side.
+    /// Observes all hosts concurrently.
     async fn observe(
         target: &Target<Self::Desired>,
         stage: Stage,
@@ -129,7 +128,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         target.hosts.observe_all(&owner, limit, request).await
     }
 
-    /// Gathers what only this resource needs to know before a creation or the plan of a change.
+    /// Runs this resource's additional queries before a creation or the plan of a change.
     async fn ask(
         target: &Target<Self::Desired>,
         _stage: Stage,
@@ -140,13 +139,13 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         check_joining::<Self>(target, view, diagnostics).await;
     }
 
-    /// Plans what the answers have decided.
+    /// Plans the attributes that depend on those queries.
     fn set_answered(_planned: &mut Value, _view: &View<Self::Desired>) {}
 
-    /// Takes its steps on the hosts until none is left.
+    /// Performs steps on the hosts until none is left.
     async fn run(job: Job<'_, Self::Desired>, limits: Limits) -> Ran;
 
-    /// What a person does about a creation that failed.
+    /// What the user can do after a failed creation.
     fn given_up(desired: &Self::Desired) -> String {
         format!(
             "What was created stays on the hosts, and the next apply continues from there. It is not in the state, so \
@@ -155,7 +154,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         )
     }
 
-    /// Lets go of what is registered under its name for an earlier creation.
+    /// Releases what an earlier creation registered under the same name.
     async fn make_room(_target: &Target<Self::Desired>, _view: &View<Self::Desired>, _id: &str) {}
 
     /// Problems with a removal that the state alone shows.
@@ -163,15 +162,15 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Diagnostics::new()
     }
 
-    /// What stands against its removal when that is planned.
+    /// Checks a planned removal.
     async fn plan_removal(_context: &Arc<Context>, _target: &Target<Self::Desired>) -> Diagnostics {
         Diagnostics::new()
     }
 
-    /// What must be done before its removal, and what stands against it.
+    /// Prepares and checks the removal.
     ///
     /// # Errors
-    /// Why it may not be removed.
+    /// The resource must not be removed.
     async fn before_removal(
         _context: &Arc<Context>,
         _target: &Target<Self::Desired>,
@@ -180,7 +179,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Ok(Diagnostics::new())
     }
 
-    /// Tells others what they have to know after a change of what `prior` is.
+    /// Notifies related resources after `prior` was changed.
     async fn after_change(
         _context: &Arc<Context>,
         _target: &Target<Self::Desired>,
@@ -189,22 +188,22 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         Diagnostics::new()
     }
 
-    /// Tells others that it is gone from its hosts.
+    /// Notifies related resources after the removal.
     async fn after_removal(_target: &Target<Self::Desired>) -> Diagnostics {
         Diagnostics::new()
     }
 }
 
-/// A change that has the locks of its hosts.
+/// A change that holds the locks of its hosts.
 pub(crate) struct Job<'a, D: OnHosts> {
     pub(crate) target: &'a Target<D>,
-    /// With the uid that the target may lack.
+    /// Includes the ID, which the target may lack.
     pub(crate) desired: &'a D,
     pub(crate) locked: &'a Locked<'a>,
     pub(crate) view: View<D>,
-    /// The configuration. Write-only values stand nowhere else.
+    /// The configuration, which is the only source of write-only values.
     pub(crate) config: &'a Value,
-    /// Disruptions that the plan announced; none for a creation, which may do all that it needs.
+    /// The disruptions that the plan announced; `None` for a creation, which is unrestricted.
     pub(crate) announced: Option<Consent>,
 }
 
@@ -216,17 +215,17 @@ impl<D: OnHosts> Job<'_, D> {
     }
 }
 
-/// What a run came to.
+/// The result of a run.
 pub(crate) struct Ran {
     pub(crate) result: Result<(), executor::Error<String, HostError>>,
     pub(crate) seen: Observed,
-    /// Something of value may be in it by now, so it must stand in the state.
+    /// The resource may already hold data, so it must be stored in the state.
     pub(crate) exists: bool,
-    /// Attributes that were found out by the way.
+    /// Attribute values that the run determined.
     pub(crate) found: Vec<(&'static str, Value)>,
 }
 
-/// Runs the work of a resource, with its steps in words.
+/// Runs a resource's work, and converts the steps in an error to text.
 pub(crate) async fn run<W: Work<Error = HostError>>(
     work: &W,
     limits: Limits,
@@ -235,7 +234,7 @@ pub(crate) async fn run<W: Work<Error = HostError>>(
     done.map(|_| ()).map_err(executor::Error::in_words)
 }
 
-/// What the hosts say now, and why one was not seen.
+/// Observes all hosts. Also returns the first error of a host that could not be observed.
 pub(crate) async fn see_all<K: Kind>(
     hosts: &Hosts,
     desired: &K::Desired,
@@ -256,7 +255,7 @@ pub(crate) async fn see_all<K: Kind>(
     Ok((Observed::of(facts), failure))
 }
 
-/// How a sentence begins that is about a resource: `Cluster k8s`.
+/// The name of a resource at the start of a message, such as `Cluster k8s`.
 fn titled<D: OnHosts>(name: &str) -> String {
     let (first, rest) = D::WHAT.split_at(1);
     format!("{}{rest} {name}", first.to_uppercase())
@@ -284,7 +283,7 @@ fn stored<K: Kind>(
     made(values, seen.store(), diagnostics)
 }
 
-/// A resource on hosts, as Core knows it.
+/// Implements Core's resource interface for a [`Kind`].
 pub(crate) struct HostResource<K> {
     shared: Arc<Shared>,
     kind: PhantomData<fn() -> K>,

@@ -1,4 +1,4 @@
-//! Observing hosts, and what the user is told of those that do not answer.
+//! Observes hosts, and reports those that do not respond.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::{
     remote::{facts::Facts, hosts::Hosts},
 };
 
-/// Limit for looking at hosts within a plan: warnings come from it, no facts.
+/// Timeout for observing hosts during a plan. The result yields diagnostics and is not stored.
 const PROBE: Duration = Duration::from_secs(20);
 
-/// Looks at hosts for a creation that is planned. Hosts that are away are left to the planner's
-/// warning; whatever a person must mend is an error now.
+/// Observes the hosts of a planned creation. The planner warns about unreachable hosts, and anything that the user
+/// must fix is an error.
 pub(crate) async fn probe(
     hosts: &Hosts,
     owner: &str,
@@ -32,10 +32,10 @@ pub(crate) async fn probe(
     facts
 }
 
-/// Looks at hosts before a creation: all must be there.
+/// Observes the hosts before a creation, which requires all of them.
 ///
 /// # Errors
-/// One diagnostic for each host that is not.
+/// One diagnostic for each host that could not be observed.
 pub(crate) async fn observe(
     hosts: &Hosts,
     owner: &str,
@@ -51,7 +51,7 @@ pub(crate) async fn observe(
     }
 }
 
-/// One error for each host that was not seen.
+/// One error for each host that could not be observed.
 pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     for error in failures {
@@ -70,10 +70,9 @@ pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Di
     diagnostics
 }
 
-/// Warnings about hosts that were not seen in a refresh, with what a person can do about each. A host
-/// that answers and whose records cannot be read is an error: nothing there mends itself. So is one that
-/// shows another key than the known one: an attacker answers, or the host was installed anew, and a plan on
-/// what was last seen there would be wrong in both cases.
+/// Warns about the hosts that a refresh could not observe. Two cases are errors. Unreadable records do not repair
+/// themselves. A host key mismatch means an attacker or a reinstalled host, and a plan based on the last known state
+/// would be wrong for both.
 pub(crate) fn warn_unseen(
     hosts: &Hosts,
     facts: &Facts,

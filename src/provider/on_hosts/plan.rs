@@ -1,4 +1,4 @@
-//! What an apply would do, in words, and what stands against it.
+//! Plans a creation or an update: its steps, warnings and errors.
 
 use planner::{
     consent::Consent,
@@ -80,7 +80,7 @@ pub(super) async fn plan<K: Kind>(setup: &Setup, change: Change) -> Plan {
     }
 }
 
-/// A resource that can be asked about now; what is wrong with logins is told.
+/// The target to query, if the provider is configured. Reports invalid SSH settings.
 fn target<K: Kind>(
     setup: &Setup,
     read: &Read<K::Desired>,
@@ -117,7 +117,7 @@ async fn plan_creation<K: Kind>(
     diagnostics.extend(diagnostics::problems(problems));
 }
 
-/// Looks at the hosts of a creation. Those that are away may be made in the same apply.
+/// Observes the hosts of a creation. Unreachable ones may be created by the same apply.
 async fn observe<K: Kind>(
     target: &Target<K::Desired>,
     config: &Value,
@@ -153,7 +153,7 @@ async fn plan_change<K: Kind>(
     if let Some(before) = &before {
         guard(before, known, &change.config, prior, diagnostics);
     }
-    // Also while inputs are unknown: Core plans again within the apply, and compares.
+    // Also while inputs are unknown: Core plans again during the apply, and compares the results.
     planned.set("drift", Value::List(Vec::new()));
     let Some(desired) = &read.desired else {
         common::unknown(planned, K::DERIVED);
@@ -170,7 +170,7 @@ async fn plan_change<K: Kind>(
     let mut view = View {
         before,
         known: known.clone(),
-        // Before a removal Core plans an update too, and only with this setting can it end well.
+        // Core also plans an update before a destroy, which can succeed only with this setting.
         is_forgiving: stores_settings || planned.get("forget_unreachable").as_bool() == Some(true),
         ..View::of(wanted, known.clone())
     };
@@ -205,7 +205,7 @@ async fn plan_change<K: Kind>(
     };
     outlook.steps.splice(place..place, departures);
     if let Some((attribute, summary, detail)) = outlook.refusal {
-        // The apply ends with it.
+        // The apply will fail with this refusal.
         common::unknown(planned, &["status"]);
         let warning = Diagnostic::warning(summary, detail).at(Path::attribute(attribute));
         diagnostics.push(warning);
@@ -218,9 +218,9 @@ async fn plan_change<K: Kind>(
         change_plan::list_steps(&what, &outlook.steps, diagnostics);
         change_plan::announce(planned, prior, outlook.steps);
     }
-    // What the refresh said was of the prior configuration, even if an apply that was cut off has left nothing to do.
+    // The refreshed status describes the prior configuration, even if an interrupted apply left no steps.
     let is_changed = view.before.is_some_and(|before| before.is_other(desired));
-    // An apply that goes a new way says what it met there.
+    // An apply that reaches a host by a new route reports the status that it finds there.
     if has_steps || view.is_rerouted || is_changed {
         common::unknown(planned, &["status"]);
     }
@@ -235,8 +235,8 @@ async fn plan_change<K: Kind>(
     outlook.consent
 }
 
-/// Core replaces machines before the resources on them are asked. So a plan that may replace more than can be lost is the
-/// last moment to say no.
+/// Core replaces machines before it calls the resources on them, so the plan is the last chance to refuse replacing
+/// more than the resource can lose.
 fn guard<D: OnHosts>(
     before: &D,
     known: &Observed,
@@ -262,8 +262,8 @@ fn guard<D: OnHosts>(
     diagnostics.push(Diagnostic::error(summary, detail).at(Path::attribute("nodes")));
 }
 
-/// Looks behind hosts that are reached otherwise than before: what is on a machine stays there, and the refresh went
-/// the former way.
+/// Observes the hosts whose connection settings changed. The refresh used the old settings, and the new ones may lead
+/// to another machine.
 async fn look_behind<K: Kind>(
     target: &Target<K::Desired>,
     prior: &Value,

@@ -1,4 +1,4 @@
-//! What a refresh sees.
+//! Refreshes a resource.
 
 use planner::{
     lifecycle::{
@@ -32,7 +32,7 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
         Ok(target) => target,
         Err(diagnostics) => return Outcome::unchanged(current, diagnostics),
     };
-    // What the state has was done.
+    // Everything in the state has been applied.
     target.desired = target.desired.clone().succeeding(&target.desired);
     let Target { hosts, desired, .. } = &target;
     let limit = timeouts::limit(&current.state, "read");
@@ -50,7 +50,7 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
         return Outcome::unchanged(current, diagnostics);
     }
     if K::Desired::is_gone(&view.seen) {
-        // Others may not have been told yet: a removal was cut off, and there is no object any more to remove.
+        // An interrupted removal may not have notified related resources, and no object is left to destroy.
         diagnostics.extend(K::after_removal(&target).await);
         return gone(diagnostics);
     }

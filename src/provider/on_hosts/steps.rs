@@ -1,4 +1,4 @@
-//! Resources whose steps wait for nothing but those before them on the same host.
+//! Resources whose steps depend only on earlier steps on the same host.
 
 use std::{
     fmt::{Debug, Display},
@@ -20,18 +20,18 @@ use crate::{
     },
 };
 
-/// Such a resource.
+/// A resource with independent steps per host.
 #[async_trait]
 pub(crate) trait Steps: Kind {
     type Step: Clone + Debug + Display + PartialEq + Send + Sync + 'static;
 
-    /// Steps that are left, and what is waited on.
+    /// The remaining steps, and the reasons why others are blocked.
     fn plan(desired: &Self::Desired, seen: &Observed) -> (Vec<Self::Step>, Vec<String>);
 
-    /// The node on whose host it is taken.
+    /// The node on whose host the step runs.
     fn node(step: &Self::Step) -> &NodeKey;
 
-    /// Whether it closes the journal of a creation: that waits until the object stands in a state.
+    /// Whether the step closes a creation's journal, which must wait until the object is stored in a state.
     fn is_claim(step: &Self::Step) -> bool;
 
     async fn take(job: &Job<'_, Self::Desired>, step: &Self::Step) -> Result<Ensure, HostError>;
@@ -43,7 +43,7 @@ struct Taking<'a, K: Steps> {
     is_first: AtomicBool,
 }
 
-/// Takes steps until none is left.
+/// Performs steps until none is left.
 pub(crate) async fn take_all<K: Steps>(job: Job<'_, K::Desired>, limits: Limits) -> Ran {
     let last = Mutex::new(job.view.seen.clone());
     let taking = Taking::<K> {
@@ -76,7 +76,7 @@ impl<K: Steps> Work for Taking<'_, K> {
         let (seen, failure) = see_all::<K>(&target.hosts, desired, locked).await?;
         let (mut steps, blocked) = K::plan(desired, &seen);
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
-        // A change reaches the hosts that answer before it waits for the rest: a dead host holds up no other.
+        // Apply the change to reachable hosts before waiting for the rest, so that a dead host delays no other.
         let goes_on = self.is_first.swap(false, Ordering::Relaxed)
             && announced.is_some()
             && !steps.is_empty();

@@ -1,4 +1,4 @@
-//! A resource that can be worked on.
+//! A resource's configuration together with its hosts.
 
 use std::sync::Arc;
 
@@ -13,28 +13,28 @@ use crate::{
     remote::hosts::Hosts,
 };
 
-/// A configuration that was read.
+/// A parsed configuration.
 pub(crate) struct Read<D> {
     pub(crate) nodes: Nodes,
-    /// The CA that signs for it; `None` if it has none, or if that is unknown or wrong.
+    /// The issuing CA; `None` if there is none, or if it is unknown or invalid.
     pub(crate) issuer: Option<Handle>,
-    /// `None` if something is wrong or unknown.
+    /// `None` if a value is invalid or unknown.
     pub(crate) desired: Option<D>,
 }
 
-/// A resource that can be worked on.
+/// A valid configuration with access to its hosts.
 pub(crate) struct Target<D> {
     pub(crate) hosts: Hosts,
-    /// Hosts of the CA that signs for it; none if it needs none.
+    /// The hosts of the issuing CA; empty if it needs none.
     pub(crate) ca: Hosts,
     pub(crate) desired: D,
 }
 
 impl<D: OnHosts> Target<D> {
-    /// A configuration that is wholly known.
+    /// Builds the target of a fully known configuration.
     ///
     /// # Errors
-    /// Diagnostics about the logins to its hosts.
+    /// The SSH settings of a host are invalid.
     pub(crate) fn new(
         context: &Arc<Context>,
         nodes: &Nodes,
@@ -51,10 +51,10 @@ impl<D: OnHosts> Target<D> {
         })
     }
 
-    /// A plan or a state.
+    /// Builds the target of a plan or a state.
     ///
     /// # Errors
-    /// Diagnostics: something is wrong or unknown.
+    /// A value is invalid or unknown.
     pub(crate) fn read<K: Kind<Desired = D>>(
         context: &Arc<Context>,
         values: &Value,

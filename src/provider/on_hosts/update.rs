@@ -1,4 +1,4 @@
-//! Changes of what stands in a state.
+//! Updates an existing resource.
 
 use std::sync::Arc;
 
@@ -54,7 +54,7 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
     outcome
 }
 
-/// What is planned before the last of several nodes moves: in each, one more is where it should be.
+/// The intermediate plans for moving several nodes. Each moves one more node.
 async fn intermediate_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
     let read = |values| K::read(values, &setup.archives(), &mut Diagnostics::new()).desired;
     let Some((before, wanted)) = read(&change.prior).zip(read(&change.planned)) else {
@@ -150,8 +150,8 @@ async fn try_update<K: Kind>(
     let next = "Completed steps are kept, and the next apply continues from there.";
     if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
         let mut told = diagnostics::run(&what, &error, next);
-        // What is lost for good must not keep a run from storing what lets it be destroyed, here and in what
-        // depends on it.
+        // A permanently lost host must not keep a run from storing the settings that allow a destroy, here and in
+        // dependent resources.
         let is_as_before = before
             .as_ref()
             .is_some_and(|before| !before.is_other(desired));
@@ -173,7 +173,7 @@ async fn try_update<K: Kind>(
     Ok(stored::<K>(change, desired, ran, diagnostics))
 }
 
-/// The same after everything else, when no step needs those hosts any more: whatever fails there is a warning.
+/// Like [`leave`], but after all steps, when those hosts are no longer needed. A failure is only a warning.
 async fn leave_behind<K: Kind>(
     context: &Arc<Context>,
     change: &Change,
@@ -195,8 +195,8 @@ async fn leave_behind<K: Kind>(
     warnings
 }
 
-/// Takes it off hosts that are not among its nodes any more. Mostly that comes first: under another name, the host may be
-/// one that stays, and gets everything again.
+/// Removes the resource from hosts that are no longer among its nodes. This usually comes first: the host may remain
+/// under another name, and is then set up again.
 async fn leave<K: Kind>(
     context: &Arc<Context>,
     change: &Change,

@@ -1,4 +1,4 @@
-//! A backup that was found, and its bytes.
+//! A located backup, and how to read it.
 
 use std::{
     io::{self, Cursor, Read},
@@ -15,37 +15,36 @@ use tokio::{
     task::JoinHandle,
 };
 
-/// Bytes that are read at once.
+/// Size of one read, in bytes.
 const PIECE: usize = 256 << 10;
 
 /// Largest file that is decrypted as a whole, in bytes.
 const ENVELOPE: u64 = 32 << 30;
 
-/// Where the bytes of a backup come from.
+/// Where a backup is stored.
 pub(super) enum Place {
     Bucket { bucket: Bucket, path: String },
     File(PathBuf),
 }
 
-/// What opens it.
+/// How a backup is decrypted.
 pub(super) enum Key {
     /// It is not encrypted.
     None,
     /// An identity of `age`.
     Identity(String),
-    /// KMS, which has the key of a whole file of etcd-ansible.
+    /// KMS, which holds the data key of an etcd-ansible backup.
     Envelope(Kms),
 }
 
-/// A backup that was found.
 pub(in super::super) struct Backup {
     pub(super) place: Place,
-    /// How a person calls it.
+    /// The name shown to the user.
     pub(in super::super) name: String,
-    /// What is known of it; nothing of a file without a manifest.
+    /// `None` for a file without a manifest.
     pub(in super::super) manifest: Option<Manifest>,
     pub(super) key: Key,
-    /// What can only be decrypted as a whole.
+    /// The plaintext of a backup that cannot be decrypted as a stream.
     pub(super) whole: OnceCell<Arc<[u8]>>,
     /// Size of the file or object in bytes, once it is verified.
     pub(super) stored_size: u64,
@@ -54,7 +53,7 @@ pub(in super::super) struct Backup {
 type Pieces = mpsc::Receiver<io::Result<Vec<u8>>>;
 
 impl Backup {
-    /// Size of the database in bytes, or nearly that, if it is known before it is read.
+    /// Approximate size of the database in bytes, if it is known before reading.
     pub(in super::super) fn size(&self) -> u64 {
         let manifest = self.manifest.as_ref();
         manifest.map_or(self.stored_size, |manifest| manifest.size)
@@ -87,13 +86,13 @@ impl Backup {
         Ok(self)
     }
 
-    /// SHA-256 of the database; empty if only the snapshot itself says it.
+    /// SHA-256 of the database; empty if only the snapshot itself contains it.
     pub(in super::super) fn sha256(&self) -> String {
         let manifest = self.manifest.as_ref();
         manifest.map_or_else(String::new, |manifest| manifest.sha256.clone())
     }
 
-    /// The snapshot, decrypted while it is read. What goes wrong is told by the task, whose reader then ends early.
+    /// Streams the decrypted snapshot. On failure the reader ends early, and the task returns the error.
     pub(in super::super) async fn read(
         &self,
     ) -> Result<
@@ -131,7 +130,7 @@ impl Backup {
                     .read(&mut piece)
                     .map_err(|error| error.to_string())?;
                 let given = Handle::current().block_on(writer.write_all(&piece[..count]));
-                // The other end goes when the host wants no more, and says why.
+                // The receiver is dropped when the host stops reading, and the host reports why.
                 if count == 0 || given.is_err() {
                     return Ok(());
                 }
@@ -150,7 +149,7 @@ impl Backup {
         open_envelope(file, kms).await.map(Arc::from)
     }
 
-    /// The file as it comes.
+    /// Streams the stored bytes.
     async fn pieces(&self) -> Result<Pieces, store::Error> {
         match &self.place {
             Place::Bucket { bucket, path } => bucket.pieces(path).await,
@@ -172,7 +171,7 @@ fn unreadable(path: &Path, error: &io::Error) -> store::Error {
     store::Error::new(store::Kind::Other, doing, error.to_string())
 }
 
-/// The start of a file, and the size of the whole.
+/// The first bytes of a file, and its total size.
 fn file_head(path: &Path) -> io::Result<(Vec<u8>, u64)> {
     let (file, mut head) = (std::fs::File::open(path)?, Vec::new());
     let size = file.metadata()?.len();

@@ -1,4 +1,4 @@
-//! The block `restore`: which backup becomes the data of a cluster, and its bytes.
+//! The `restore` block: selecting and opening the backup to restore.
 
 mod backup;
 
@@ -21,10 +21,10 @@ use crate::{
     config::attributes::AWS_CREDENTIALS,
 };
 
-/// What backups of etcd-ansible end with.
+/// File extension of etcd-ansible's backups.
 const ENVELOPE: &str = ".kms";
 
-/// What encrypted snapshots end with.
+/// File extension of encrypted snapshots.
 const SEALED: &str = ".age";
 
 /// Largest manifest, in bytes.
@@ -92,13 +92,13 @@ pub(super) fn block() -> NestedBlock {
 /// Why a backup cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
-    /// The store or the key service.
+    /// The store or KMS failed.
     #[error(transparent)]
     Store(#[from] store::Error),
-    /// The configuration.
+    /// The configuration is invalid.
     #[error("{0}")]
     Config(String),
-    /// The attribute `identity`.
+    /// The `identity` attribute is invalid.
     #[error("restore.identity is invalid: {0}")]
     Identity(#[from] store::InvalidIdentity),
 }
@@ -126,7 +126,7 @@ impl Error {
     }
 }
 
-/// Finds the backup `from` in the places of a configuration, and checks that it can be decrypted. `id` is the uid of the
+/// Finds the backup `from` in the configured locations, and checks that it can be decrypted. `id` is the ID of the
 /// cluster, if it exists.
 pub(super) async fn find(
     config: &Value,
@@ -168,7 +168,7 @@ async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Back
         let place = format!("s3://{}/{folder}", settings.bucket);
         newest(whole.into_iter().map(|(name, _)| name), id, &place)?
     } else {
-        // As the log and the output `location` have it, or below the folder.
+        // Accept the full path, as in the log and the `location` output, or a path relative to the folder.
         let path = from.rsplit_once(&folder).map_or(from, |(_, path)| path);
         let name = BackupName::parse(path).map(|(name, _)| name);
         name.ok_or_else(|| {
@@ -186,7 +186,7 @@ async fn locate(config: &Value, own: &Name, id: &str, from: &str) -> Result<Back
     keys.backup(place, name.snapshot(), Some(manifest)).await
 }
 
-/// A backup on the machine that runs this, with its manifest if that lies beside it.
+/// A backup on the local machine, with its manifest if that is stored next to it.
 async fn local(block: &Value, from: &str) -> Result<Backup, Error> {
     let path = PathBuf::from(from);
     if from == "latest" || !path.is_file() {
@@ -230,7 +230,7 @@ fn read_manifest(text: &[u8], name: &str) -> Result<Manifest, Error> {
     Ok(manifest)
 }
 
-/// What opens backups.
+/// The keys that decrypt backups.
 struct Keys<'a> {
     block: &'a Value,
     credentials: Option<Credentials>,
@@ -241,7 +241,7 @@ impl Keys<'_> {
     async fn kms(&self, key_id: &str) -> Result<store::Kms, store::Error> {
         let endpoint = text(self.block, "kms_endpoint");
         let mut kms = Kms::of(key_id, endpoint, self.s3);
-        // Neither an ARN nor a bucket says where the key is.
+        // Neither an ARN nor a bucket determines the key's region.
         if !key_id.starts_with("arn:")
             && self.s3.is_none()
             && let Some(region) = store::default_region().await
@@ -251,7 +251,7 @@ impl Keys<'_> {
         store::Kms::open(&kms, self.credentials.as_ref()).await
     }
 
-    /// A backup of etcd-ansible.
+    /// Opens an etcd-ansible backup.
     async fn envelope(&self, place: Place, name: &str) -> Result<Backup, Error> {
         Ok(Backup {
             place,
@@ -263,7 +263,7 @@ impl Keys<'_> {
         })
     }
 
-    /// One of ours, or a plain snapshot.
+    /// Opens a backup of this provider, or a plain snapshot.
     async fn backup(
         &self,
         place: Place,
@@ -310,8 +310,8 @@ impl Keys<'_> {
     }
 }
 
-/// The newest backup of the cluster `id`. Clusters that had the name one after the other, or at once, have their backups in
-/// one place: without one of its own, a person chooses.
+/// The latest backup of the cluster `id`. Clusters with the same name share a folder, so if this one has no backup and
+/// several others do, the user must choose.
 fn newest(
     all: impl Iterator<Item = BackupName>,
     id: &str,

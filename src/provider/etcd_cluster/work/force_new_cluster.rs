@@ -1,4 +1,4 @@
-//! A member that becomes a cluster of its own, because the others are lost for good.
+//! Recovery from quorum loss: one member forms a new cluster (`force-new-cluster`).
 
 use std::time::Duration;
 
@@ -14,18 +14,19 @@ use crate::lifecycle::{
     executor::{Ensure, Retry, Work as _},
 };
 
-/// Between two questions whether it serves.
+/// Interval between health checks.
 const PAUSE: Duration = Duration::from_millis(500);
 
 impl ClusterWork<'_> {
-    /// Starts the member of a node once without the others. Cut off, it is done again: no node joins before its end.
+    /// Starts a member once with `force-new-cluster`. If interrupted, it is repeated: no node joins before it
+    /// completes.
     pub(super) async fn force_new_cluster(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let restore = self.desired.restore.as_ref();
         let from = restore.map(|restore| restore.from.clone());
         let begun = cluster::Restored::begin(restore, from.unwrap_or_default(), 0);
         self.mark(key, &begun, false).await?;
         let started = self.start_alone(key).await;
-        // Also after a failure: a later start with that option would forget the members that have joined or returned by then.
+        // Also after a failure: a later start with that option would drop the members that have joined by then.
         let note = if started.is_ok() {
             Note::Started
         } else {

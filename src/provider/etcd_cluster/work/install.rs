@@ -1,4 +1,4 @@
-//! What is put on a host: user, directories, programs, files, units that start at boot.
+//! Installs a member's user, directories, binaries, files and units.
 
 use futures::future::join_all;
 use host::proto::{control_unit_request::Verb, failure::Kind};
@@ -53,15 +53,15 @@ impl ClusterWork<'_> {
         Ok(installed.ensure)
     }
 
-    /// The cluster as the host of a node should have it now.
+    /// The configuration that a node's host should have at this point of the change.
     pub(super) fn for_now(&self, key: &NodeKey) -> std::borrow::Cow<'_, Desired> {
         cluster::as_it_runs(self.desired, &held(&self.last), key)
     }
 
-    /// Stops a member, and gives data, keys and unit to the user that it should have. If this is cut off, the next
-    /// apply finds a member that is down, and lays all of it down anew.
+    /// Stops a member and transfers its data, keys and unit to the configured user. If interrupted, the next apply
+    /// finds a stopped member and reinstalls all of it.
     pub(super) async fn hand_to_user(&self, key: &NodeKey) -> Result<(), HostError> {
-        // While it still runs: a failure here stops no member.
+        // Do this while the member still runs, so that a failure causes no outage.
         self.ensure(key, vec![cluster::user(self.desired)]).await?;
         let unit = names::unit(&self.desired.name, key);
         control(self.hosts, key, &self.owner(), &unit, Verb::Stop, true).await?;
@@ -74,7 +74,8 @@ impl ClusterWork<'_> {
     /// The manifest names the new directories only after the former data was moved aside.
     pub(super) async fn change_disks(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         match self.set_aside(key).await {
-            // A disk that is full or read-only may be why the data moves. What stays there belongs to no member any more.
+            // A full or read-only disk may be the reason for the move. What remains there no longer belongs to a
+            // member.
             Err(error)
                 if error.failed_with(Kind::DiskFull)
                     || error.failed_with(Kind::PermissionDenied) =>

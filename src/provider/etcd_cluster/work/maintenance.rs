@@ -1,4 +1,4 @@
-//! Work on the data of members that run.
+//! Maintenance of running members' data.
 
 use host::proto::{CompactRequest, EtcdQuery, MaintainRequest, maintain_request::Work};
 use planner::{etcd_cluster::absent, name::NodeKey};
@@ -10,11 +10,11 @@ use crate::{
     lifecycle::{diagnostics::HostError, executor::Ensure},
 };
 
-/// Limit for one piece of it, in milliseconds: a large database takes minutes.
+/// Timeout of one operation, in milliseconds. A large database takes minutes.
 const LIMIT_MS: u32 = 10 * 60 * 1000;
 
 impl ClusterWork<'_> {
-    /// Asks the member of a node for a piece of maintenance.
+    /// Runs one maintenance operation on a node's member.
     pub(super) async fn maintain(
         &self,
         key: &NodeKey,
@@ -55,7 +55,8 @@ impl ClusterWork<'_> {
         Ok(ensured(response.outcome()))
     }
 
-    /// Has all members write the data of the minor version `line`, and waits until they do if it is an older one.
+    /// Switches all members to the storage format of the minor version `line`. For a downgrade, waits until they have
+    /// switched.
     pub(super) async fn change_format(
         &self,
         key: &NodeKey,

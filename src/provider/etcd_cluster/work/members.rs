@@ -1,4 +1,4 @@
-//! Starting, restarting and waiting for members, and their place in the member list.
+//! Starts, restarts and awaits members, and changes the member list.
 
 use std::time::Duration;
 
@@ -24,40 +24,40 @@ use crate::{
     },
 };
 
-/// How long members may take until they vote and see a quorum. Elections take seconds; a large
-/// database that is replayed takes a minute.
+/// How long members may take to become voters with a quorum. Elections take seconds, and replaying a large database
+/// takes a minute.
 const HEALTHY: Duration = Duration::from_mins(3);
 
-/// After so long it is asked once whether members reach each other: mostly they are healthy in a third of it.
+/// After this delay, peer connectivity is checked once. Members are usually healthy in a third of it.
 const DOUBTS: Duration = Duration::from_secs(10);
 
-/// How long systemd is waited for when a member starts. One that ends at once has told so by then; one that is
-/// on its way is waited for by asking it.
+/// How long to wait for systemd when a member starts. An immediate crash shows by then, and a slow start is polled
+/// instead.
 const PROMPT: Duration = Duration::from_secs(20);
 
-/// Before it answers clients, a member asks all others for the hash of their data (`corrupt.go`, `InitialCheck`), and
-/// waits 15 s for each that does not answer yet for the same reason. One that is not started yet refuses at once.
+/// Before it serves clients, a member asks all peers for their data hash (`corrupt.go`, `InitialCheck`), and waits 15
+/// s for each peer that is in the same phase. A peer that has not started yet refuses immediately.
 const APART: Duration = Duration::from_secs(1);
 
-/// Limit for one question to a member that is being waited for, in milliseconds.
+/// Timeout of one health query while waiting for a member, in milliseconds.
 const BRIEF_MS: u32 = 400;
 
-/// The same once it is late: on a busy host or a slow disk no answer is that quick.
+/// The timeout once the member is late. A busy host or a slow disk cannot respond within the short one.
 const PATIENT_MS: u32 = 2000;
 
-/// A member that systemd had to start again so often does not come up by itself.
+/// A member that systemd has restarted this often will not recover by itself.
 const CRASHES: u32 = 3;
 
-/// What etcd says of a learner that lacks data (`ErrGRPCLearnerNotReady`).
+/// etcd's error for a learner that has not caught up (`ErrGRPCLearnerNotReady`).
 const BEHIND: &str = "in sync with leader";
 
-/// systemd starts a member again that has ended, and none that it did not let start.
+/// systemd restarts a member that exited, but not one that it refused to start.
 fn is_down(unit: &UnitFact) -> bool {
     unit.active_state == "inactive" || (unit.restarts >= CRASHES && unit.active_state != "active")
 }
 
 impl ClusterWork<'_> {
-    /// Members without data start together, and those with data one shortly after the other.
+    /// Members without data start together. Those with data are staggered.
     pub(super) async fn start_all(&self, nodes: &[NodeKey]) -> Result<(), HostError> {
         let has_data = |key: &NodeKey| held(&self.last).has_data(self.desired, key);
         let apart = if nodes.iter().any(has_data) {
@@ -75,7 +75,7 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    /// A member that is down starts with what its files say, so that is written down before.
+    /// A stopped member starts with the content of its files, so record that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let items = cluster::to_start(self.desired, &held(&self.last), key);
         self.write_down(key, Note::Started, self.request(items))
@@ -85,7 +85,7 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
-        // The members alone, and not for long: a read that waits for a leader would be waited for.
+        // Query only the members, with a short timeout: a read would block until there is a leader.
         let is_late = held(&self.waiting).is_some_and(|waiting| waiting.is_doubted);
         let queries = join_all(nodes.iter().map(|key| async move {
             let query = EtcdQuery {
@@ -110,14 +110,14 @@ impl ClusterWork<'_> {
             }
         }
         for key in down {
-            // Only the quorum that is back can tell that it was removed. The next plan lets it join.
+            // Only the restored quorum can report that the member was removed. The next plan rejoins it.
             if self.desired.trust == cluster::Trust::Issuer
                 && cluster::absent(self.desired, &observed).contains(&key)
             {
                 *held(&self.waiting) = None;
                 return Ok(Ensure::NotNeeded);
             }
-            // Started once more and waited for, it tells why it ends.
+            // Start it again and wait, to learn why it exits.
             self.see_start(key, Verb::Start)
                 .await
                 .map_err(|error| self.crashed(key, error))?;
@@ -128,7 +128,7 @@ impl ClusterWork<'_> {
             .collect();
         let why = self.desired.status(&observed);
         let first = sick.first().map(|key| (*key).clone());
-        // Kept in any case: whether there was a quorum decides what a failure means.
+        // Always keep the observation: the meaning of a failure depends on whether there was a quorum.
         *held(&self.last) = observed;
         let Some(first) = first else {
             *held(&self.waiting) = None;
@@ -137,7 +137,7 @@ impl ClusterWork<'_> {
         Err(self.waited(&first, why).await)
     }
 
-    /// Has systemd start a member, and sees whether it ends at once.
+    /// Starts a member through systemd, and detects an immediate exit.
     async fn see_start(&self, key: &NodeKey, verb: Verb) -> Result<(), HostError> {
         let unit = names::unit(&self.desired.name, key);
         match control_within(self.hosts, key, &self.owner(), &unit, verb, Some(PROMPT)).await {
@@ -146,8 +146,8 @@ impl ClusterWork<'_> {
         }
     }
 
-    /// What a member that was started still lacks: waited for, but not forever, and not where it waits for
-    /// others that it cannot reach.
+    /// The error for a started member that is not healthy yet. It is retried until a timeout, unless the member cannot
+    /// reach its peers.
     async fn waited(&self, key: &NodeKey, lacks: String) -> HostError {
         let Waiting { since, is_doubted } = *held(&self.waiting).get_or_insert_with(Waiting::new);
         let is_over = since.elapsed() >= HEALTHY;
@@ -179,7 +179,7 @@ impl ClusterWork<'_> {
         }
         let mut cut_off = cluster::cut_off(self.desired, &observed, &[key]);
         if !cut_off.is_empty() {
-            // A member that began to listen between two dials looks like a firewall once.
+            // A member that started listening between two probes looks like a firewall, so probe again.
             let (facts, _) = self.hosts.observe_all(&self.owner(), LOOK, look).await;
             cut_off = cluster::cut_off(self.desired, &Observed::of(facts), &[key]);
         }
@@ -204,7 +204,7 @@ impl ClusterWork<'_> {
              and apply first.");
         }
         if !held(&self.notes).is_bootstrapped() {
-            // etcd makes its log before it reads all options, and writes the members into it later.
+            // etcd creates its WAL before it has parsed all options, and writes the member list to it later.
             let moves = self
                 .for_now(key)
                 .paths(key)
@@ -224,7 +224,7 @@ impl ClusterWork<'_> {
         }
     }
 
-    /// What helps where a member ends again and again: its data may be damaged.
+    /// Adds a hint for a member that crashes repeatedly, whose data may be corrupt.
     fn crashed(&self, key: &NodeKey, error: HostError) -> HostError {
         if !error.failed_with(Kind::UnitFailed) || self.healthy_peer(key).is_err() {
             return error;
@@ -241,7 +241,7 @@ impl ClusterWork<'_> {
         }
     }
 
-    /// `moves` is whether it runs as another user from then on.
+    /// `moves` is whether the member changes its system user.
     pub(super) async fn restart(&self, key: &NodeKey, moves: bool) -> Result<Ensure, HostError> {
         if moves {
             self.hand_to_user(key).await?;
@@ -252,7 +252,7 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    /// Stops members, and starts them when all are down: with what they ran with, none finds others.
+    /// Stops all given members before starting any, because their old certificates keep them from reaching each other.
     pub(super) async fn restart_all(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         let owner = self.owner();
         let stops = nodes.iter().map(|key| {
@@ -266,7 +266,7 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    /// The node whose member is asked for a change of the member list.
+    /// The node whose member receives membership changes.
     fn healthy_peer(&self, key: &NodeKey) -> Result<NodeKey, HostError> {
         let via = cluster::healthy_peer(self.desired, &held(&self.last), key);
         Ok(via?.clone())
@@ -294,7 +294,7 @@ impl ClusterWork<'_> {
 
     pub(super) async fn set_aside(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let now_ms = held(&self.last).host(key).map_or(0, |host| host.now_ms);
-        // The log goes first: without it the unit does not start.
+        // Move the WAL first: without it, the unit does not start.
         for path in self.for_now(key).paths(key).directories().into_iter().rev() {
             let request = SetDataAsideRequest {
                 owner: self.owner(),
@@ -337,7 +337,7 @@ impl ClusterWork<'_> {
         Ok(ensured(response.outcome()))
     }
 
-    /// Takes a former member out of the list. One that leads hands over first, or none would lead until an election.
+    /// Removes a departing member. A leader transfers leadership first, to avoid waiting for an election.
     pub(super) async fn retire(&self, key: &NodeKey, member_id: u64) -> Result<Ensure, HostError> {
         let via = self.healthy_peer(key)?;
         let (successor, leader) = {
@@ -345,7 +345,7 @@ impl ClusterWork<'_> {
             let seen = last.member(&via);
             seen.map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id))
         };
-        // A node that has moved twice has two, and only the leader takes the request.
+        // A node that has moved twice has two departing members, and only the leader accepts the request.
         let leads = |former: &&cluster::Former| former.key == *key && leader == member_id;
         let leaders: Vec<_> = self.desired.change.former.iter().filter(leads).collect();
         for former in leaders {
@@ -370,7 +370,7 @@ impl ClusterWork<'_> {
         self.remove_member(key, member_id).await
     }
 
-    /// Gives a member another peer URL in the list.
+    /// Updates a member's peer URL.
     pub(super) async fn update_member(
         &self,
         key: &NodeKey,
@@ -392,7 +392,7 @@ impl ClusterWork<'_> {
         Ok(ensured(response.outcome()))
     }
 
-    /// Lets hosts write down a peer URL that this step enters. One of them is enough.
+    /// Records on the hosts the peer URL that this step adds. One host is enough.
     pub(super) async fn note_before(&self, step: &cluster::Step) -> Result<(), HostError> {
         let is_new = |key: &NodeKey| self.joining.contains(key);
         let notes = cluster::notes_before(step, self.desired, &held(&self.last), is_new);
@@ -453,7 +453,7 @@ impl ClusterWork<'_> {
             })
             .await
             .map_err(|error| {
-                // A large database takes longer to arrive than other answers of "not yet" are waited for.
+                // Transferring a large database takes longer than the usual wait for a "not yet" response.
                 if runs && error.line().contains(BEHIND) {
                     HostError::NotYet(error.line())
                 } else {
@@ -463,7 +463,7 @@ impl ClusterWork<'_> {
         Ok(Ensure::Updated)
     }
 
-    /// Whether a member that joins has its own data yet, and whether it runs.
+    /// Whether a joining member has its own data yet, and whether it is running.
     async fn learner(&self, key: &NodeKey) -> Result<(bool, bool), HostError> {
         let desired = self.for_now(key);
         let request = ObserveRequest {

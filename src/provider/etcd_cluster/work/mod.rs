@@ -1,4 +1,4 @@
-//! The steps of a cluster, carried out by the helpers on its hosts.
+//! Performs the steps of a cluster through the helpers on its hosts.
 
 mod force_new_cluster;
 mod install;
@@ -44,17 +44,17 @@ use crate::{
     },
 };
 
-/// Limit for observing a host.
+/// Timeout for observing a host.
 const LOOK: Duration = Duration::from_secs(30);
 
 /// How long members may be without a leader after a step of the change itself. Elections take seconds.
 const ELECTION: Duration = Duration::from_secs(30);
 
-/// Members that are waited for.
+/// The wait for members to become healthy.
 #[derive(Clone, Copy, Debug)]
 struct Waiting {
     since: Instant,
-    /// It was asked whether they reach each other.
+    /// Whether peer connectivity has been checked.
     is_doubted: bool,
 }
 
@@ -67,26 +67,26 @@ impl Waiting {
     }
 }
 
-/// A change of a cluster under way.
+/// A cluster change in progress.
 struct ClusterWork<'a> {
-    /// With the write-only values that open a backup.
+    /// Includes the write-only values that decrypt a backup.
     config: &'a Value,
     hosts: &'a Hosts,
     ca: &'a Hosts,
     desired: &'a Desired,
     locked: &'a Locked<'a>,
-    /// Nodes that the state does not have on their hosts.
+    /// Nodes that are new, or on a new host.
     joining: &'a BTreeSet<NodeKey>,
     run: Run,
     last: Mutex<Observed>,
     notes: Mutex<Notes>,
     archives: Mutex<BTreeMap<String, String>>,
     waiting: Mutex<Option<Waiting>>,
-    /// When a step changed something last.
+    /// When a step last changed something.
     changed: Mutex<Option<Instant>>,
-    /// The CA did not sign: it is asked again when nothing else is left to do.
+    /// Signing failed, so it is retried only when no other step is left.
     signs_last: Mutex<bool>,
-    /// What all members must have settled on before anything is done.
+    /// The version that all members must reach before any step runs.
     awaits: Mutex<Option<Version>>,
     root: OnceCell<String>,
 }
@@ -114,10 +114,10 @@ impl<'a> ClusterWork<'a> {
         work
     }
 
-    /// Whether the cluster may hold something of value by now.
+    /// Whether the cluster may already hold data.
     fn exists(&self) -> bool {
         let seen = held(&self.last);
-        // Members of another tool are well before anything is done.
+        // Adopted members are healthy before the first step.
         let is_own = self.desired.trust != Trust::Kept;
         seen.bootstrapped()
             || held(&self.notes).is_bootstrapped()
@@ -146,7 +146,7 @@ impl<'a> ClusterWork<'a> {
         common::ensure(self.hosts, key, self.request(items)).await
     }
 
-    /// Writes items together with what is to be remembered, which goes first.
+    /// Writes items together with a journal note, which is written first.
     async fn write_down(
         &self,
         key: &NodeKey,
@@ -160,7 +160,7 @@ impl<'a> ClusterWork<'a> {
         Ok(done)
     }
 
-    /// Why a host is not seen that was seen before in this run, as long as it is waited for.
+    /// The error for a host that became unreachable during this run, while it is still being waited for.
     fn went_away(&self, troubles: Vec<HostError>) -> Option<HostError> {
         let last = held(&self.last);
         troubles.into_iter().find(|error| {
@@ -170,7 +170,7 @@ impl<'a> ClusterWork<'a> {
         })
     }
 
-    /// A quorum that is away because of what this change did a moment ago.
+    /// Detects a brief loss of quorum that this change has just caused.
     fn settles(&self, observed: &Observed) -> Option<HostError> {
         let changed = (*held(&self.changed))?;
         let waits = observed.members().is_none() && changed.elapsed() < ELECTION;
@@ -206,7 +206,7 @@ impl Work for ClusterWork<'_> {
             return Err(error);
         }
         self.take(observed);
-        // Before the wave, whose steps write manifests side by side.
+        // Before the wave, whose steps write manifests concurrently.
         for step in &wave {
             self.note_before(step).await?;
         }

@@ -1,4 +1,4 @@
-//! Members get the data of a backup.
+//! Restores the members' data from a backup.
 
 use futures::future::try_join_all;
 use host::proto::{RestoreDataRequest, StageHeader, control_unit_request::Verb};
@@ -48,15 +48,15 @@ impl ClusterWork<'_> {
         try_join_all(nodes.iter().map(|key| self.stage(key, &backup))).await?;
         if stops {
             try_join_all(nodes.iter().map(|key| self.mark(key, &begun, false))).await?;
-            // The plan waits for all hosts but those that are lost for good.
+            // The plan waits for all hosts except those that are permanently lost.
             let last = held(&self.last).clone();
             let seen = self.desired.nodes.keys();
             let all: Vec<&NodeKey> = seen.filter(|key| last.host(key).is_some()).collect();
             let (leaders, others): (Vec<&NodeKey>, Vec<&NodeKey>) =
                 all.iter().partition(|key| last.leads(key));
-            // One that a start of its host brings back would serve the old data.
+            // A member that a reboot restarted would serve the old data.
             self.control_all(&all, Verb::Disable).await?;
-            // A leader that stops looks for a successor, and would wait for one that stops too.
+            // A stopping leader tries to transfer leadership, and would wait for a successor that is stopping too.
             self.control_all(&others, Verb::Stop).await?;
             self.control_all(&leaders, Verb::Stop).await?;
         }
@@ -121,7 +121,7 @@ impl ClusterWork<'_> {
             key: key.clone(),
             source: Box::new(source),
         })?;
-        // A plain file has no manifest that could have told the plan.
+        // A plain file has no manifest, so the plan could not check its version.
         let Some(refusal) = cluster::too_new(self.desired, &staged.storage_version) else {
             return Ok(());
         };
@@ -130,8 +130,8 @@ impl ClusterWork<'_> {
         Err(refusal.into())
     }
 
-    /// Puts what a member has aside, and the data of the backup in its place. A creation writes down first that it has
-    /// it, because from its first quorum on that must stand there; one that is cut off sees that there is no data.
+    /// Moves a member's data aside and replaces it with the backup. A creation records the restore first, because the
+    /// record must exist from the first quorum on. After an interruption, the missing data is detected.
     async fn give_data(
         &self,
         key: &NodeKey,
@@ -141,11 +141,11 @@ impl ClusterWork<'_> {
         let located = held(&self.last).located(self.desired, key);
         let paths = located.paths(key);
         if replaces {
-            // It may have been a learner, and votes from now on.
+            // The member may have been a learner, and is a voter from now on.
             self.ensure(key, cluster::to_vote(self.desired, key))
                 .await?;
             self.set_aside(key).await?;
-            // A member that was to go on alone, and did not come up, would forget the others.
+            // A member left with `force-new-cluster` after a failed start would drop the others.
             self.write(key, InitialState::Existing, Note::Nothing)
                 .await?;
             if self.gets_another_user(key) {

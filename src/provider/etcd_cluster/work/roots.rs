@@ -1,4 +1,4 @@
-//! The files with the roots that members trust.
+//! The files with the members' trusted root certificates.
 
 use futures::future::try_join_all;
 use planner::{
@@ -9,7 +9,7 @@ use planner::{
 
 use crate::{common, lifecycle::diagnostics::HostError, on_hosts::Job, pki::issuance};
 
-/// Nodes whose hosts answer.
+/// The nodes whose hosts are reachable.
 fn answering<'a>(
     job: &'a Job<'_, Desired>,
     seen: &'a Observed,
@@ -18,7 +18,8 @@ fn answering<'a>(
     keys.filter(|key| seen.host(key).is_some())
 }
 
-/// Writes the roots of both CAs to all hosts that answer. That of the former is on the hosts of the members: it may be lost.
+/// Writes the roots of both CAs to all reachable hosts. The old root is read from the members' hosts, because its CA
+/// may be lost.
 pub(super) async fn install_both(
     job: &Job<'_, Desired>,
     seen: &Observed,

@@ -1,4 +1,4 @@
-//! What comes from the CA. It may be away for long, and only what needs a signature waits for it.
+//! Certificate issuance. The CA may be down for a long time, so only steps that need a signature wait for it.
 
 use futures::future::try_join_all;
 use host::proto::{ForeignCa, ObserveRequest};
@@ -16,10 +16,10 @@ use crate::{
     remote::hosts::Hosts,
 };
 
-/// Proves that members show the certificates in their files, and none that was replaced: etcd reads the files at each handshake.
+/// Verifies that members serve the certificates in their files. etcd reloads the files at each handshake.
 ///
 /// # Errors
-/// One shows a former certificate, or none.
+/// A member serves an old certificate, or none.
 pub(super) async fn are_shown(
     hosts: &Hosts,
     desired: &Desired,
@@ -50,7 +50,7 @@ pub(super) async fn are_shown(
 }
 
 impl ClusterWork<'_> {
-    /// Has the CA sign. If it does not, and something can be done without it, the step is left for later.
+    /// Issues a certificate. If the CA fails and other steps can run without it, the step is deferred.
     pub(super) async fn issue(&self, key: &NodeKey, role: Role) -> Result<Ensure, HostError> {
         let last = held(&self.last).clone();
         if self.can_wait(&last) {
@@ -74,7 +74,7 @@ impl ClusterWork<'_> {
         issued
     }
 
-    /// How a CA is asked that others run; `None` for one of ours.
+    /// How to reach an unmanaged CA; `None` for a managed one.
     fn foreign(&self) -> Result<Option<ForeignCa>, HostError> {
         let issuer = &self.desired.issuer;
         if !issuer.is_foreign() {
@@ -96,7 +96,7 @@ impl ClusterWork<'_> {
         }))
     }
 
-    /// Whether the CA did not sign, and something can be done without it.
+    /// Whether signing failed and other steps can run without the CA.
     fn can_wait(&self, observed: &Observed) -> bool {
         let is_silent = *held(&self.signs_last);
         is_silent
@@ -105,7 +105,7 @@ impl ClusterWork<'_> {
                 .is_empty()
     }
 
-    /// The root certificate from a member that has it: the CA may be away, and is needed for signatures alone.
+    /// Reads the root certificate from a member, so that the CA is needed only for signing.
     pub(super) async fn find_root(&self) -> Result<String, HostError> {
         let path = self.desired.issuer.root_path();
         let last = held(&self.last).clone();

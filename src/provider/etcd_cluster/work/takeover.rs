@@ -1,4 +1,4 @@
-//! Taking over members that another tool runs.
+//! Adopts members that another tool runs.
 
 use host::proto::{CopiedFile, RetireJobRequest, TakeOverRequest};
 use planner::{
@@ -15,8 +15,8 @@ use crate::{
 };
 
 impl ClusterWork<'_> {
-    /// Copies the certificates of a member, and writes down what runs it. It serves meanwhile, and whatever would stand
-    /// in the way later fails here.
+    /// Copies a member's certificates and records how it is run. The member keeps serving, and anything that would
+    /// block its migration fails here.
     pub(super) async fn keep_certificates(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let host = held(&self.last).host(key).cloned().unwrap_or_default();
         let known = Origin::of_copies(self.desired, &held(&self.last), key);
@@ -56,14 +56,14 @@ impl ClusterWork<'_> {
         Ok(ensured(retired.await?.outcome()))
     }
 
-    /// Stops a member where another tool runs it, and starts it here. If this is cut off, it is done again from its
-    /// beginning.
+    /// Stops a member under the previous tool's unit and starts it under ours. If interrupted, it is repeated from the
+    /// start.
     pub(super) async fn take_over(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let is_untouched = held(&self.notes)
             .origin(key)
             .is_some_and(|origin| origin.is_untouched);
         if is_untouched {
-            // The older tool may have added a root since the adoption, which no refresh sees.
+            // The previous tool may have added a root since the adoption, which a refresh does not detect.
             self.keep_certificates(key).await?;
         }
         let origin = held(&self.notes).origin(key).cloned();
@@ -71,7 +71,7 @@ impl ClusterWork<'_> {
             return Ok(Ensure::NotNeeded);
         };
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
-        // From here on a failure leaves a cluster that must stand in the state.
+        // From here on, a failure leaves a cluster that must be stored in the state.
         self.write_down(key, Note::TakenOver, self.request(Vec::new()))
             .await?;
         self.ask_to_take_over(key, &origin, true).await?;

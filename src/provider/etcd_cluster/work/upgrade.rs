@@ -1,4 +1,4 @@
-//! From one version of etcd to the next.
+//! Upgrades and downgrades between etcd versions.
 
 use futures::future::try_join_all;
 use host::proto::{
@@ -18,8 +18,8 @@ use crate::{
 };
 
 impl ClusterWork<'_> {
-    /// Waits until the members have settled on the version that they were brought to last: the cluster takes it some
-    /// seconds after its last member, and the format of the data follows.
+    /// Waits until the members have reached the version of the last rollout. The cluster version changes a few seconds
+    /// after the last member, and the storage version follows.
     pub(super) async fn settled(&self) -> Result<(), HostError> {
         let Some(version) = held(&self.awaits).clone() else {
             return Ok(());
@@ -29,8 +29,8 @@ impl ClusterWork<'_> {
         Ok(())
     }
 
-    /// Fails as long as a member works as another minor version than `line`, or has data of another one. `joiners` are not asked:
-    /// they get the format from the others.
+    /// Fails while a member's cluster or storage version differs from `line`. `joiners` are skipped, because they get
+    /// the format from the others.
     pub(super) async fn all_write(
         &self,
         line: &str,
@@ -89,7 +89,7 @@ impl ClusterWork<'_> {
         })
     }
 
-    /// Keeps a snapshot on the host of a node, from the healthy member that has least to do.
+    /// Stores a snapshot on a node's host, taken from the least busy healthy member.
     pub(super) async fn keep_snapshot(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let desired = self.desired;
         let checks = cluster::v2_checks(desired, &held(&self.last));

@@ -4,7 +4,7 @@ use tokio::sync::Notify;
 
 use super::*;
 
-/// A step by its lane and number.
+/// A step, identified by its lane and number.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Step(&'static str, u32);
 
@@ -18,7 +18,7 @@ impl Display for Step {
 #[error("it broke")]
 struct Broken;
 
-/// Waves one after the other, the last for ever; steps with number 9 fail.
+/// A sequence of waves, of which the last repeats forever. Steps with number 9 fail.
 struct Script(Mutex<VecDeque<Vec<Step>>>, Ensure);
 
 #[async_trait]
@@ -76,7 +76,7 @@ async fn waves_that_undo_each_other_come_to_an_end() {
         .await
         .expect("it came to an end");
     assert_eq!(done, 4);
-    // Looking again and again at what changes nothing is waiting.
+    // Repeating a step that changes nothing counts as waiting.
     let done = run_all(&waves, Ensure::NotNeeded)
         .await
         .expect("nothing was done");
