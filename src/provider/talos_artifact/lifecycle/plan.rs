@@ -166,6 +166,7 @@ async fn plan_update(
         common::unknown(planned, &["change_plan"]);
     } else {
         let sentences = planner_artifact::sentences(&plan.steps);
+        change_plan::list_steps(&display_name(desired), &sentences, diagnostics);
         change_plan::announce(planned, prior, sentences);
     }
     common::unknown(planned, &["status"]);
