@@ -85,7 +85,7 @@ impl ClusterWork<'_> {
                 desired.called(key),
                 response.found
             ),
-            hint: "see \"Data of the v2 API\" in the guide \"Upgrade etcd\".".to_owned(),
+            hint: "see \"v2 API data\" in the guide \"Upgrade etcd\".".to_owned(),
         })
     }
 
