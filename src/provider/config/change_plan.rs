@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn no_sentence_of_a_change_equals_one_of_the_last() {
+    fn repeated_steps_differ_from_those_of_the_previous_change() {
         let restart = steps(&["write files on 1", "restart 1"]);
         // Written by a version that did not number its changes.
         let mut state = Value::object([(CHANGE_PLAN, Value::strings(restart.clone()))]);
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_is_corrected_under_its_number_and_then_stays() {
+    fn correcting_steps_keeps_the_number_and_is_idempotent() {
         for recorded in ["upload a", "change 7: upload a"] {
             let record = Value::strings([recorded]);
             let mut state = Value::object([(CHANGE_PLAN, record)]);

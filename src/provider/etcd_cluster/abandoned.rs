@@ -88,7 +88,7 @@ async fn abandoned(hosts: &Hosts, desired: &Desired, state: &Value) -> Option<Ob
     let observed = Observed::of(facts);
     let is_seen = observed.hosts.values().all(|fact| fact.known().is_some());
     let begun = unfinished(&observed.hosts).filter(|journal| !journal.is_made);
-    let is_begun = begun.is_some_and(|journal| journal.id == desired.id);
+    let is_unfinished = begun.is_some_and(|journal| journal.id == desired.id);
     let works = observed.bootstrapped() || desired.nodes.keys().any(|key| observed.is_healthy(key));
-    (is_seen && is_begun && !works).then_some(observed)
+    (is_seen && is_unfinished && !works).then_some(observed)
 }

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Timeout for reading a CA's consumer register.
-const LOOK: Duration = Duration::from_secs(20);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The consumer that holds the cluster's name in its CA's register.
 ///
@@ -44,14 +44,17 @@ pub(super) async fn registered(
             cas: vec![query],
             ..ObserveRequest::default()
         };
-        let fact = match tokio::time::timeout(LOOK, ca.observe(key, request)).await {
+        let fact = match tokio::time::timeout(OBSERVE_TIMEOUT, ca.observe(key, request)).await {
             Ok(Ok(response)) => response.cas.into_iter().next().unwrap_or_default(),
             Ok(Err(error)) => {
                 why = of_ca(ca, key, name, error).line();
                 continue;
             }
             Err(_) => {
-                why = format!("{host} did not respond within {} s", LOOK.as_secs());
+                why = format!(
+                    "{host} did not respond within {} s",
+                    OBSERVE_TIMEOUT.as_secs()
+                );
                 continue;
             }
         };

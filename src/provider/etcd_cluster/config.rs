@@ -269,7 +269,7 @@ mod tests {
         config
     }
 
-    fn told(config: &Value) -> Vec<String> {
+    fn messages(config: &Value) -> Vec<String> {
         let mut diagnostics = Diagnostics::new();
         let read = read(config, &Archives::default(), &mut diagnostics);
         assert!(read.desired.is_none(), "the issuer is not known");
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_known_only_after_apply_is_named() {
+    fn lists_attributes_known_only_after_apply() {
         assert_eq!(unknown(&config(&[])), ["issuer"]);
         let issuer = Value::object([("root_fingerprint", Value::unknown())]);
         let later = config(&[
@@ -293,9 +293,9 @@ mod tests {
     }
 
     #[test]
-    fn a_number_that_is_not_whole_is_told_and_not_taken_for_unset() {
+    fn rejects_fractional_and_out_of_range_numbers() {
         let number = |text: &str| Value::Number(Number::parse(text).expect("a number"));
-        assert_eq!(told(&config(&[])), Vec::<String>::new());
+        assert_eq!(messages(&config(&[])), Vec::<String>::new());
         for attribute in [
             "client_port",
             "peer_port",
@@ -307,20 +307,20 @@ mod tests {
             "quota_backend_bytes",
         ] {
             assert_eq!(
-                told(&config(&[(attribute, number("5379.5"))])),
+                messages(&config(&[(attribute, number("5379.5"))])),
                 [format!(
                     "{attribute}: The value must be a whole number, but 5379.5 has a fractional part."
                 )]
             );
             assert_eq!(
-                told(&config(&[(attribute, number("99999999999999999999"))])),
+                messages(&config(&[(attribute, number("99999999999999999999"))])),
                 [format!(
                     "{attribute}: The value must be a whole number, but 99999999999999999999 is out of range."
                 )]
             );
         }
         assert_eq!(
-            told(&config(&[("client_port", number("2379.0"))])),
+            messages(&config(&[("client_port", number("2379.0"))])),
             Vec::<String>::new()
         );
     }

@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_recent_final_snapshot_of_the_very_cluster_counts() {
+    fn accepts_only_a_recent_final_snapshot_of_the_same_cluster() {
         let file = |taken_s, cluster_id: &str, schedule: &str| {
             let name = BackupName {
                 taken_s,

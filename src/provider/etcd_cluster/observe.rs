@@ -192,7 +192,7 @@ pub(super) fn first(desired: &Desired, key: &NodeKey) -> ObserveRequest {
 }
 
 /// Diagnoses a member that does not start: its log, and whether its host can reach the peers.
-pub(super) fn doubts(desired: &Desired, key: &NodeKey) -> ObserveRequest {
+pub(super) fn diagnose_start(desired: &Desired, key: &NodeKey) -> ObserveRequest {
     let unit = names::unit(&desired.name, key);
     ObserveRequest {
         units: vec![unit.clone()],

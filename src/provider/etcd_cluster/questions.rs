@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Timeout for observing a new host of a cluster.
-const LOOK: Duration = Duration::from_secs(20);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) async fn ask(
     target: &Target<Desired>,
@@ -110,7 +110,7 @@ async fn ask_disks(target: &Target<Desired>, view: &mut View) {
         .as_ref()
         .is_some_and(|before| before.disks != target.desired.disks)
     {
-        let (facts, _) = observe::all(&target.hosts, &target.desired, LOOK, false).await;
+        let (facts, _) = observe::all(&target.hosts, &target.desired, OBSERVE_TIMEOUT, false).await;
         view.answers.disks = Observed::of(facts);
     }
 }
@@ -253,7 +253,7 @@ pub(super) async fn ask_backup(
     }
     let (name, place) = (&view.wanted.name, Path::attribute("restore").member("from"));
     if let Some(survivor) = restore.survivor() {
-        let told = if is_new {
+        let diagnostic = if is_new {
             let detail = "A new cluster has no members to recover from. Set restore.from to a backup; member:<key> \
                  applies only to an existing cluster.";
             Diagnostic::error(format!("There is no member {survivor}"), detail)
@@ -264,7 +264,7 @@ pub(super) async fn ask_backup(
                  with its data. Use this only after a permanent loss of quorum.",
             )
         };
-        diagnostics.push(told.at(place));
+        diagnostics.push(diagnostic.at(place));
         view.answers.backup = Some((restore.from.clone(), None));
         return;
     }
@@ -277,13 +277,13 @@ pub(super) async fn ask_backup(
             let summary = "The backup is not available";
             // The apply that creates a cluster may also create its backup. An existing cluster must not be stopped for
             // a missing one.
-            let told = if is_new && !error.is_permanent() {
+            let diagnostic = if is_new && !error.is_permanent() {
                 Diagnostic::warning(summary, format!("{cause} {hint}").trim())
             } else {
                 let detail = format!("{cause} Nothing was changed. {hint}");
                 Diagnostic::error(summary, detail.trim())
             };
-            return diagnostics.push(told.at(place));
+            return diagnostics.push(diagnostic.at(place));
         }
     };
     let mut detail = found.manifest.as_ref().map_or_else(

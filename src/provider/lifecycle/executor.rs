@@ -161,7 +161,7 @@ pub(crate) struct Limits {
 }
 
 /// Waves that undo each other would alternate forever, so a wave may change something only this many times.
-const TURNS: usize = 3;
+const MAX_REPEATS: usize = 3;
 
 /// The initial and the maximum delay between retries.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
@@ -203,7 +203,7 @@ pub(crate) async fn run<W: Work>(
             return Err(Error::Stuck(first.clone()));
         }
         let changed = wave(work, &next, deadline, &limits, round).await?;
-        if !changed.is_empty() && turn(&mut turns, &next.wave) >= TURNS {
+        if !changed.is_empty() && turn(&mut turns, &next.wave) >= MAX_REPEATS {
             return Err(Error::Stuck(first.clone()));
         }
         done.extend(changed);

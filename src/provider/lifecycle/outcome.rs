@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn the_status_stays_known_where_nothing_is_wrong_or_no_setting_changes() {
+    fn status_stays_known_if_healthy_or_settings_are_unchanged() {
         let ready = object(Value::string("ready"), Value::Null, 1);
         let mut planned = object(Value::string("ready"), Value::Bool(true), 1);
         assert!(stores_settings(&ready, &mut planned));

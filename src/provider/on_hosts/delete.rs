@@ -64,7 +64,7 @@ async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnos
     let context = ready(setup)?;
     let target = Target::read::<K>(&context, state)?;
     let mut diagnostics = K::before_removal(&context, &target, state).await?;
-    diagnostics.extend(take_off::<K>(&target, state).await?);
+    diagnostics.extend(remove_from_hosts::<K>(&target, state).await?);
     diagnostics.extend(K::after_removal(&target).await);
     Ok(diagnostics)
 }
@@ -73,7 +73,7 @@ async fn try_delete<K: Kind>(setup: &Setup, current: &Current) -> Result<Diagnos
 ///
 /// # Errors
 /// The removal failed on a host.
-pub(super) async fn take_off<K: Kind>(
+pub(super) async fn remove_from_hosts<K: Kind>(
     target: &Target<K::Desired>,
     state: &Value,
 ) -> Result<Diagnostics, Diagnostics> {

@@ -56,7 +56,7 @@ use crate::{
 };
 
 /// Timeout for observing the hosts during a change.
-const LOOK: Duration = Duration::from_secs(30);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The provider-side behaviour that is specific to one resource type.
 #[async_trait]
@@ -242,7 +242,9 @@ pub(crate) async fn see_all<K: Kind>(
 ) -> Result<(Observed, Option<HostError>), HostError> {
     locked.keep().await?;
     let request = |key: &NodeKey| K::request(desired, key, Stage::Change);
-    let (facts, failures) = hosts.observe_all(&desired.owner(), LOOK, request).await;
+    let (facts, failures) = hosts
+        .observe_all(&desired.owner(), OBSERVE_TIMEOUT, request)
+        .await;
 
     let unseen = facts.values().find_map(|fact| match fact {
         Fact::Unknown(why) => Some(why.clone()),

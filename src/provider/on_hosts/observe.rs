@@ -61,8 +61,8 @@ pub(crate) fn unseen(hosts: &Hosts, facts: &Facts, failures: &[HostError]) -> Di
         diagnostics.push(error.diagnostic(format!("Cannot manage host {host}")));
     }
     for (key, fact) in facts {
-        let is_told = failures.iter().any(|error| error.key() == Some(key));
-        if let (Fact::Unknown(why), false) = (fact, is_told) {
+        let is_reported = failures.iter().any(|error| error.key() == Some(key));
+        if let (Fact::Unknown(why), false) = (fact, is_reported) {
             let host = &hosts.target(key).host;
             diagnostics.error(format!("Cannot manage host {host}"), why.clone());
         }
@@ -85,7 +85,7 @@ pub(crate) fn warn_unseen(
         let error = failures.iter().find(|error| error.key() == Some(key));
         let is_broken = error.is_some_and(HostError::is_broken);
         let is_wrong_key = error.is_some_and(HostError::is_wrong_key);
-        let came_to = if is_wrong_key {
+        let outcome = if is_wrong_key {
             "presented an unexpected host key"
         } else if is_broken {
             "cannot be managed"
@@ -93,7 +93,7 @@ pub(crate) fn warn_unseen(
             "could not be observed"
         };
         let summary = format!(
-            "{what}: host {} of node \"{key}\" {came_to}",
+            "{what}: host {} of node \"{key}\" {outcome}",
             hosts.target(key).host
         );
         let mut diagnostic = match error {

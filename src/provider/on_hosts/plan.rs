@@ -175,7 +175,7 @@ async fn plan_change<K: Kind>(
         ..View::of(wanted, known.clone())
     };
     if let Some(target) = target::<K>(setup, read, &view.wanted, diagnostics) {
-        look_behind::<K>(&target, prior, read, &mut view, diagnostics).await;
+        observe_rerouted::<K>(&target, prior, read, &mut view, diagnostics).await;
         let former = view.before.as_ref().map(OnHosts::wanted_ports);
         let mut ports = view.wanted.wanted_ports();
         ports.retain(|(_, port)| {
@@ -264,7 +264,7 @@ fn guard<D: OnHosts>(
 
 /// Observes the hosts whose connection settings changed. The refresh used the old settings, and the new ones may lead
 /// to another machine.
-async fn look_behind<K: Kind>(
+async fn observe_rerouted<K: Kind>(
     target: &Target<K::Desired>,
     prior: &Value,
     read: &Read<K::Desired>,

@@ -16,7 +16,7 @@ use tf_plugin::{
     provider::{Change, Outcome},
 };
 
-use super::{Job, Kind, Target, delete::take_off, observe::unseen, stored};
+use super::{Job, Kind, Target, delete::remove_from_hosts, observe::unseen, stored};
 use crate::{
     config::timeouts::{self, limits},
     context::{Context, Setup, ready},
@@ -29,7 +29,7 @@ use crate::{
 };
 
 pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcome {
-    let mut told = Diagnostics::new();
+    let mut collected = Diagnostics::new();
     let consent = Observed::load_consent(&change.private);
     for planned in intermediate_plans::<K>(setup, &change).await {
         let part = Change {
@@ -38,19 +38,19 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
         };
         match try_update::<K>(setup, &part, &consent).await {
             Ok(outcome) => {
-                told.extend(outcome.diagnostics);
+                collected.extend(outcome.diagnostics);
                 (change.prior, change.private) = (outcome.state, outcome.private);
             }
             Err(diagnostics) => {
-                told.extend(diagnostics);
-                return updated(change, Err(told));
+                collected.extend(diagnostics);
+                return updated(change, Err(collected));
             }
         }
     }
     let result = try_update::<K>(setup, &change, &consent).await;
     let mut outcome = updated(change, result);
-    told.extend(std::mem::take(&mut outcome.diagnostics));
-    outcome.diagnostics = told;
+    collected.extend(std::mem::take(&mut outcome.diagnostics));
+    outcome.diagnostics = collected;
     outcome
 }
 
@@ -149,7 +149,7 @@ async fn try_update<K: Kind>(
     locked.release().await;
     let next = "Completed steps are kept, and the next apply continues from there.";
     if let Err(error) = std::mem::replace(&mut ran.result, Ok(())) {
-        let mut told = diagnostics::run(&what, &error, next);
+        let mut failure = diagnostics::run(&what, &error, next);
         // A permanently lost host must not keep a run from storing the settings that allow a destroy, here and in
         // dependent resources.
         let is_as_before = before
@@ -157,10 +157,10 @@ async fn try_update<K: Kind>(
             .is_some_and(|before| !before.is_other(desired));
         let stores_settings = with_settings(&change.prior, &change.planned) != change.prior;
         if !matches!(error, Error::Blocked(_)) || !is_as_before || !stores_settings {
-            return Err(told.into());
+            return Err(failure.into());
         }
-        told.severity = Severity::Warning;
-        diagnostics.push(told);
+        failure.severity = Severity::Warning;
+        diagnostics.push(failure);
     }
     let not_applied = before.map(|before| before.not_applied(desired, &ran.seen));
     if let Some(reasons) = not_applied.filter(|reasons| !reasons.is_empty()) {
@@ -217,7 +217,7 @@ async fn leave<K: Kind>(
     match before.desired {
         Some(desired) if !leaving.is_empty() => {
             let target = Target::new(context, &before.nodes, None, desired)?;
-            take_off::<K>(&target, &state).await
+            remove_from_hosts::<K>(&target, &state).await
         }
         _ => Ok(Diagnostics::new()),
     }

@@ -349,7 +349,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_backup_is_never_that_of_another_cluster_of_the_name() {
+    fn latest_never_selects_another_cluster_with_the_same_name() {
         let name = |taken_s, cluster_id: &str| BackupName {
             taken_s,
             cluster_id: cluster_id.to_owned(),

@@ -24,13 +24,13 @@ impl ClusterWork<'_> {
         let mut request = self.request(items);
         request.claims_ports = true;
         request.ports = desired.ports().into_iter().map(u32::from).collect();
-        self.write_down(key, Note::Nothing, request).await?;
+        self.write_with_note(key, Note::Nothing, request).await?;
         Ok(Ensure::Added)
     }
 
     pub(super) async fn install_tmpfiles_rule(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let request = self.request(vec![cluster::tmpfiles_rule(self.desired)]);
-        self.write_down(key, Note::Nothing, request).await?;
+        self.write_with_note(key, Note::Nothing, request).await?;
         Ok(Ensure::Added)
     }
 
@@ -60,7 +60,7 @@ impl ClusterWork<'_> {
 
     /// Stops a member and transfers its data, keys and unit to the configured user. If interrupted, the next apply
     /// finds a stopped member and reinstalls all of it.
-    pub(super) async fn hand_to_user(&self, key: &NodeKey) -> Result<(), HostError> {
+    pub(super) async fn change_user(&self, key: &NodeKey) -> Result<(), HostError> {
         // Do this while the member still runs, so that a failure causes no outage.
         self.ensure(key, vec![cluster::user(self.desired)]).await?;
         let unit = names::unit(&self.desired.name, key);
@@ -86,7 +86,7 @@ impl ClusterWork<'_> {
         }
         let mut items = vec![cluster::user(self.desired)];
         items.extend(cluster::handed_over(self.desired, key));
-        self.write_down(key, Note::Relocated, self.request(items))
+        self.write_with_note(key, Note::Relocated, self.request(items))
             .await
     }
 
@@ -98,7 +98,7 @@ impl ClusterWork<'_> {
         note: Note,
     ) -> Result<Ensure, HostError> {
         let items = cluster::written(&self.for_now(key), key, phase);
-        self.write_down(key, note, self.request(items)).await
+        self.write_with_note(key, note, self.request(items)).await
     }
 
     pub(super) async fn enable(&self, key: &NodeKey) -> Result<Ensure, HostError> {

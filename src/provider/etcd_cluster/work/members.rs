@@ -14,7 +14,7 @@ use planner::{
     observation::facts::Fact,
 };
 
-use super::{ClusterWork, LOOK, Waiting, held};
+use super::{ClusterWork, OBSERVE_TIMEOUT, Waiting, held};
 use crate::{
     common::{self, control, control_within, ensured},
     etcd_cluster::observe,
@@ -26,34 +26,35 @@ use crate::{
 
 /// How long members may take to become voters with a quorum. Elections take seconds, and replaying a large database
 /// takes a minute.
-const HEALTHY: Duration = Duration::from_mins(3);
+const HEALTH_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// After this delay, peer connectivity is checked once. Members are usually healthy in a third of it.
-const DOUBTS: Duration = Duration::from_secs(10);
+const DIAGNOSE_AFTER: Duration = Duration::from_secs(10);
 
 /// How long to wait for systemd when a member starts. An immediate crash shows by then, and a slow start is polled
 /// instead.
-const PROMPT: Duration = Duration::from_secs(20);
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Before it serves clients, a member asks all peers for their data hash (`corrupt.go`, `InitialCheck`), and waits 15
 /// s for each peer that is in the same phase. A peer that has not started yet refuses immediately.
-const APART: Duration = Duration::from_secs(1);
+const START_STAGGER: Duration = Duration::from_secs(1);
 
 /// Timeout of one health query while waiting for a member, in milliseconds.
-const BRIEF_MS: u32 = 400;
+const QUERY_TIMEOUT_MS: u32 = 400;
 
 /// The timeout once the member is late. A busy host or a slow disk cannot respond within the short one.
-const PATIENT_MS: u32 = 2000;
+const LATE_QUERY_TIMEOUT_MS: u32 = 2000;
 
 /// A member that systemd has restarted this often will not recover by itself.
-const CRASHES: u32 = 3;
+const MAX_CRASHES: u32 = 3;
 
 /// etcd's error for a learner that has not caught up (`ErrGRPCLearnerNotReady`).
-const BEHIND: &str = "in sync with leader";
+const LEARNER_NOT_READY: &str = "in sync with leader";
 
 /// systemd restarts a member that exited, but not one that it refused to start.
 fn is_down(unit: &UnitFact) -> bool {
-    unit.active_state == "inactive" || (unit.restarts >= CRASHES && unit.active_state != "active")
+    unit.active_state == "inactive"
+        || (unit.restarts >= MAX_CRASHES && unit.active_state != "active")
 }
 
 impl ClusterWork<'_> {
@@ -61,7 +62,7 @@ impl ClusterWork<'_> {
     pub(super) async fn start_all(&self, nodes: &[NodeKey]) -> Result<(), HostError> {
         let has_data = |key: &NodeKey| held(&self.last).has_data(self.desired, key);
         let apart = if nodes.iter().any(has_data) {
-            APART
+            START_STAGGER
         } else {
             Duration::ZERO
         };
@@ -78,7 +79,7 @@ impl ClusterWork<'_> {
     /// A stopped member starts with the content of its files, so record that first.
     pub(super) async fn start(&self, key: &NodeKey) -> Result<Ensure, HostError> {
         let items = cluster::to_start(self.desired, &held(&self.last), key);
-        self.write_down(key, Note::Started, self.request(items))
+        self.write_with_note(key, Note::Started, self.request(items))
             .await?;
         let unit = names::unit(&self.desired.name, key);
         control(self.hosts, key, &self.owner(), &unit, Verb::Start, false).await
@@ -86,10 +87,14 @@ impl ClusterWork<'_> {
 
     pub(super) async fn healthy(&self, nodes: &[NodeKey]) -> Result<Ensure, HostError> {
         // Query only the members, with a short timeout: a read would block until there is a leader.
-        let is_late = held(&self.waiting).is_some_and(|waiting| waiting.is_doubted);
+        let is_late = held(&self.waiting).is_some_and(|waiting| waiting.is_diagnosed);
         let queries = join_all(nodes.iter().map(|key| async move {
             let query = EtcdQuery {
-                timeout_ms: if is_late { PATIENT_MS } else { BRIEF_MS },
+                timeout_ms: if is_late {
+                    LATE_QUERY_TIMEOUT_MS
+                } else {
+                    QUERY_TIMEOUT_MS
+                },
                 ..observe::member(self.desired, key)
             };
             let request = ObserveRequest {
@@ -118,7 +123,7 @@ impl ClusterWork<'_> {
                 return Ok(Ensure::NotNeeded);
             }
             // Start it again and wait, to learn why it exits.
-            self.see_start(key, Verb::Start)
+            self.start_and_check(key, Verb::Start)
                 .await
                 .map_err(|error| self.crashed(key, error))?;
         }
@@ -138,9 +143,18 @@ impl ClusterWork<'_> {
     }
 
     /// Starts a member through systemd, and detects an immediate exit.
-    async fn see_start(&self, key: &NodeKey, verb: Verb) -> Result<(), HostError> {
+    async fn start_and_check(&self, key: &NodeKey, verb: Verb) -> Result<(), HostError> {
         let unit = names::unit(&self.desired.name, key);
-        match control_within(self.hosts, key, &self.owner(), &unit, verb, Some(PROMPT)).await {
+        match control_within(
+            self.hosts,
+            key,
+            &self.owner(),
+            &unit,
+            verb,
+            Some(START_TIMEOUT),
+        )
+        .await
+        {
             Err(error) if error.failed_with(Kind::Deadline) => Ok(()),
             other => other.map(|_| ()),
         }
@@ -149,16 +163,22 @@ impl ClusterWork<'_> {
     /// The error for a started member that is not healthy yet. It is retried until a timeout, unless the member cannot
     /// reach its peers.
     async fn waited(&self, key: &NodeKey, lacks: String) -> HostError {
-        let Waiting { since, is_doubted } = *held(&self.waiting).get_or_insert_with(Waiting::new);
-        let is_over = since.elapsed() >= HEALTHY;
-        if since.elapsed() < DOUBTS || (is_doubted && !is_over) {
+        let Waiting {
+            since,
+            is_diagnosed,
+        } = *held(&self.waiting).get_or_insert_with(Waiting::new);
+        let is_over = since.elapsed() >= HEALTH_TIMEOUT;
+        if since.elapsed() < DIAGNOSE_AFTER || (is_diagnosed && !is_over) {
             return HostError::NotYet(lacks);
         }
         if let Some(waiting) = &mut *held(&self.waiting) {
-            waiting.is_doubted = true;
+            waiting.is_diagnosed = true;
         }
-        let look = |key: &_| observe::doubts(self.desired, key);
-        let (facts, _) = self.hosts.observe_all(&self.owner(), LOOK, look).await;
+        let look = |key: &_| observe::diagnose_start(self.desired, key);
+        let (facts, _) = self
+            .hosts
+            .observe_all(&self.owner(), OBSERVE_TIMEOUT, look)
+            .await;
         let observed = Observed::of(facts);
         let unit = names::unit(&self.desired.name, key);
         let unit_fact = observed.host(key).and_then(|host| host.units.get(&unit));
@@ -180,7 +200,10 @@ impl ClusterWork<'_> {
         let mut cut_off = cluster::cut_off(self.desired, &observed, &[key]);
         if !cut_off.is_empty() {
             // A member that started listening between two probes looks like a firewall, so probe again.
-            let (facts, _) = self.hosts.observe_all(&self.owner(), LOOK, look).await;
+            let (facts, _) = self
+                .hosts
+                .observe_all(&self.owner(), OBSERVE_TIMEOUT, look)
+                .await;
             cut_off = cluster::cut_off(self.desired, &Observed::of(facts), &[key]);
         }
         if cut_off.is_empty() && !is_over {
@@ -219,7 +242,10 @@ impl ClusterWork<'_> {
             );
         }
         HostError::Refused {
-            why: format!("{lacks} {} s after the start{says}", HEALTHY.as_secs()),
+            why: format!(
+                "{lacks} {} s after the start{says}",
+                HEALTH_TIMEOUT.as_secs()
+            ),
             hint,
         }
     }
@@ -244,10 +270,10 @@ impl ClusterWork<'_> {
     /// `moves` is whether the member changes its system user.
     pub(super) async fn restart(&self, key: &NodeKey, moves: bool) -> Result<Ensure, HostError> {
         if moves {
-            self.hand_to_user(key).await?;
+            self.change_user(key).await?;
         }
-        self.see_start(key, Verb::Restart).await?;
-        self.write_down(key, Note::Started, self.request(Vec::new()))
+        self.start_and_check(key, Verb::Restart).await?;
+        self.write_with_note(key, Note::Started, self.request(Vec::new()))
             .await?;
         Ok(Ensure::Updated)
     }
@@ -454,7 +480,7 @@ impl ClusterWork<'_> {
             .await
             .map_err(|error| {
                 // Transferring a large database takes longer than the usual wait for a "not yet" response.
-                if runs && error.line().contains(BEHIND) {
+                if runs && error.line().contains(LEARNER_NOT_READY) {
                     HostError::NotYet(error.line())
                 } else {
                     error

@@ -45,7 +45,7 @@ use crate::{
 };
 
 /// Timeout for observing a host.
-const LOOK: Duration = Duration::from_secs(30);
+const OBSERVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long members may be without a leader after a step of the change itself. Elections take seconds.
 const ELECTION: Duration = Duration::from_secs(30);
@@ -55,14 +55,14 @@ const ELECTION: Duration = Duration::from_secs(30);
 struct Waiting {
     since: Instant,
     /// Whether peer connectivity has been checked.
-    is_doubted: bool,
+    is_diagnosed: bool,
 }
 
 impl Waiting {
     fn new() -> Self {
         Self {
             since: Instant::now(),
-            is_doubted: false,
+            is_diagnosed: false,
         }
     }
 }
@@ -147,7 +147,7 @@ impl<'a> ClusterWork<'a> {
     }
 
     /// Writes items together with a journal note, which is written first.
-    async fn write_down(
+    async fn write_with_note(
         &self,
         key: &NodeKey,
         note: Note,
@@ -161,7 +161,7 @@ impl<'a> ClusterWork<'a> {
     }
 
     /// The error for a host that became unreachable during this run, while it is still being waited for.
-    fn went_away(&self, troubles: Vec<HostError>) -> Option<HostError> {
+    fn became_unreachable(&self, troubles: Vec<HostError>) -> Option<HostError> {
         let last = held(&self.last);
         troubles.into_iter().find(|error| {
             let key = error.key();
@@ -187,7 +187,8 @@ impl Work for ClusterWork<'_> {
         self.locked.keep().await?;
         self.settled().await?;
         let is_creation = self.run.announced.is_none();
-        let (facts, mut troubles) = observe::all(self.hosts, self.desired, LOOK, is_creation).await;
+        let (facts, mut troubles) =
+            observe::all(self.hosts, self.desired, OBSERVE_TIMEOUT, is_creation).await;
         let observed = Observed::of(facts);
         let is_seen = observed.hosts.values().any(|fact| fact.known().is_some());
         if (self.run.needs_every_host(&observed) || !is_seen) && !troubles.is_empty() {
@@ -196,12 +197,14 @@ impl Work for ClusterWork<'_> {
         if !is_seen {
             return Err(HostError::NotYet("no host responds".to_owned()));
         }
-        let is_ca_silent = *held(&self.signs_last);
-        let plan = self.run.next(self.desired, &observed, is_ca_silent)?;
+        let is_ca_unreachable = *held(&self.signs_last);
+        let plan = self.run.next(self.desired, &observed, is_ca_unreachable)?;
         let wave = plan.wave();
         if wave.is_empty()
             && !plan.blocked.is_empty()
-            && let Some(error) = self.went_away(troubles).or_else(|| self.settles(&observed))
+            && let Some(error) = self
+                .became_unreachable(troubles)
+                .or_else(|| self.settles(&observed))
         {
             return Err(error);
         }

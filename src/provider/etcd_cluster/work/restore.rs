@@ -60,7 +60,12 @@ impl ClusterWork<'_> {
             self.control_all(&others, Verb::Stop).await?;
             self.control_all(&leaders, Verb::Stop).await?;
         }
-        try_join_all(nodes.iter().map(|key| self.give_data(key, &begun, stops))).await?;
+        try_join_all(
+            nodes
+                .iter()
+                .map(|key| self.replace_data(key, &begun, stops)),
+        )
+        .await?;
         Ok(Ensure::Updated)
     }
 
@@ -86,7 +91,7 @@ impl ClusterWork<'_> {
             is_done,
             ..begun.clone()
         };
-        self.write_down(key, Note::Restored(restored), self.request(Vec::new()))
+        self.write_with_note(key, Note::Restored(restored), self.request(Vec::new()))
             .await?;
         Ok(())
     }
@@ -132,7 +137,7 @@ impl ClusterWork<'_> {
 
     /// Moves a member's data aside and replaces it with the backup. A creation records the restore first, because the
     /// record must exist from the first quorum on. After an interruption, the missing data is detected.
-    async fn give_data(
+    async fn replace_data(
         &self,
         key: &NodeKey,
         begun: &Restored,
@@ -149,7 +154,7 @@ impl ClusterWork<'_> {
             self.write(key, InitialState::Existing, Note::Nothing)
                 .await?;
             if self.gets_another_user(key) {
-                self.hand_to_user(key).await?;
+                self.change_user(key).await?;
             }
             self.ensure(key, cluster::data(&located, key)).await?;
         } else {

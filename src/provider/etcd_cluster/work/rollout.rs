@@ -8,7 +8,7 @@ use semver::Version;
 use tf_plugin::Value;
 use tokio::time::Instant;
 
-use super::{ClusterWork, LOOK, roots, signing};
+use super::{ClusterWork, OBSERVE_TIMEOUT, roots, signing};
 use crate::{
     common::held,
     etcd_cluster::observe,
@@ -90,7 +90,11 @@ impl<'a, 'b> Apply<'a, 'b> {
         let result = match task {
             Task::Converge(target) => return Box::pin(self.converge(&target, guards)).await,
             Task::Observe(desired) => {
-                self.seen = Observed::of(observe::all(hosts, &desired, LOOK, false).await.0);
+                self.seen = Observed::of(
+                    observe::all(hosts, &desired, OBSERVE_TIMEOUT, false)
+                        .await
+                        .0,
+                );
                 Ok(())
             }
             Task::Run(desired, steps) => {
@@ -105,7 +109,7 @@ impl<'a, 'b> Apply<'a, 'b> {
             }
             Task::InstallRoots(overlap) => roots::install_both(job, &self.seen, &overlap).await,
             Task::VerifyCertificates(desired) => {
-                signing::are_shown(hosts, &desired, &self.seen).await
+                signing::verify_served(hosts, &desired, &self.seen).await
             }
             Task::CleanUp(items) => {
                 let calls = items

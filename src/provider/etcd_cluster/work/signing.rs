@@ -20,7 +20,7 @@ use crate::{
 ///
 /// # Errors
 /// A member serves an old certificate, or none.
-pub(super) async fn are_shown(
+pub(super) async fn verify_served(
     hosts: &Hosts,
     desired: &Desired,
     seen: &Observed,
@@ -98,8 +98,8 @@ impl ClusterWork<'_> {
 
     /// Whether signing failed and other steps can run without the CA.
     fn can_wait(&self, observed: &Observed) -> bool {
-        let is_silent = *held(&self.signs_last);
-        is_silent
+        let is_unreachable = *held(&self.signs_last);
+        is_unreachable
             && !cluster::plan_without_ca(self.desired, observed)
                 .steps
                 .is_empty()

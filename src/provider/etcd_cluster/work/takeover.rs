@@ -36,12 +36,12 @@ impl ClusterWork<'_> {
         } else {
             Note::Nothing
         };
-        self.write_down(key, note, request).await?;
+        self.write_with_note(key, note, request).await?;
         Ok(Ensure::Updated)
     }
 
     pub(super) async fn adopt(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        self.write_down(key, Note::Bootstrapped, self.request(Vec::new()))
+        self.write_with_note(key, Note::Bootstrapped, self.request(Vec::new()))
             .await
     }
 
@@ -72,7 +72,7 @@ impl ClusterWork<'_> {
         };
         let root = self.root.get_or_try_init(|| self.find_root()).await?;
         // From here on, a failure leaves a cluster that must be stored in the state.
-        self.write_down(key, Note::TakenOver, self.request(Vec::new()))
+        self.write_with_note(key, Note::TakenOver, self.request(Vec::new()))
             .await?;
         self.ask_to_take_over(key, &origin, true).await?;
         let mut items = cluster::prepared(self.desired, key, root);
@@ -81,7 +81,7 @@ impl ClusterWork<'_> {
         let mut request = self.request(items);
         request.claims_ports = true;
         request.ports = self.desired.ports().into_iter().map(u32::from).collect();
-        self.write_down(key, Note::Nothing, request).await?;
+        self.write_with_note(key, Note::Nothing, request).await?;
         self.start(key).await?;
         Ok(Ensure::Updated)
     }

@@ -66,7 +66,7 @@ const A: &[Step] = &[Step("a", 1)];
 const B: &[Step] = &[Step("b", 1)];
 
 #[tokio::test]
-async fn waves_that_undo_each_other_come_to_an_end() {
+async fn stops_waves_that_undo_each_other() {
     let waves = [A, B, A, B, A, B, A, B];
     let error = run_all(&waves, Ensure::Updated)
         .await
@@ -88,7 +88,7 @@ async fn waves_that_undo_each_other_come_to_an_end() {
 }
 
 #[tokio::test]
-async fn what_was_not_done_leaves_out_what_lanes_beside_it_did() {
+async fn remaining_steps_exclude_those_completed_in_other_lanes() {
     let first = [
         Step("a", 1),
         Step("a", 9),
@@ -145,7 +145,7 @@ impl Work for Endless {
 }
 
 #[tokio::test]
-async fn a_step_that_does_not_end_is_cut_at_the_deadline_or_when_asked() {
+async fn aborts_a_hanging_step_on_timeout_or_interrupt() {
     for (may_be_cut, timeout_ms) in [(false, 100), (true, 60_000)] {
         let (sender, stop) = watch::channel(false);
         let limits = Limits {
