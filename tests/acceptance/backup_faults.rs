@@ -45,7 +45,7 @@ fn disturbed(cloud: &Cloud, host: &Host, command: &[&str]) -> Result<Output, Box
     .concat();
     thread::scope(|scope| {
         let backup = scope.spawn(|| host.root(&take));
-        let begun = until("the upload has begun", || {
+        let begun = until("the upload has started", || {
             asked(cloud, "UploadPart") > before
         });
         let done = host.root_text(command);

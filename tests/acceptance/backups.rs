@@ -279,7 +279,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     let link = link.replace("sudo ", "").replace("k8s", "demo");
     watched.root_text(&["sh", "-ec", &link])?;
     let read = ["curl", "--silent", "http://127.0.0.1:9100/metrics"];
-    until("the exporter tells of the rehearsal", || {
+    until("the exporter reports the rehearsal", || {
         let restored =
             "etcd_backup_rehearsal_timestamp_seconds{cluster=\"demo\",schedule=\"demo\"}";
         let read = watched.root_text(&read);

@@ -123,12 +123,12 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     let version = client.root_text(&["sh", "-c", &curl])?;
     assert!(version.contains("etcdserver"), "{version}");
 
-    until("the service was told of its first certificate", || {
+    until("the service was notified of its first certificate", || {
         reloads(client) > 0
     })?;
     let before = reloads(client);
     client.root_text(&["sh", "-c", RENEW])?;
-    until("the service was told of a renewal", || {
+    until("the service was notified of a renewal", || {
         reloads(client) > before
     })?;
     site.expect_no_change()?;

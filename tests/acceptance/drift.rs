@@ -202,7 +202,7 @@ fn unrepairable_drift_is_reported_and_left_alone() -> Outcome {
     assert!(!plan.text.contains("mine.conf"), "{plan}");
     drop_in("ExecStart=\\nExecStart=/bin/sleep 1000")?;
     let plan = site.plan()?;
-    assert_eq!(plan.code, 0, "no apply mends it: {plan}");
+    assert_eq!(plan.code, 0, "no apply repairs it: {plan}");
     plan.expect_says("etcd-demo-2.service on");
     plan.expect_says("a drop-in overrides");
     plan.expect_says("/etc/systemd/system/etcd-demo-2.service.d/mine.conf");

@@ -93,7 +93,7 @@ fn squat(host: &Host) -> Outcome {
         ]
     };
     host.root_text(command)?;
-    tests::cluster::until("somebody listens", || {
+    tests::cluster::until("the port is in use", || {
         host.root_text(&["ss", "-Hltn", "sport = :2380"])
             .is_ok_and(|text| !text.is_empty())
     })
@@ -217,7 +217,7 @@ fn apply_waits_for_a_temporarily_unreachable_host() -> Outcome {
     {
         assert!(
             Instant::now() < end && child.try_wait()?.is_none(),
-            "the creation has not begun"
+            "the creation has not started"
         );
         std::thread::sleep(Duration::from_millis(5));
     }

@@ -82,7 +82,7 @@ pub(crate) fn apply_and_kill(
             if let Some(mut output) = child.stderr.take() {
                 output.read_to_string(&mut text)?;
             }
-            assert!(status.success(), "an apply that nobody killed: {text}");
+            assert!(status.success(), "an apply that was not killed: {text}");
             return Ok(false);
         }
         assert!(
@@ -113,7 +113,7 @@ fn killing_the_cli_stops_the_provider_and_the_helper() -> Outcome {
     let host = &site.hosts()[0];
     let log = site.directory().join("provider.log");
     let mut cli = site.start(&["apply", "-auto-approve", "-no-color"], &log)?;
-    until("the creation has begun", || {
+    until("the creation has started", || {
         !events(&log, Kill::Steps).is_empty()
     })?;
     let started = providers(&cli);
@@ -153,7 +153,7 @@ fn destroy_and_kill(site: &Site, log: &Path) -> Outcome {
         .env("TF_LOG_PROVIDER", "debug")
         .env("TF_LOG_PATH", log);
     let mut cli = log_at.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
-    until("the removal has begun", || {
+    until("the removal has started", || {
         let text = fs::read_to_string(log).unwrap_or_default();
         text.contains("call=Remove") || text.contains("call=\"Remove\"")
     })?;

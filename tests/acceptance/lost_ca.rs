@@ -412,7 +412,7 @@ mod soak {
                 let restart = ["systemctl", "restart", "--no-block", &unit];
                 site.hosts()[number - 1].root_text(&restart)?;
             }
-            until("nobody is let in any more", || {
+            until("all clients are rejected", || {
                 ask(site, 2, &["get", "key"]).is_err()
             })
         })?;

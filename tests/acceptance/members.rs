@@ -57,7 +57,7 @@ fn begun(site: &Site) -> Result<Child, Box<dyn std::error::Error>> {
     {
         assert!(
             Instant::now() < end && child.try_wait()?.is_none(),
-            "the change has not begun"
+            "the change has not started"
         );
         std::thread::sleep(Duration::from_millis(5));
     }

@@ -231,7 +231,7 @@ resource "etcd_cluster" "demo" {{
         assert_eq!(life(&inspect(host, path)?), 3600 + BACKDATED, "{path}");
     }
     site.expect_no_change()?;
-    assert_eq!(processes(&site)?, before, "nobody was restarted");
+    assert_eq!(processes(&site)?, before, "no member was restarted");
     let health = health(&site, 3)?;
     assert_eq!(health.matches("is healthy").count(), 3, "{health}");
     // The longest that there is.

@@ -221,7 +221,7 @@ resource "etcd_cluster" "demo" {
     assert_eq!(
         site.state(CLUSTER)?["id"],
         id,
-        "it was adopted, not made anew"
+        "it was adopted, not recreated"
     );
     assert!(site.member(1).etcdctl(&["get", "key"])?.contains("value"));
     // Once a state has refreshed it, it no longer counts as an unfinished creation.

@@ -186,7 +186,7 @@ fn a_cluster_whose_certificates_have_all_expired_comes_back_in_one_apply() -> Ou
             &format!("etcd-demo-{number}"),
         ])?;
     }
-    until("nobody is let in any more", || {
+    until("all clients are rejected", || {
         member.etcdctl(&["get", "key"]).is_err()
     })?;
     let plan = site.plan()?;
@@ -256,7 +256,7 @@ mod soak {
             })
         })?;
         assert!(requests > 0, "clients were at work");
-        assert_eq!(processes()?, started, "nobody was restarted");
+        assert_eq!(processes()?, started, "no member was restarted");
         for host in site.hosts() {
             host.root_text(&["sh", "-ec", AS_WRITTEN])?;
             let next = host.root_text(&[
@@ -319,7 +319,7 @@ mod soak {
         let now = of_all()?;
         let mut pairs = now.iter().flatten().zip(before.iter().flatten());
         assert!(pairs.all(|(now, before)| now != before), "{now:?}");
-        assert_eq!(processes()?, started, "nobody was restarted");
+        assert_eq!(processes()?, started, "no member was restarted");
         let timer = "step-renew-demo-peer.timer";
         assert!(third.root_text(&["systemctl", "is-active", timer]).is_err());
         site.expect_no_change()?;

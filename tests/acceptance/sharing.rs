@@ -73,7 +73,11 @@ fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
     let trust = trusted(host)?;
     site.apply()?.expect_ok();
     site.expect_no_change()?;
-    assert_eq!(trusted(host)?, trust, "our CA is nobody else's business");
+    assert_eq!(
+        trusted(host)?,
+        trust,
+        "our CA must not be in the system trust store"
+    );
     let members = [
         ("k8s", 2379, "3.5.35"),
         ("events", 2479, "3.6.16"),

@@ -103,7 +103,7 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     let started = third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"])?;
     let cluster = site.state("etcd_cluster.demo")?;
     first.kill()?;
-    assert!(renew(third).is_err(), "nobody signs");
+    assert!(renew(third).is_err(), "no CA signs");
     site.write("main.tf", &configuration(&site, &[1, 2], 2))?;
     let begun = Instant::now();
     site.apply()?.expect_ok();

@@ -9,8 +9,8 @@ use crate::http::{Reply, Request};
 pub const KEY: &str =
     "arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab";
 
-/// What was encrypted: the secret and its context, by the number that stands for it outside. And the one key that
-/// somebody made.
+/// Each encrypted secret and its context, by the number that serves as its ciphertext, and the one
+/// key that a client created.
 #[derive(Debug, Default)]
 pub(crate) struct Secrets(Vec<(String, Value)>, Option<Made>);
 
@@ -64,7 +64,7 @@ impl Secrets {
         }
     }
 
-    /// What becomes of the key that somebody made.
+    /// The state of the key that a client created.
     fn look_after(&mut self, operation: &str, body: &Value) -> Result<Value, &'static str> {
         let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
         if operation == "CreateKey" {

@@ -1,7 +1,7 @@
-//! A bucket and a key service on this machine that fail on demand.
+//! A local S3 bucket and KMS that fail on demand.
 //!
-//! Backups are proven against a real S3 server. What a real one does only on its worst day, it does here when it is asked
-//! to; and AWS gives nobody its key service to run.
+//! Backups are also tested against a real S3 server. This mock produces the failures that a real
+//! server rarely does, and AWS KMS cannot be run locally.
 
 mod http;
 mod kms;
@@ -43,7 +43,7 @@ struct State {
     log: Vec<String>,
 }
 
-/// A server. It ends with its last copy.
+/// A server that stops when its last clone is dropped.
 #[derive(Debug)]
 pub struct Cloud {
     address: SocketAddr,
@@ -116,7 +116,7 @@ impl Cloud {
             .insert(key.to_owned(), bytes);
     }
 
-    /// Uploads that were begun and neither completed nor given up.
+    /// Multipart uploads that are neither completed nor aborted.
     pub fn unfinished_uploads(&self) -> usize {
         held(&self.state).objects.unfinished()
     }
@@ -135,7 +135,7 @@ impl Cloud {
 impl Drop for Cloud {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
-        // It looks when somebody comes.
+        // A connection wakes the listener, which then checks whether to stop.
         let _ = TcpStream::connect(self.address);
     }
 }

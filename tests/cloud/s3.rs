@@ -116,7 +116,7 @@ impl Objects {
         }
     }
 
-    /// Uploads that nobody has ended.
+    /// Unfinished multipart uploads.
     pub(crate) fn unfinished(&self) -> usize {
         self.uploads.len()
     }

@@ -8,9 +8,10 @@ use crate::command::command;
 /// Says to a test that it has the process for itself.
 const VARIABLE: &str = "ETCD_TEST_RUNS_ALONE";
 
-/// Whether this process runs one test alone. If not, it runs `test` in such a process, and fails if that fails.
+/// Whether this process runs one test alone. If not, it runs `test` in such a process, and fails if
+/// that fails.
 ///
-/// `test` is the test's name as its program lists it, such as `memory::an_upload_stays_flat`.
+/// `test` is the test's name as its binary lists it, such as `memory::an_upload_stays_flat`.
 pub fn is_alone(test: &str) -> bool {
     if env::var_os(VARIABLE).is_some() {
         return true;

@@ -1,5 +1,5 @@
-//! A mirror of release archives: upstream's own where they were downloaded, otherwise the built programs in the same
-//! layout. The same programs give the same bytes.
+//! A mirror of release archives: upstream's own where they were downloaded, otherwise the built
+//! binaries in the same layout. The same binaries give the same bytes.
 //!
 //! `etcd/v3.5.35/{etcd-v3.5.35-linux-amd64.tar.gz,SHA256SUMS}`,
 //! `step-ca/v0.30.2/{step-ca_linux_0.30.2_amd64.tar.gz,checksums.txt}`,
@@ -18,7 +18,7 @@ use crate::prebuilt::archive_name;
 use crate::program::{self, Program};
 use crate::progress;
 
-/// File that says from which built program an archive was made.
+/// The file that records which binary an archive was built from.
 const MADE_FROM: &str = ".made-from";
 /// Changes when the layout does.
 const LAYOUT: &str = "3";
@@ -29,7 +29,7 @@ pub enum Error {
     /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// The program that goes into it.
+    /// The binary to pack.
     #[error(transparent)]
     Program(#[from] program::Error),
     /// A file of the archive.
@@ -63,7 +63,7 @@ pub fn sha256sums(home: &Home) -> Option<PathBuf> {
     path.is_file().then_some(path)
 }
 
-/// Programs that hosts get.
+/// Binaries installed on hosts.
 const RELEASED: [&str; 3] = ["etcd", "step-ca", "step"];
 /// The line of etcd that a configuration gets that names no version.
 const DEFAULT_LINE: &str = "3.5.";
@@ -86,7 +86,7 @@ pub fn ensure_defaults(home: &Home) -> Result<PathBuf, Error> {
     Ok(home.archives())
 }
 
-/// Programs that a configuration without versions wants.
+/// The binaries that a configuration without versions needs.
 pub(crate) fn defaults() -> Result<Vec<Program>, program::Error> {
     let mut programs = Vec::new();
     for name in RELEASED {
@@ -140,7 +140,7 @@ fn make(home: &Home, program: &Program) -> Result<(), Error> {
     home::make_directory(
         release
             .parent()
-            .expect("a release lies in its program's directory"),
+            .expect("a release is in its binary's directory"),
     )?;
     remove(&release)?;
     fs::rename(&unfinished, &release).map_err(|source| Error::Write {
@@ -205,7 +205,7 @@ fn layout(program: &Program) -> Layout {
     }
 }
 
-/// Name that Go programs' releases give this machine's architecture.
+/// This machine's architecture, as Go releases name it.
 pub(crate) fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",

@@ -414,7 +414,7 @@ fn prepare(release: Release, root: &Path) -> Result<(), Error> {
             &format!("etc/systemd/system-generators/systemd-{name}-generator"),
         )?;
     }
-    // Hundreds of megabytes that no host looks at.
+    // Hundreds of megabytes that no host uses.
     for directory in ["var/cache/apt/archives", "var/lib/apt/lists"] {
         let path = root.join(directory);
         fs::remove_dir_all(&path)

@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_of_two_labs_never_meet() {
+    fn addresses_of_two_labs_never_overlap() {
         let addresses =
             |network: Network| [network.host(Family::V4, 1), network.host(Family::V6, 1)];
         assert_eq!(

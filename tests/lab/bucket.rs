@@ -21,7 +21,7 @@ pub const SECRET: &str = "correct-horse-battery";
 const BUCKET: &str = "states";
 /// Where objects lie: they may be large, and `/tmp` may be memory.
 const LARGE_FILES: &str = "/var/tmp";
-/// Tries to find a port that nobody else takes before the server does.
+/// Attempts to find a port that stays free until the server binds it.
 const TRIES: usize = 10;
 const LISTENS_WITHIN: Duration = Duration::from_secs(30);
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
@@ -32,7 +32,7 @@ pub enum Error {
     /// The lab's home.
     #[error(transparent)]
     Home(#[from] home::Error),
-    /// The program.
+    /// The server binary is unavailable.
     #[error(transparent)]
     Program(#[from] program::Error),
     /// Files, ports and processes of this machine.
@@ -150,7 +150,7 @@ fn spawn(
         .spawn()
 }
 
-/// Waits until somebody listens; false if the server ended instead, because another program took its port.
+/// Waits until the port is open. Returns false if the server exited because its port was taken.
 fn listens(child: &mut Child, address: SocketAddr) -> Result<bool, Error> {
     let end = Instant::now() + LISTENS_WITHIN;
     while !has_ended(child) && TcpStream::connect(address).is_err() {
@@ -161,7 +161,7 @@ fn listens(child: &mut Child, address: SocketAddr) -> Result<bool, Error> {
         }
         thread::sleep(LOOK_AGAIN);
     }
-    // The other program may be who listens.
+    // The listener may belong to another process.
     Ok(!has_ended(child))
 }
 

@@ -15,7 +15,7 @@ pub const GATE: &str = "/srv/gate";
 
 const STAND_IN: &str = include_str!("stand_in_imager.sh");
 
-/// Programs that the stand-in finds.
+/// Binaries available to the stand-in.
 const APPLETS: &str = "awk cat cut dd gzip mkdir mv rm sed sh sha256sum sleep tar tr";
 
 /// Containers without control groups, kernel keyring and network: a host of the lab is a container itself, and lets go of

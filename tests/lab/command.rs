@@ -1,4 +1,4 @@
-//! Runs other programs, and turns a failure into an error that shows what was run and what it said.
+//! Runs external commands. A failure becomes an error that shows the command and its output.
 
 use std::ffi::OsStr;
 use std::io;
@@ -9,26 +9,26 @@ use std::time::{Duration, Instant};
 
 use crate::progress;
 
-/// Bytes of a failed program's output that its error repeats.
+/// How many bytes of a failed command's output its error includes.
 const SHOWN_OUTPUT: usize = 2000;
-/// Time between two signs of life of a program that takes long.
+/// The interval between progress messages for a slow command.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
 
-/// A program could not be run to success.
+/// A command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The program did not start.
+    /// The command did not start.
     #[error("start `{argv}`")]
     Start {
-        /// The program and its arguments.
+        /// The command line.
         argv: String,
         /// Why.
         source: io::Error,
     },
-    /// The program ended with a failure.
+    /// The command exited with an error.
     #[error("`{argv}` ended with {status}: {output}")]
     Failed {
-        /// The program and its arguments.
+        /// The command line.
         argv: String,
         /// How it ended.
         status: ExitStatus,
@@ -58,9 +58,7 @@ pub(crate) fn with_lowest_priority(original: &Command) -> Command {
 
 /// A command of `argv`, with nothing on its standard input, isolated from AWS.
 pub(crate) fn command<S: AsRef<OsStr>>(argv: &[S]) -> Command {
-    let (program, arguments) = argv
-        .split_first()
-        .expect("a command line names its program");
+    let (program, arguments) = argv.split_first().expect("a command line is not empty");
     let mut command = Command::new(program);
     isolate_from_aws(command.args(arguments).stdin(Stdio::null()));
     command
@@ -107,7 +105,7 @@ pub(crate) fn long(what: &str, command: &mut Command) -> Result<String, Error> {
     })
 }
 
-/// The last part of a program's output, on whole characters.
+/// The tail of a command's output, cut at a character boundary.
 pub(crate) fn tail(text: &str) -> String {
     let text = text.trim();
     let mut start = text.len().saturating_sub(SHOWN_OUTPUT);

@@ -42,7 +42,7 @@ pub enum Error {
     /// The base of the hosts.
     #[error(transparent)]
     Base(#[from] base::Error),
-    /// The real programs.
+    /// An upstream binary is unavailable.
     #[error(transparent)]
     Program(#[from] program::Error),
     /// The release archives.
@@ -55,7 +55,7 @@ pub enum Error {
     #[error(transparent)]
     Lab(#[from] lab::Error),
     /// A check on a host.
-    #[error("look at the cluster from a host")]
+    #[error("inspect the cluster from a host")]
     Look {
         /// What failed.
         source: host::Error,

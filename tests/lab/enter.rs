@@ -1,4 +1,4 @@
-//! Programs in a Debian root that is not booted and stays as it is.
+//! Runs commands in a Debian root without booting or modifying it.
 
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
@@ -7,16 +7,16 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use crate::cgroup;
 use crate::command::{NO_AWS_METADATA, command};
 
-/// Debian's own directories of programs.
+/// Debian's default `PATH`.
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Roots that were entered. Two with one name would clear away each other's directories below /run.
 static ENTERED: AtomicU32 = AtomicU32::new(0);
 
-/// What a program sees of this machine beside the root. The network is this machine's.
+/// The parts of this machine that a command sees besides the root. The network is shared.
 #[derive(Debug, Default)]
 pub(crate) struct View {
-    /// Directories at their own places, which the program may change.
+    /// Writable directories, mounted at their original paths.
     pub(crate) shared: Vec<PathBuf>,
     /// The same, which it may only read.
     pub(crate) shown: Vec<PathBuf>,
@@ -27,11 +27,11 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// A command to which program and arguments are added. What it changes in `root` goes with its end, and it ends with
-    /// this process.
+    /// Returns a command to append a binary and arguments to. Its changes to `root` are discarded
+    /// when it exits, and it exits with this process.
     pub(crate) fn enter(&self, root: &Path, directory: &Path) -> Command {
         let mut nspawn = command(&[
-            // A root whose keeper was killed ends with it.
+            // The root is shut down if its supervising process is killed.
             "setpriv",
             "--pdeathsig",
             "KILL",

@@ -69,7 +69,7 @@ impl Home {
         self.root.join("bases")
     }
 
-    /// Built programs, one directory per program, version and source hash.
+    /// Built binaries, one directory per name, version and source hash.
     pub fn programs(&self) -> PathBuf {
         self.root.join("programs")
     }
@@ -109,7 +109,7 @@ impl Home {
         self.labs().join(DEFAULT_LAB).join("tofu")
     }
 
-    /// Takes the lock `name`, waiting for whoever holds it.
+    /// Takes the lock `name`, and waits while it is held.
     pub fn lock(&self, name: &str) -> Result<Lock, Error> {
         let path = self.root.join("locks").join(name);
         let file = OpenOptions::new()

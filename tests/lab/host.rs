@@ -54,12 +54,12 @@ pub enum Error {
         /// The host.
         host: String,
     },
-    /// A program inside ended with a failure.
+    /// A command on the host exited with an error.
     #[error("`{argv}` on host {host} ended with {status}: {output}")]
     Failed {
         /// The host.
         host: String,
-        /// The program and its arguments.
+        /// The command line.
         argv: String,
         /// How it ended.
         status: std::process::ExitStatus,

@@ -402,9 +402,9 @@ impl Lab {
     }
 }
 
-/// Removes the labs whose making was killed and those whose owner has ended.
+/// Removes labs whose creation was killed or whose owner has exited.
 ///
-/// One that cannot be removed is told and left: it must not keep others from working.
+/// A lab that cannot be removed is reported and skipped, so that it does not block others.
 pub fn sweep(home: &Home) -> Result<(), Error> {
     for name in Lab::names(home)? {
         if let Err(error) = sweep_one(home, &name) {

@@ -1,10 +1,12 @@
-//! Real hosts and real programs for tests, demo and bench, as a library for tests and behind `cargo lab` for people.
+//! Real hosts and upstream binaries for tests, the demo and benchmarks, as a library and as `cargo
+//! lab`.
 //!
-//! A host is a Debian root booted by systemd-nspawn: real systemd, real sshd, an address of its own on a bridge without
-//! uplink. The programs (etcd, step-ca, tofu) are downloaded or built from source once, and cached. The lab needs root on
-//! a Debian-like Linux; it installs what is missing and removes what a killed run left, and touches nothing else.
+//! A host is a Debian root booted by systemd-nspawn, with real systemd and sshd and its own address
+//! on a bridge without an uplink. The binaries (etcd, step-ca, tofu) are downloaded or built from
+//! source once, and cached. The lab needs root on a Debian-like Linux. It installs missing
+//! prerequisites, removes the leftovers of killed runs, and touches nothing else.
 //!
-//! Absent: anything that knows what the provider does. The lab gives hosts and programs; the tests say what should be so.
+//! The lab knows nothing about the provider's behaviour: all expectations are in the tests.
 
 pub mod alone;
 pub mod archive;

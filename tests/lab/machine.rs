@@ -20,7 +20,7 @@ const UP_WITHIN: Duration = Duration::from_secs(90);
 const STARTED_WITHIN: Duration = Duration::from_secs(10);
 /// Time for a killed process to be gone; the kernel first ends everything in its namespace.
 pub(crate) const GONE_WITHIN: Duration = Duration::from_secs(20);
-/// Pause between two looks at a condition that cannot be waited for.
+/// The polling interval for conditions that have no notification.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// Leaves the caller's session and control groups, says its number, and keeps the container running through reboots.
@@ -85,7 +85,7 @@ pub enum Error {
     NotUp {
         /// Its name.
         machine: String,
-        /// What it looked like last.
+        /// The last observed state.
         seen: String,
         /// The end of its console.
         console: String,
@@ -96,7 +96,7 @@ pub enum Error {
         /// Its name.
         machine: String,
     },
-    /// A program inside could not be run.
+    /// A command in the container could not be run.
     #[error("run inside machine {machine}")]
     Inside {
         /// Its name.
@@ -159,7 +159,8 @@ impl Machine {
             // Gone by itself in the meantime is as good.
             let _ = run(&["ip", "link", "delete", "dev", &link]);
         }
-        // Forked once more by setsid: the container becomes nobody's child, so that a test process need not reap it.
+        // setsid forks once more, which orphans the container so that a test process need not reap
+        // it.
         let mut start = command(&["setsid", "--fork", "sh", "-ceu", KEEP, "sh"]);
         start.arg(&console).arg(&pid_file).args(&groups).arg("--");
         start.arg("systemd-nspawn").arg(format!(
@@ -267,7 +268,7 @@ impl Machine {
     /// The first process inside the container, once the container has its own root.
     pub(crate) fn init(&self, keeper: &Process) -> Option<Process> {
         let init = keeper.only_child()?.only_child()?;
-        // Before it has changed its root, the child sees this machine: the marker tells the two apart.
+        // Until it changes its root, the child sees this machine. The marker distinguishes the two.
         let marker = fs::read_to_string(format!("/proc/{}/root{MARKER}", init.pid())).ok()?;
         (marker == self.marker && init.is_alive()).then_some(init)
     }

@@ -26,7 +26,7 @@ use lab::{
     repository, upstream,
 };
 
-/// A line for whoever reads; he may have seen enough and be gone.
+/// Prints a line, and tolerates a reader that has closed the pipe.
 macro_rules! say {
     ($($words:tt)*) => {
         let _ = std::io::Write::write_fmt(
@@ -102,7 +102,7 @@ fn run(action: Action) -> Outcome {
         Action::Ssh { target, command } => {
             let lab = Lab::open(&home, &target.lab)?;
             let mut ssh = lab.host(&target.host)?.ssh();
-            // A person types into it.
+            // The shell is interactive.
             ssh.stdin(std::process::Stdio::inherit());
             Err(ssh.args(command).exec().into())
         }
@@ -235,7 +235,7 @@ fn cli(home: &Home, cli: Cli, arguments: &[String]) -> Outcome {
     Err(command.exec().into())
 }
 
-/// Builds the programs of these names, or all and their archives; prints where they are.
+/// Builds the named binaries, or all of them and their archives, and prints their paths.
 fn programs(home: &Home, names: &[String]) -> Outcome {
     let mut chosen = Vec::new();
     for name in names {

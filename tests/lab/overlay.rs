@@ -19,7 +19,7 @@ pub enum Error {
     /// The base below it.
     #[error(transparent)]
     Base(#[from] base::Error),
-    /// A program that mounts or makes what is mounted.
+    /// A command that mounts or creates a file system failed.
     #[error("{step}")]
     Mount {
         /// What was to be done.
@@ -139,7 +139,8 @@ pub(crate) fn unmount(directory: &Path) -> Result<(), Error> {
     for path in mounts.into_iter().rev() {
         let shown = path.display().to_string();
         run(&["umount", &shown])
-            // Something looks into it still (a person's shell, perhaps): detached now, gone when that ends.
+            // Still in use, perhaps by a shell: detach it now, and it is released with its last
+            // user.
             .or_else(|_| run(&["umount", "--lazy", &shown]))
             .map_err(|source| Error::Unmount { path, source })?;
     }

@@ -6,7 +6,8 @@ use crate::platform::Architecture;
 use crate::progress;
 use crate::repository;
 
-/// A file by which a package is known to be there, and the package: a program's name, or a whole path.
+/// Pairs of a file that shows a package to be installed (a binary name or a full path) and the
+/// package.
 type Prerequisite = (&'static str, &'static str);
 
 /// For hosts.
@@ -52,10 +53,10 @@ pub enum Error {
     /// Containers, bridges and mounts need root.
     #[error("the lab needs root: it boots containers on a bridge (`sudo -E cargo lab …`)")]
     NotRoot,
-    /// Programs that apt does not bring.
+    /// A binary that apt does not provide is missing.
     #[error("{program} is missing: {hint}")]
     Missing {
-        /// The program.
+        /// The name of the binary.
         program: &'static str,
         /// Where to get it.
         hint: &'static str,
@@ -125,14 +126,14 @@ pub(crate) fn of_tests() -> Vec<&'static str> {
     packages.collect()
 }
 
-/// Makes sure that the real programs can be built.
+/// Checks that the upstream binaries can be built.
 pub fn for_programs() -> Result<(), Error> {
     if is_there("go") {
         return Ok(());
     }
     Err(Error::Missing {
         program: "go",
-        hint: "install Go 1.26 or newer, which builds the programs that cannot be downloaded",
+        hint: "install Go 1.26 or newer, which builds the binaries that cannot be downloaded",
     })
 }
 
@@ -184,7 +185,7 @@ fn install(home: &Home, prerequisites: &[Prerequisite]) -> Result<(), Error> {
         })
 }
 
-/// Whether a program is on the PATH, or a file at its path.
+/// Whether a binary is on `PATH`, or a file exists at its path.
 pub(crate) fn is_there(file: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     // Root's shells often lack the directories where Debian puts some of these.

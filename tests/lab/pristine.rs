@@ -91,7 +91,7 @@ impl Pristine {
         let view = View {
             shared: vec![self.cargo_home.clone(), repository.clone()],
             shown: vec![self.toolchain.clone()],
-            // Cargo looks for its subcommands there first, and finds those of rustup, which has no part in this.
+            // Cargo searches there first for subcommands, and would find those of rustup.
             hidden: vec![self.cargo_home.join("bin")],
             variables: own.into_iter().chain(passed_on).chain(set).collect(),
         };

@@ -150,7 +150,7 @@ mod tests {
     use crate::command::command;
 
     #[test]
-    fn kills_the_process_it_was_made_from_and_no_other_of_the_same_number() {
+    fn does_not_kill_another_process_that_reuses_the_pid() {
         let mut child = command(&["sleep", "600"])
             .spawn()
             .expect("sleep is on every machine");

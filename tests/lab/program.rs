@@ -1,10 +1,11 @@
-//! The real programs, installed once in the lab's home: the upstream release if it can be downloaded, otherwise a build
-//! from the pinned sources.
+//! The upstream binaries, installed once in the lab's home: the upstream release if it can be
+//! downloaded, otherwise a build from the pinned sources.
 //!
-//! Each is a Go module below `programs/` that names main packages of upstream as its tools; `go.sum` pins every source.
-//! A file `ldflags` beside it holds what upstream's own release build sets, such as the version that it prints; a file
-//! `toolchain` names the compiler where the one at hand is too new for the sources. A file `conda-forge` names a
-//! package that may replace the program where the exact version does not matter.
+//! Each is a Go module below `programs/` that names main packages of upstream as its tools;
+//! `go.sum` pins every source. A file `ldflags` beside it holds what upstream's own release build
+//! sets, such as the version that it prints; a file `toolchain` names the compiler where the one at
+//! hand is too new for the sources. A file `conda-forge` names a package that may replace the
+//! binary where the exact version does not matter.
 
 use std::fs;
 use std::io;
@@ -19,7 +20,7 @@ use crate::prerequisite;
 use crate::progress;
 use crate::repository;
 
-/// A program could not be built or found.
+/// A binary could not be built or found.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The lab's home.
@@ -28,7 +29,7 @@ pub enum Error {
     /// What builds need.
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
-    /// A file of the program's module, or of what was built.
+    /// A file of the module or of its build output.
     #[error("use {}", path.display())]
     File {
         /// The file.
@@ -60,7 +61,7 @@ pub enum Error {
     },
 }
 
-/// A module of real programs in one version.
+/// A Go module of upstream binaries at one version.
 #[derive(Debug, Clone)]
 pub struct Program {
     /// Its name, such as `etcd`.
@@ -71,7 +72,7 @@ pub struct Program {
 }
 
 impl Program {
-    /// All programs of this checkout, sorted by name, then by version as text.
+    /// All modules of this checkout, sorted by name, then by version as text.
     pub fn all() -> Result<Vec<Self>, Error> {
         let directory = repository::root().join("tests/lab/programs");
         let failed = |source| Error::File {
@@ -99,7 +100,7 @@ impl Program {
         Ok(programs)
     }
 
-    /// All versions of the program `name`; at least one.
+    /// All versions of the module `name`; at least one.
     pub fn named(name: &str) -> Result<Vec<Self>, Error> {
         let mut programs = Self::all()?;
         programs.retain(|program| program.name == name);
@@ -113,13 +114,13 @@ impl Program {
         Ok(programs)
     }
 
-    /// The newest version of the program `name`.
+    /// The newest version of the module `name`.
     pub fn newest(name: &str) -> Result<Self, Error> {
         let newest = Self::named(name)?.pop();
         Ok(newest.expect("a named program has at least one version"))
     }
 
-    /// Directory of the built program, whether it is there or not: named by a hash of its sources.
+    /// The output directory, named by a hash of the sources. It may not exist yet.
     pub fn directory(&self, home: &Home) -> Result<PathBuf, Error> {
         let mut hash = Sha256::new();
         for file in ["go.mod", "go.sum"] {
@@ -255,7 +256,7 @@ impl Program {
     }
 }
 
-/// Installs a prebuilt program, and returns whether it is available.
+/// Installs a prebuilt binary, and returns whether it is available.
 fn install_prebuilt(
     home: &Home,
     directory: &Path,

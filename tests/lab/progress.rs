@@ -1,4 +1,4 @@
-//! Lines for the person who waits, on standard error, each with the seconds since the start.
+//! Progress messages on standard error, each with the seconds since the start.
 
 use std::sync::LazyLock;
 use std::time::Instant;
@@ -11,19 +11,13 @@ pub fn start() {
 }
 
 /// Shows one line.
-#[expect(
-    clippy::print_stderr,
-    reason = "progress for a person is what this module is for"
-)]
+#[expect(clippy::print_stderr, reason = "this module prints progress messages")]
 pub fn say(text: &str) {
     eprintln!("[{:6.1} s] {text}", START.elapsed().as_secs_f64());
 }
 
-/// Shows a line of a program that the lab runs, as it came.
-#[expect(
-    clippy::print_stderr,
-    reason = "progress for a person is what this module is for"
-)]
+/// Prints a line of a child process unchanged.
+#[expect(clippy::print_stderr, reason = "this module prints progress messages")]
 pub fn pass_on(line: &str) {
     eprintln!("{line}");
 }

@@ -19,7 +19,7 @@ use crate::program;
 use crate::upstream;
 use crate::workspace;
 
-/// Environment variable that tells a development build where its helper is.
+/// The environment variable that gives a development build the path of its helper.
 const HELPER_VARIABLE: &str = "ETCD_NODE_PATH";
 /// Environment variable that names the installed provider for tests.
 const PROVIDER_VARIABLE: &str = "ETCD_PROVIDER_PATH";

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 /// Root of the workspace: two directories above this crate.
 pub fn root() -> PathBuf {
-    // Cargo tells a program that it runs where its crate lies now; the checkout may have moved since it was built.
+    // Cargo passes the crate's current directory at run time. The checkout may have moved since the
+    // build.
     let package = std::env::var("CARGO_MANIFEST_DIR")
         .ok()
         .filter(|path| path.ends_with("tests/lab"))

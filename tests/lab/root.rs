@@ -23,7 +23,7 @@ pub enum Error {
     /// The mounts below it.
     #[error(transparent)]
     Overlay(#[from] overlay::Error),
-    /// A program that changes the root.
+    /// A command that modifies the root failed.
     #[error("{step}")]
     Run {
         /// What was to be done.
@@ -252,7 +252,7 @@ fn write(root: &Path, path: &str, mode: u32, text: &str) -> Result<(), Error> {
     write_file(&file, mode, text)
 }
 
-/// Writes a file that nobody else could read meanwhile.
+/// Writes a file that is never readable by other users.
 pub(crate) fn write_file(path: &Path, mode: u32, text: &str) -> Result<(), Error> {
     let failed = |source| Error::Write {
         path: path.to_owned(),

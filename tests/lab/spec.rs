@@ -15,13 +15,13 @@ pub struct Spec {
     pub name: String,
     /// Its hosts, named `1`, `2` … in this order.
     pub hosts: Vec<HostSpec>,
-    /// Whether the lab ends with the process that asked for it: any later run of the lab then removes it.
-    /// Otherwise it stays until somebody takes it down.
+    /// Whether the lab is tied to the process that created it. If so, any later run removes it once
+    /// that process has exited. Otherwise it stays until it is removed explicitly.
     pub is_ephemeral: bool,
 }
 
 impl Spec {
-    /// A lab of `hosts` that ends with this process.
+    /// A lab of `hosts` that is tied to this process.
     pub fn ephemeral(name: &str, hosts: Vec<HostSpec>) -> Self {
         Self {
             name: name.to_owned(),

@@ -24,10 +24,11 @@ use crate::times;
 use crate::upstream;
 use crate::workspace::{self, TestProgram};
 
-/// Environment variable that tells tests against real programs where they lie: `<name>-<version>-<hash>/bin`.
+/// The environment variable that gives tests the directory of the upstream binaries:
+/// `<name>-<version>-<hash>/bin`.
 const PROGRAMS_VARIABLE: &str = "ETCD_LAB_PROGRAMS";
 
-/// Environment variable that tells tests beside the real Proxmox provider where its binary is.
+/// The environment variable that gives tests the path of the real Proxmox provider.
 const PROXMOX_PROVIDER_VARIABLE: &str = "PROXMOX_PROVIDER_PATH";
 
 /// Names the OpenTofu binary for tests that do not link the lab.
@@ -38,7 +39,7 @@ const ACCEPTANCE: &str = "acceptance";
 /// The test target whose long run needs an optimised build.
 const SIMULATION: &str = "simulation";
 
-/// Programs that tests need besides etcd and the CA.
+/// Binaries that tests need besides etcd and the CA.
 const PROGRAMS: [&str; 6] = [
     "tofu",
     "versitygw",
@@ -48,7 +49,7 @@ const PROGRAMS: [&str; 6] = [
     "terragrunt",
 ];
 
-/// Programs that only the soak needs.
+/// Binaries that only the soak needs.
 const SOAK_PROGRAMS: [&str; 1] = ["kubernetes"];
 
 /// Tests on hosts per core. They spend much of their time waiting for timers and elections.
@@ -69,7 +70,7 @@ pub enum Error {
     /// The root in which everything is compiled.
     #[error(transparent)]
     Pristine(#[from] pristine::Error),
-    /// A real program.
+    /// An upstream binary is unavailable.
     #[error(transparent)]
     Program(#[from] program::Error),
     /// A release archive.
@@ -106,7 +107,7 @@ pub enum Stage {
     Lint,
     /// Unit, protocol and simulation tests, in that root.
     Tests,
-    /// Single components, including the lab, against real programs and hosts.
+    /// Single components, including the lab, against upstream binaries and real hosts.
     Real,
     /// The provider on real hosts.
     Acceptance,
@@ -309,7 +310,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Runs the tests that need neither real programs nor hosts.
+    /// Runs the tests that need neither upstream binaries nor hosts.
     fn in_root(&self, finished: &mut Vec<Finished>) -> Result<(), Error> {
         let root = self.root()?;
         let mut result = Ok(());
@@ -325,7 +326,8 @@ impl Run<'_> {
         Ok(result?)
     }
 
-    /// Runs tests on this machine, where hosts can be booted, with real programs and the built provider.
+    /// Runs tests on this machine, where hosts can be booted, with upstream binaries and the built
+    /// provider.
     fn with_peers(
         &self,
         finished: &mut Vec<Finished>,
@@ -366,8 +368,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Installs the base roots and the real programs. A whole soak uses exactly the pinned versions. Returns the binary
-    /// of the Proxmox provider.
+    /// Installs the base roots and the upstream binaries. A whole soak uses exactly the pinned
+    /// versions. Returns the binary of the Proxmox provider.
     fn install_peers(&self) -> Result<PathBuf, Error> {
         let home = self.home;
         let _lock = home.lock("peers")?;

@@ -1,4 +1,4 @@
-//! Shows what there is, to a person or to a program.
+//! Reports the lab's status as text or JSON.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,7 +16,7 @@ struct Status {
     home: PathBuf,
     demo_dir: PathBuf,
     archives_dir: PathBuf,
-    /// Directory of the binaries by program and version; only those that are built.
+    /// The directory of each built binary, by name and version.
     programs: BTreeMap<String, BTreeMap<String, PathBuf>>,
     labs: Vec<LabStatus>,
 }

@@ -11,9 +11,9 @@ use crate::platform::Architecture;
 use crate::pristine::{Pristine, cargo_home};
 use crate::repository;
 
-/// Environment variable that tells the provider's build which helpers to embed.
+/// Environment variable that lists the helpers to embed in the provider.
 const EMBED_VARIABLE: &str = "ETCD_NODE_EMBED";
-/// The program of the helper.
+/// The helper binary.
 pub(crate) const HELPER: &str = "etcd-node";
 /// The binary of the provider.
 pub(crate) const PROVIDER: &str = "terraform-provider-etcd";
@@ -22,8 +22,9 @@ const FLAGS: &str = "-C target-feature=+crt-static";
 /// The profile of Cargo.toml in which the lab compiles all but what it gives to users.
 pub(crate) const PROFILE: &str = "lab";
 const MESSAGE_FORMAT: &str = "--message-format=json-render-diagnostics";
-/// An example that is built with every single program. Cargo takes the features that tests want into account only where
-/// a test or an example is built: without it, a quarter of all crates would be compiled twice.
+/// An example that is built with every binary. Cargo takes the features that tests want into
+/// account only where a test or an example is built: without it, a quarter of all crates would be
+/// compiled twice.
 const ONE_FEATURE_SET: [&str; 2] = ["--example", "sample_helper"];
 
 /// Something does not compile, or cargo cannot be run.
@@ -72,7 +73,7 @@ pub enum Error {
     },
 }
 
-/// A compiled program with tests.
+/// A compiled test binary.
 #[derive(Debug, Clone)]
 pub(crate) struct TestProgram {
     /// The first part of the names of its tests: `planner`, `acceptance`, `node/real`.
@@ -99,7 +100,7 @@ pub(crate) fn cargo() -> Result<Command, Error> {
     Ok(cargo)
 }
 
-/// A program of the workspace, built with the helper that the provider carries.
+/// A binary of the workspace, built with the helper that the provider embeds.
 pub(crate) fn binary(binary: &'static str, helper: Option<&Path>) -> Result<PathBuf, Error> {
     let mut cargo = build(PROFILE, &["build", "--bin", binary], helper)?;
     cargo.args(ONE_FEATURE_SET);
@@ -148,7 +149,7 @@ pub(crate) fn optimised_tests(target: &str) -> Result<Vec<TestProgram>, Error> {
     Ok(test_programs(artifacts(target, without_paths(cargo))?))
 }
 
-/// A program of the workspace as it was in an earlier release, whose sources are in `directory`.
+/// A binary of the workspace as it was in an earlier release, whose sources are in `directory`.
 pub(crate) fn earlier(
     directory: &Path,
     binary: &'static str,
@@ -189,7 +190,7 @@ pub(crate) struct Built {
     pub(crate) provider: PathBuf,
     /// Test binaries that a plain `cargo test` runs.
     pub(crate) standalone: Vec<TestProgram>,
-    /// Those with `test = false`, which need real programs or hosts.
+    /// Those with `test = false`, which need upstream binaries or hosts.
     pub(crate) with_peers: Vec<TestProgram>,
 }
 
@@ -325,12 +326,12 @@ impl Artifact {
 }
 
 fn artifacts(what: &str, mut cargo: Command) -> Result<Vec<Artifact>, Error> {
-    // The compiler speaks to the person who waits.
+    // Compiler messages go to the terminal.
     cargo.stderr(Stdio::inherit());
     let what = what.to_owned();
     let messages = command::long(&format!("compiling: {what}"), &mut cargo).map_err(|source| {
         match source {
-            // Its standard output is for this program, not for people.
+            // Its standard output is parsed here and not shown.
             command::Error::Failed { .. } => Error::Compile { what },
             source @ command::Error::Start { .. } => Error::Start { what, source },
         }

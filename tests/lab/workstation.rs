@@ -1,5 +1,5 @@
-//! The machine of a person who has Debian, OpenTofu and what the pages name, and nothing else: what a page forgets to name
-//! is missing there too.
+//! A user's machine with only Debian, OpenTofu and the tools that the docs list, so that an
+//! undocumented prerequisite fails the test.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -37,8 +37,8 @@ impl Workstation {
         Ok(Self { root })
     }
 
-    /// Commands for its shell, which stops at the first that fails. `programs` is one more directory of programs, `shown`
-    /// what else is there to be read.
+    /// Returns a shell that stops at the first failing command. `programs` is an additional
+    /// directory of binaries, and `shown` lists further readable paths.
     pub fn shell(
         &self,
         commands: &str,

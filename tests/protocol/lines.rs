@@ -38,7 +38,7 @@ async fn no_secret_is_in_a_line_a_plan_a_state_or_an_error() -> Outcome {
             &state.map(|state| state.msgpack).unwrap_or_default()
         ));
     }
-    assert!(ended.log.len() > 3, "each call is told: {:#?}", ended.log);
+    assert!(ended.log.len() > 3, "each call is logged: {:#?}", ended.log);
     for line in &ended.log {
         assert!(!leaks(line), "{line}");
         let json: serde_json::Value =

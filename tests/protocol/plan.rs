@@ -138,7 +138,10 @@ async fn state_survives_unreachable_hosts() -> Outcome {
         life.stored.private = planned.response.planned_private;
         life.stored.identity = planned.response.planned_identity;
         let before = life.stored.clone();
-        assert!(!life.refresh().await?.is_empty(), "somebody is told");
+        assert!(
+            !life.refresh().await?.is_empty(),
+            "a diagnostic is reported"
+        );
         let seen = life.stored.clone();
         assert_eq!(
             seen.state.get("id"),

@@ -14,7 +14,8 @@ use tf_plugin::{Type, Value, tfplugin5 as wire};
 const PATH: &str = "ETCD_PROVIDER_PATH";
 
 pub(crate) fn program() -> Result<PathBuf, Failure> {
-    let path = std::env::var_os(PATH).ok_or_else(|| format!("{PATH} names no program"))?;
+    let path = std::env::var_os(PATH)
+        .ok_or_else(|| format!("{PATH} is not set to the provider binary"))?;
     Ok(path.into())
 }
 

@@ -18,7 +18,9 @@ async fn schemas_are_valid_and_deterministic() -> Outcome {
     assert_eq!(problems(&schemas), Vec::<String>::new());
     assert_eq!(other.schemas().await?, schemas);
     assert!(schemas.diagnostics.is_empty());
-    let capabilities = schemas.server_capabilities.ok_or("capabilities are told")?;
+    let capabilities = schemas
+        .server_capabilities
+        .ok_or("capabilities are reported")?;
     assert!(capabilities.plan_destroy && capabilities.get_provider_schema_optional);
     assert!(capabilities.move_resource_state);
     let schemas_size = prost_size(&schemas);

@@ -223,7 +223,7 @@ impl Cluster {
         status
     }
 
-    /// Files of a storage, as a listing tells them.
+    /// The files of a storage, as a listing returns them.
     pub(crate) fn list(&self, storage: &Storage, node: &str, wanted: Option<&str>) -> Vec<Value> {
         let mut listed = Vec::new();
         if !storage.holds_files() {

@@ -1,4 +1,4 @@
-//! One request on a connection, in the order in which pveproxy looks at it.
+//! Handles one request on a connection, with the checks in pveproxy's order.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -239,7 +239,7 @@ async fn take_upload(
     if let Err(reply) = cluster.require_any(subject, &path, &["Datastore.AllocateTemplate"]) {
         return Ok(Err(reply));
     }
-    // pveproxy throws here where nobody catches it, and says nothing until its timeout.
+    // pveproxy throws an uncaught exception here, and does not respond until its timeout.
     let (kind, boundary) = content_type(request.headers());
     let boundary = boundary
         .filter(|_| kind == "multipart/form-data")

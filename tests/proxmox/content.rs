@@ -27,7 +27,7 @@ pub(crate) fn list(
     Ok(Reply::data(json!(cluster.list(&known, node, content))))
 }
 
-/// One file. That it is missing is told as what it leads to.
+/// One file. A missing file is reported as the error that it causes later.
 pub(crate) fn attributes(
     cluster: &Cluster,
     subject: &Subject,

@@ -67,11 +67,11 @@ impl Fault {
 /// How tasks go wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TaskEnd {
-    /// It ends with this error before it has touched anything.
+    /// The task fails with this error before it changes anything.
     Early(String),
-    /// It ends with this error when half of the file is in place.
+    /// The task fails with this error after it has written half of the file.
     Halfway(String),
-    /// It does its work and ends with this status, such as `WARNINGS: 1`.
+    /// The task completes with this status, such as `WARNINGS: 1`.
     Late(String),
 }
 

@@ -7,7 +7,7 @@ use tokio::{
     net::{TcpListener, TcpStream},
 };
 
-/// Gives the same bytes for every path but those that end with `missing`. Ends with the runtime.
+/// Serves the same bytes for every path that does not end in `missing`. Stops with the runtime.
 #[derive(Debug)]
 pub struct Files {
     address: SocketAddr,

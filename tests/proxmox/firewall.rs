@@ -301,7 +301,7 @@ fn values(query: &Parameters, known: &[(&str, bool)]) -> Result<Map<String, Valu
 }
 
 impl Firewall {
-    /// All of it, as a test looks at it.
+    /// The whole configuration, for tests to inspect.
     pub(crate) fn shown(&self) -> Value {
         let sets = self.sets.iter();
         let sets = sets.map(|(name, set)| (name, set.networks.keys().collect::<Vec<_>>()));

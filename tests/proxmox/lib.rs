@@ -1,14 +1,14 @@
-//! A server with the storage API of Proxmox VE, for tests: several nodes, storages of their own and
-//! shared ones, TLS, tokens, tickets, permissions and tasks.
+//! A mock of the Proxmox VE storage API: several nodes, local and shared storages, TLS, tokens,
+//! tickets, permissions and tasks.
 //!
-//! It is exact where clients stumble: the one form of an upload that is taken, names that are
-//! changed, tasks that fail after a good answer, files that are silently replaced, reasons that
-//! stand in the status line only. Facts are from pve-storage 9.1, pve-http-server 6.0 and
-//! pve-manager 9.1; `real/` shows with a real provider that it holds what they say.
+//! It is exact where clients tend to fail: the only accepted upload form, normalized file names,
+//! tasks that fail after a successful response, silently replaced files, and reasons that appear
+//! only in the status line. The behaviour follows pve-storage 9.1, pve-http-server 6.0 and
+//! pve-manager 9.1; `real/` verifies it with a real provider.
 //!
-//! A [`Server`] is started in the process of the test, which looks at it and spoils it by its
-//! methods. Absent: machines, containers, users' management, and of all else but files on storages everything except the
-//! firewall of the cluster.
+//! A [`Server`] runs in the test's process, and has methods for inspection and fault injection. It
+//! implements only files on storages and the cluster firewall: no VMs, containers or user
+//! management.
 
 mod authentication;
 mod certificate;

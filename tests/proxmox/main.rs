@@ -1,7 +1,7 @@
-//! Runs the server until it is told to stop, for a person who wants to try a client.
+//! Runs the server until it is stopped, for trying a client manually.
 //!
-//! `proxmox-server [PORT [DIRECTORY]]`: first port (8006) and where files are kept. It says where it listens, and for
-//! each line that it is given how many files were sent to it so far.
+//! `proxmox-server [PORT [DIRECTORY]]` takes the first port (8006) and the storage directory. It
+//! prints its address, and for each input line the number of files uploaded so far.
 
 use std::{
     error::Error,
@@ -34,7 +34,7 @@ fn main() -> Result<(), Box<dyn Error + Send + Sync>> {
     std::thread::spawn(move || {
         for _ in std::io::stdin().lock().lines().map_while(Result::ok) {
             let sent = asked.count("POST", "/upload") + asked.count("POST", "/download-url");
-            // Nobody listens any more: then nobody asks either.
+            // If the output is closed, no more requests will come either.
             let _ = writeln!(std::io::stdout(), "{}", json!({ "sent": sent }));
         }
     });

@@ -1,11 +1,11 @@
 //! Reads the form of an upload as pveproxy does: by hand, in one order.
 //!
-//! It looks for `content`, `checksum-algorithm` and `checksum`, in this order, at the beginning of
+//! It expects `content`, `checksum-algorithm` and `checksum`, in this order, at the beginning of
 //! what is left; then for a part whose first line is its Content-Disposition, named `filename` and
-//! with a file name; and takes everything up to the closing boundary as the file
-//! (pve-http-server, `src/PVE/APIServer/AnyEvent.pm`, `file_upload_multipart`). What follows from
-//! that is kept: fields in another order break the upload, a file part needs one more header line,
-//! a field behind the file becomes part of it.
+//! with a file name; and takes everything up to the closing boundary as the file (pve-http-server,
+//! `src/PVE/APIServer/AnyEvent.pm`, `file_upload_multipart`). The consequences are reproduced:
+//! fields in another order break the upload, a file part needs one more header line, a field after
+//! the file becomes part of it.
 
 use std::{collections::BTreeMap, io, io::Write};
 
@@ -120,7 +120,7 @@ impl<W: Write> Form<W> {
             return Ok(());
         };
         let rest = at + named.len();
-        // Until the next part has begun, the field may still grow.
+        // The field may grow until the next part starts.
         if self.delimiter(rest).is_none() {
             return Ok(());
         }
@@ -160,7 +160,7 @@ impl<W: Write> Form<W> {
         let Some(line_end) = newline(&self.buffer[file_end + 1..]) else {
             return Ok(());
         };
-        // Everything may have to come first that the file's bytes are told from.
+        // Enough may have to be buffered to distinguish the file's bytes from the boundary.
         if blank_line(&self.buffer, file_end + 1 + line_end).is_none() {
             return Ok(());
         }

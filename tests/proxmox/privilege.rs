@@ -83,7 +83,7 @@ mod tests {
     use crate::spec::Account;
 
     #[test]
-    fn a_grant_further_down_takes_the_place_of_one_above() {
+    fn a_grant_on_a_deeper_path_overrides_its_parent() {
         let spec = Spec {
             accounts: vec![
                 Account::new("ci@pve")

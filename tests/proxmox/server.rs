@@ -1,4 +1,4 @@
-//! The server: its listeners, and how a test looks at it and spoils it.
+//! The server: its listeners, and methods for inspection and fault injection.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -282,12 +282,12 @@ impl Server {
         self.cluster.faults().task_ends.push((kind.to_owned(), end));
     }
 
-    /// New tasks are unknown to the first so many looks.
+    /// New tasks are unknown for this many polls.
     pub fn hide_tasks(&self, looks: u32) {
         self.cluster.faults().unknown_task_polls = looks;
     }
 
-    /// New tasks are shown as running to so many looks at least.
+    /// New tasks are reported as running for at least this many polls.
     pub fn slow_tasks(&self, looks: u32) {
         self.cluster.faults().running_task_polls = looks;
     }
@@ -371,7 +371,7 @@ impl Server {
         }
     }
 
-    /// The node goes down: nobody answers, and the other nodes say so.
+    /// Takes the node down: it stops responding, and the other nodes report that.
     pub fn stop_node(&self, node: &str) {
         self.cluster.faults().down.insert(node.to_owned());
         self.node(node).is_up.send_replace(false);

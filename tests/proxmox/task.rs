@@ -79,7 +79,7 @@ impl Task {
         Some(inner.log.clone())
     }
 
-    /// As `…/status` tells it; `None` while the task is not known yet. Looking counts.
+    /// The response of `…/status`, or `None` while the task is still unknown. Counts as a poll.
     pub(crate) fn status(&self) -> Option<Value> {
         let mut inner = self.inner();
         if inner.unknown_polls > 0 {
@@ -99,7 +99,7 @@ impl Task {
         Some(status)
     }
 
-    /// As lists of tasks tell it.
+    /// The task's entry in task lists.
     pub(crate) fn listed(&self) -> Value {
         let inner = self.inner();
         let mut listed = self.head();

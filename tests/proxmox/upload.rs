@@ -88,7 +88,7 @@ pub(crate) async fn receive(
         taken += data.len() as u64;
         cluster.received(data.len());
         if let Err(broken) = form.push(&data) {
-            // Whoever is still sending would not read an answer.
+            // A client that is still sending would not read a response.
             while body.frame().await.is_some_and(|frame| frame.is_ok()) {}
             return Err(broken.into());
         }
@@ -283,7 +283,7 @@ impl Copy {
             ));
         }
         let mut from = File::open(source).map_err(failed)?.take(limit);
-        // Not by renaming a new file: whoever reads the old one sees the new bytes come.
+        // Written in place, not renamed: a reader of the old file sees the new bytes arrive.
         let mut to = File::create(target).map_err(failed)?;
         io::copy(&mut from, &mut to).map_err(failed)?;
         fault.map_or(Ok(()), Err)

@@ -15,7 +15,7 @@ use crate::{
     registry_server::{Options, RegistryServer},
 };
 
-/// Tries to find a port that nobody else takes before the factory does.
+/// Attempts to find a port that stays free until the factory binds it.
 const TRIES: usize = 10;
 
 /// A real image factory that runs, with the registry that it works on and the front that answers for it.
@@ -77,7 +77,7 @@ impl Factory {
             let path = directory.path().join("config.json");
             fs::write(&path, configuration.to_string()).expect("a file can be written");
             let arguments = [OsStr::new("--config"), path.as_os_str()];
-            // Where it keeps what it fetches, and where it would look for credentials.
+            // Its download cache, and the place where it would search for credentials.
             let environment = [
                 ("TMPDIR", directory.path().as_os_str()),
                 ("HOME", directory.path().as_os_str()),
@@ -146,14 +146,14 @@ fn client() -> reqwest::Client {
         .expect("the usual settings are right")
 }
 
-/// Waits until the factory answers; false if it ended instead, because somebody else took its port.
+/// Waits until the factory responds. Returns false if it exited because its port was taken.
 async fn answers(client: &reqwest::Client, real: &str, process: &mut Process) -> bool {
     let end = tokio::time::Instant::now() + PATIENCE;
     let mut looks = tokio::time::interval(std::time::Duration::from_millis(20));
     loop {
         looks.tick().await;
         let answer = client.get(format!("{real}/healthz")).send().await;
-        // Another program may have the port meanwhile.
+        // Another process may have taken the port.
         if process.has_ended() {
             return false;
         }

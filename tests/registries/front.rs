@@ -1,9 +1,10 @@
-//! What stands before the real image factory: it passes everything on, and puts stand-ins where the real one would build.
+//! A proxy in front of the real Image Factory that forwards all requests and substitutes stand-ins
+//! for builds.
 //!
-//! Whether there is something to build is for the real one to say. It refuses unknown schematics and versions and wrong
-//! paths by itself; only where it has tried to build, and failed because its sources are stubs, a stand-in is given.
-//! Installers are put, signed by the factory's own key, where the real one looks for those that it built before; so the
-//! real one serves them.
+//! The real factory decides whether there is anything to build, and rejects unknown schematics,
+//! versions and paths itself. A stand-in is served only when it tried to build and failed because
+//! its sources are stubs. Installers are signed with the factory's key and pushed to its build
+//! cache, so the real factory serves them.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -180,7 +181,7 @@ impl Front {
         self.state.faults.lock().expect("no panic").extend(faults);
     }
 
-    /// Everything is answered with this status, until it is told that nothing is.
+    /// Answers every request with this status until the fault is cleared.
     pub fn set_outage(&self, status: Option<u16>) {
         let status = status.map(|status| StatusCode::from_u16(status).expect("a status"));
         *self.state.outage.lock().expect("no panic") = status;
@@ -392,7 +393,7 @@ impl State {
         response
     }
 
-    /// Waits until `key` is built: once, whoever asks, also if they go away.
+    /// Waits until `key` is built. It is built once for all clients, even if they disconnect.
     async fn built(self: Arc<Self>, key: String, work: impl Future<Output = ()> + Send + 'static) {
         let mut done = {
             let this = self.clone();
@@ -416,7 +417,7 @@ impl State {
             .expect("the build does not panic");
     }
 
-    /// Puts an installer where the real factory looks for what it built before, if it could build this one.
+    /// Pushes an installer to the real factory's build cache, if the factory could build it.
     async fn install(self: Arc<Self>, image: &str, schematic: &str, version: &str) {
         let is_installer = image == "installer"
             || image.ends_with("-installer")

@@ -49,7 +49,7 @@ where
     let address = listener.local_addr().expect("it is bound");
     let answer = Arc::new(answer);
     let task = tokio::spawn(async move {
-        // Connections end with the server.
+        // Connections close when the server stops.
         let mut connections = tokio::task::JoinSet::new();
         while let Ok((stream, _)) = listener.accept().await {
             let answer = answer.clone();

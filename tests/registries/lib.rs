@@ -1,10 +1,11 @@
-//! A real registry and a real image factory on this machine, for tests.
+//! A real registry and a real Image Factory on this machine, for tests.
 //!
-//! Programs come from the directory that `ETCD_LAB_PROGRAMS` names, as `cargo lab test real` sets it. Everything listens
-//! on loopback, waits for conditions and not for time, and ends when it is dropped.
+//! Binaries come from the directory in `ETCD_LAB_PROGRAMS`, which `cargo lab test real` sets.
+//! Everything listens on loopback, waits for conditions instead of sleeping, and stops when
+//! dropped.
 //!
-//! The factory cannot build images here: what it builds from weighs gigabytes. [`Factory`] therefore stands before the
-//! real one and puts stand-ins where the real one would build; all else is the real one's own answer.
+//! The factory cannot build images here, because its inputs take gigabytes. [`Factory`] therefore
+//! proxies the real one and substitutes stand-ins for builds. All other responses are real.
 
 mod catalog;
 mod cosign;

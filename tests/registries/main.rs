@@ -1,7 +1,8 @@
-//! Runs the real image factory with its registry until its standard input ends, for a person or a program that measures.
+//! Runs the real Image Factory and its registry until standard input closes, for manual use and
+//! benchmarks.
 //!
-//! `factory-server [BYTES]`: size of the images. It says where it listens, and for each line that it is given what was
-//! built so far.
+//! `factory-server [BYTES]` takes the size of the images. It prints its address, and for each input
+//! line the builds so far.
 
 use std::{
     error::Error,
@@ -25,7 +26,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         let builds = factory.front().builds();
         writeln!(output, "{}", json!({ "builds": builds }))?;
     }
-    // Processes of the factory end with it, and they belong to the runtime.
+    // The factory's processes stop with it, and they belong to the runtime.
     let _inside = runtime.enter();
     drop(factory);
     Ok(())

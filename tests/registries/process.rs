@@ -1,4 +1,4 @@
-//! A program that runs as long as a test needs it.
+//! A child process that runs as long as a test needs it.
 
 use std::{
     ffi::OsStr,
@@ -15,12 +15,13 @@ use tokio::{
     time::timeout,
 };
 
-/// Names the directory of the real programs: `<name>-<version>-<hash>/bin`.
+/// Names the directory of the upstream binaries: `<name>-<version>-<hash>/bin`.
 const PROGRAMS: &str = "ETCD_LAB_PROGRAMS";
-/// For a program to say or do what it was started for. Machines of CI are slow, and several tests start at once.
+/// The timeout for a process's expected output or action. CI machines are slow, and several tests
+/// start at once.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 
-/// The real program `name`.
+/// The path of the upstream binary `name`.
 fn program(name: &str) -> PathBuf {
     let directory = std::env::var_os(PROGRAMS)
         .unwrap_or_else(|| panic!("{PROGRAMS} names no directory: run `cargo lab test real`"));
@@ -48,7 +49,7 @@ fn program(name: &str) -> PathBuf {
         .unwrap_or_else(|| panic!("no {name} in {}", directory.display()))
 }
 
-/// A program that runs; it is killed when this is dropped.
+/// A running process that is killed when dropped.
 #[derive(Debug)]
 pub(crate) struct Process {
     name: String,
@@ -57,7 +58,7 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts the real program `name` with nothing in its environment but what is given.
+    /// Starts the upstream binary `name` with only the given environment.
     pub(crate) fn start<S: AsRef<OsStr>>(
         name: &str,
         arguments: &[S],
@@ -87,7 +88,7 @@ impl Process {
         }
     }
 
-    /// What `look` finds in a line that the program prints.
+    /// Waits for an output line in which `look` finds a value.
     pub(crate) async fn until_line<T>(&mut self, look: impl Fn(&str) -> Option<T>) -> T {
         let mut lines = self.lines.clone();
         let found = async {
@@ -105,7 +106,7 @@ impl Process {
             .unwrap_or_else(|| panic!("{} did not say it; it said {}", self.name, self.said()))
     }
 
-    /// Whether the program has ended.
+    /// Whether the process has exited.
     pub(crate) fn has_ended(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(Some(_)))
     }

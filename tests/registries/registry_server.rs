@@ -133,7 +133,7 @@ impl RegistryServer {
         self.process.lines_with(text)
     }
 
-    /// Ends it: nobody answers any more.
+    /// Stops the registry.
     pub async fn stop(&mut self) {
         self.process.kill().await;
     }

@@ -132,7 +132,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
 
     tree.all("etcd", &["destroy", "-no-color"])?.expect_ok();
     let kept = first.root_text(&["ls", "/var/lib/etcd/deleted"])?;
-    assert_eq!(kept.lines().count(), 3, "data is kept unless told: {kept}");
+    assert_eq!(kept.lines().count(), 3, "data is kept by default: {kept}");
     site.down()
 }
 

@@ -45,7 +45,7 @@ fn cluster_values_derive_from_the_cluster_number() -> Outcome {
             assert_eq!(
                 unit["gua_prefix"],
                 Json::Null,
-                "no address of somebody else's"
+                "no address of a third party"
             );
             assert_eq!(unit["artifact_overrides"], json!({}));
             assert_eq!(unit["talos_version"], "v1.11.5");

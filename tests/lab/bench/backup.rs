@@ -17,12 +17,12 @@ use crate::provider::Provider;
 
 /// Members of the cluster. As many hosts more are there for the way back.
 const MEMBERS: usize = 3;
-/// The helper as a person calls it.
+/// The helper, run from the command line.
 const HELPER: &str = "/opt/etcd-node/current/etcd-node";
 /// Gives the cluster 2000 values of 1 MB.
 const FILL: &str = "head -c 1000000 /dev/urandom > /root/value
 seq 2000 | xargs -P 4 -I{} sh -c 'etcdctl put large/{} < /root/value > /dev/null'";
-/// What a person would do without the provider, and without encryption.
+/// The baseline: the manual procedure, without the provider and without encryption.
 const SAVE: &str = "etcdctl snapshot save /root/plain.db > /dev/null 2>&1
 sha256sum /root/plain.db > /root/plain.sum
 $CURL --upload-file /root/plain.db $URL/plain.db

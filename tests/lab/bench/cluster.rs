@@ -12,7 +12,8 @@ use crate::provider::Provider;
 
 /// Hosts, and so members of each cluster.
 const HOSTS: usize = 3;
-/// What go-plugin tells a provider to show that it was started by a CLI (`Handshake` in both CLIs' `plugin/serve.go`).
+/// The cookie that go-plugin passes to a provider to show that it was started by a CLI (`Handshake`
+/// in both CLIs' `plugin/serve.go`).
 const COOKIE: (&str, &str) = (
     "TF_PLUGIN_MAGIC_COOKIE",
     "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",

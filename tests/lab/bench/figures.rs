@@ -31,7 +31,7 @@ struct Row {
     floor: Option<Figure>,
 }
 
-/// What was measured, in the order in which it was first told.
+/// The measurements, in the order of their first report.
 #[derive(Debug, Default)]
 pub struct Figures(Vec<Row>);
 
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_has_the_medians_of_all_runs() {
+    fn a_row_has_the_medians_of_all_runs() {
         let mut figures = Figures::default();
         for (value, floor) in [(3.0, 1.0), (1.0, 0.5), (2.0, 0.7)] {
             figures.seconds("A plan", "1 s", value, Some(("a login", floor)));

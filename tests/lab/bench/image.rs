@@ -26,7 +26,7 @@ const ID: &str = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 /// For three copies of the image on a slow disk.
 const COPIED_WITHIN: Duration = Duration::from_mins(5);
-/// Environment variable that tells the factory where the real programs lie.
+/// The environment variable that gives the factory the directory of the upstream binaries.
 const PROGRAMS_VARIABLE: &str = "ETCD_LAB_PROGRAMS";
 
 /// The servers' binaries.
@@ -37,7 +37,7 @@ pub(super) struct Servers {
 }
 
 impl Servers {
-    /// Builds them, and the real programs that they run.
+    /// Builds them, and the upstream binaries that they run.
     pub(super) fn ensure(home: &Home) -> Result<Self, Error> {
         for name in ["registry", "image-factory"] {
             for program in Program::named(name)? {
@@ -54,7 +54,7 @@ impl Servers {
 /// A server that runs; it is killed when this is dropped.
 struct Server {
     child: Child,
-    /// The factory ends with it, and takes its own processes with it.
+    /// The factory exits when this closes, and stops its child processes.
     input: Option<ChildStdin>,
     ends_with_input: bool,
     output: serde_json::StreamDeserializer<
@@ -230,7 +230,7 @@ fn variables(proxmox: &Json, factory: &Json) -> Json {
 fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Error> {
     let what = "an image by curl";
     let failed = |source| Error::Measure { what, source };
-    // The factory builds once, for whoever asks first: that is not measured.
+    // The factory builds once, on the first request, which is not measured.
     let url = format!(
         "{}/image/{ID}/v1.11.5/nocloud-amd64.iso",
         text(factory, "url")

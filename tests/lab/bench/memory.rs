@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-/// Pause between two looks. The kernel keeps the peak itself: only what grows after the last look is missed.
+/// The sampling interval. The kernel tracks the peak, so only growth after the last sample is
+/// missed.
 const LOOK_AGAIN: Duration = Duration::from_millis(25);
 
 /// Runs `act`; gives its result and the highest peak, in MiB, of all processes that run `binary` meanwhile.
@@ -50,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sees_the_memory_of_this_very_process() {
+    fn measures_the_memory_of_this_process() {
         let binary = std::env::current_exe().expect("a test has a binary");
         let ((), peak) = watched(&binary, || thread::sleep(LOOK_AGAIN * 4));
         assert!(peak > 0.5, "{peak} MiB");

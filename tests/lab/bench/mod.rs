@@ -46,7 +46,7 @@ pub enum Error {
     /// The release archives.
     #[error(transparent)]
     Archive(#[from] archive::Error),
-    /// A real program.
+    /// An upstream binary is unavailable.
     #[error(transparent)]
     Program(#[from] program::Error),
     /// The provider or the CLI.
@@ -64,7 +64,7 @@ pub enum Error {
     /// Something on a host.
     #[error(transparent)]
     Host(#[from] host::Error),
-    /// A program that is measured failed.
+    /// A measured process failed.
     #[error("measure {what}")]
     Measure {
         /// The figure.

@@ -74,7 +74,7 @@ impl<'a> Place<'a> {
         self.tofu(what, &[&["plan", "-detailed-exitcode"], variables].concat())
     }
 
-    /// Seconds of a command of the provider's own program, with the login of `host`.
+    /// Times a subcommand of the provider binary in seconds, with the login of `host`.
     pub(super) fn on_call(
         &self,
         what: &'static str,
@@ -95,7 +95,7 @@ impl<'a> Place<'a> {
                     .map_err(|source| Error::Measure { what, source })
             })
         };
-        // On a crowded machine a member may answer late, and a warning ends with 1.
+        // On a loaded machine a member may respond late, and a warning exits with code 1.
         once().or_else(|_| once())
     }
 

@@ -92,7 +92,7 @@ fn nothing_on_a_host_may_query_the_instance_metadata_service() -> Outcome {
 }
 
 #[test]
-fn hosts_added_later_have_what_they_were_asked_for() -> Outcome {
+fn hosts_added_later_match_their_specification() -> Outcome {
     let home = Home::open()?;
     let name = name("added");
     let mut lab = Lab::up(
@@ -182,7 +182,7 @@ fn a_host_keeps_its_files_through_power_failure_and_reboot() -> Outcome {
 }
 
 #[test]
-fn a_full_disk_and_a_cut_network_are_as_bad_as_they_sound_and_can_be_undone() -> Outcome {
+fn disk_full_and_network_faults_take_effect_and_are_reversible() -> Outcome {
     let home = Home::open()?;
     let hosts = vec![HostSpec::new(Release::Bookworm).disk(128 << 20)];
     let lab = Lab::up(&home, &Spec::ephemeral(&name("bad"), hosts))?;
@@ -225,17 +225,17 @@ fn a_full_disk_and_a_cut_network_are_as_bad_as_they_sound_and_can_be_undone() ->
 }
 
 #[test]
-fn what_a_killed_run_left_is_removed_and_nothing_else() -> Outcome {
+fn removes_only_the_leftovers_of_a_killed_run() -> Outcome {
     if let Ok(name) = std::env::var(KILLED_LAB) {
         return bring_a_lab_up_and_wait(&name);
     }
     let home = Home::open()?;
     let name = name("killed");
-    // Another process brings a lab up that is to end with it, and is killed with its hosts on.
+    // Another process starts a lab tied to its lifetime, and is killed while the hosts run.
     let mut other = Command::new(std::env::current_exe()?)
         .args([
             "--exact",
-            "what_a_killed_run_left_is_removed_and_nothing_else",
+            "removes_only_the_leftovers_of_a_killed_run",
             "--nocapture",
         ])
         .env(KILLED_LAB, &name)

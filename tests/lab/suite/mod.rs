@@ -1,7 +1,7 @@
 //! Runs compiled tests and collects their results.
 //!
-//! Tests that need real programs or hosts each get a process, and share a pool of workers. A test that booted hosts is
-//! retried once, alone, if it fails. No other test is retried.
+//! Tests that need upstream binaries or hosts each get a process, and share a pool of workers. A
+//! test that booted hosts is retried once, alone, if it fails. No other test is retried.
 
 pub mod note;
 mod output;

@@ -136,7 +136,9 @@ async fn the_server_certificate_is_for_localhost_and_currently_valid() -> Outcom
     let plugin = start()?.plugin().await?;
     let der = plugin.line()?.certificate.ok_or("it speaks TLS")?;
     let (_, certificate) = X509Certificate::from_der(&der)?;
-    let usage = certificate.extended_key_usage()?.ok_or("its use is told")?;
+    let usage = certificate
+        .extended_key_usage()?
+        .ok_or("it prints its usage")?;
     assert!(usage.value.server_auth);
     let names = certificate
         .subject_alternative_name()?

@@ -7,7 +7,7 @@ use proxmox_server::{Server, Spec};
 use crate::raw::{Outcome, field, file, send, token, upload};
 
 #[tokio::test]
-async fn a_good_form_starts_a_task_and_replaces_without_a_word() -> Outcome {
+async fn a_valid_form_starts_a_task_and_silently_replaces_the_file() -> Outcome {
     let server = Server::start(Spec::default())?;
     let path = server.put("pve01", "local", "iso", "a_b.iso", b"old")?;
     let answer = upload(

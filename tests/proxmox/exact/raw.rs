@@ -29,7 +29,7 @@ pub(crate) fn token() -> String {
     format!("Authorization: PVEAPIToken={ROOT_TOKEN}\r\n")
 }
 
-/// Sends a request to the first node; `headers` end with line ends.
+/// Sends a request to the first node. Each of `headers` must include its line ending.
 pub(crate) async fn send(
     server: &Server,
     request: &str,

@@ -5,7 +5,7 @@ use proxmox_server::{Account, ROOT_PASSWORD, Server, Spec};
 use crate::raw::{Outcome, field, file, send, token};
 
 #[tokio::test]
-async fn the_reason_stands_in_the_status_line() -> Outcome {
+async fn the_reason_is_in_the_status_line() -> Outcome {
     let server = Server::start(Spec::default())?;
     for (request, line) in [
         (
@@ -45,7 +45,7 @@ async fn the_reason_stands_in_the_status_line() -> Outcome {
 }
 
 #[tokio::test]
-async fn nobody_is_let_in_without_a_good_login() -> Outcome {
+async fn requests_without_valid_credentials_are_rejected() -> Outcome {
     let server = Server::start(Spec::default())?;
     let request = "GET /api2/json/version";
     for (headers, line) in [
@@ -69,7 +69,7 @@ async fn nobody_is_let_in_without_a_good_login() -> Outcome {
 }
 
 #[tokio::test]
-async fn a_ticket_needs_its_other_half_for_all_changes_but_uploads() -> Outcome {
+async fn a_ticket_needs_its_csrf_token_for_all_changes_but_uploads() -> Outcome {
     let server = Server::start(Spec::default())?;
     let form = format!("username=root@pam&password={ROOT_PASSWORD}");
     let headers = format!(
@@ -98,7 +98,7 @@ async fn a_ticket_needs_its_other_half_for_all_changes_but_uploads() -> Outcome 
 }
 
 #[tokio::test]
-async fn a_privilege_that_lacks_is_named_and_an_upload_is_not_even_read() -> Outcome {
+async fn a_missing_privilege_is_named_and_the_upload_is_not_read() -> Outcome {
     let server = Server::start(Spec {
         accounts: vec![
             Account::new("reader@pve")

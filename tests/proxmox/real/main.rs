@@ -1,7 +1,7 @@
-//! The real provider bpg/proxmox 0.80 and a real CLI against the server: what was written for
-//! Proxmox VE itself works here, and meets here what it meets there.
+//! Runs the real provider bpg/proxmox 0.80 and a real CLI against the mock, to show that a client
+//! written for Proxmox VE gets the same behaviour here.
 //!
-//! `PROXMOX_PROVIDER_PATH` names the provider's program, and `ETCD_LAB_TOFU` the CLI.
+//! `PROXMOX_PROVIDER_PATH` names the provider binary, and `ETCD_LAB_TOFU` the CLI.
 
 mod site;
 mod soak;

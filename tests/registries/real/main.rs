@@ -59,7 +59,7 @@ async fn keeps_schematics_under_known_ids() {
 }
 
 #[tokio::test]
-async fn offers_what_the_catalog_says() {
+async fn offers_the_contents_of_the_catalog() {
     let factory = Factory::start(&Catalog::default()).await;
     let (_, text) = get(&factory, "/versions").await;
     let versions: Vec<String> = serde_json::from_str(&text).expect("JSON");
@@ -155,7 +155,7 @@ async fn gives_images_built_once() {
 }
 
 #[tokio::test]
-async fn fails_as_told() {
+async fn returns_injected_failures() {
     let factory = Factory::start(&Catalog::default()).await;
     post(&factory, "customization: {}\n").await;
     let front = factory.front();
@@ -206,7 +206,8 @@ async fn serves_installers_that_its_key_has_signed() {
         factory.front().builds(),
         [format!("nocloud-installer/{VANILLA}/v1.11.5")]
     );
-    // Not the front, the real one: it has looked at the signature, and passed the digest on to its registry.
+    // The real factory, not the proxy, verified the signature and passed the digest to its
+    // registry.
     assert!(
         factory.said().contains("proxying manifest/blob"),
         "{}",
@@ -222,7 +223,7 @@ async fn serves_installers_that_its_key_has_signed() {
 }
 
 #[tokio::test]
-async fn gives_schematics_an_owner_where_a_login_is_wanted() {
+async fn gives_schematics_an_owner_when_login_is_required() {
     let factory = Factory::start(&Catalog::default()).await;
     let login = "Bearer token-of-the-lab";
     factory.front().require_login(login);

@@ -24,7 +24,7 @@ fn an_encrypted_file_is_enough() -> Outcome {
         tree.live("common/credentials.sops.yaml"),
     )?;
     let plan = tree.terragrunt(UNIT, &["plan", "-no-color"])?;
-    assert_ne!(plan.code, 0, "nobody can read it without the key: {plan}");
+    assert_ne!(plan.code, 0, "it is unreadable without the key: {plan}");
 
     let key = fixtures.join("age-key.txt").display().to_string();
     tree.set("SOPS_AGE_KEY_FILE", &key);

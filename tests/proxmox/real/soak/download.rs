@@ -26,7 +26,7 @@ output "size" {{ value = proxmox_virtual_environment_download_file.image.size }}
 }
 
 #[tokio::test]
-async fn fetches_sees_drift_and_removes() -> Outcome {
+async fn downloads_detects_drift_and_removes() -> Outcome {
     let site = Site::new(Login::Token)?;
     site.server.slow_tasks(1);
     let bytes = vec![7; 1 << 20];

@@ -1,4 +1,4 @@
-//! Stories that take long or need much: `cargo lab soak` runs them.
+//! Slow or resource-intensive scenarios. `cargo lab soak` runs them.
 
 mod download;
 mod lists;

@@ -25,7 +25,7 @@ output "id" {{ value = proxmox_virtual_environment_file.image.id }}
 }
 
 #[tokio::test]
-async fn sends_sees_drift_and_removes_with_a_token_and_with_a_ticket() -> Outcome {
+async fn uploads_detects_drift_and_removes_with_a_token_and_with_a_ticket() -> Outcome {
     for (login, storage, node) in [
         (Login::Token, "local", "pve01"),
         (Login::Password, "resources", "pve02"),
