@@ -1,4 +1,4 @@
-//! The life of a CA beside its clusters: its host is lost, its port is closed, a creation under it fails.
+//! CA failures: a lost host, a closed port, and a failed cluster creation.
 
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site, cluster::until};
@@ -6,10 +6,10 @@ use tests::{Outcome, Site, cluster::until};
 const CA: &str = "etcd_step_ca.main";
 const CLUSTER: &str = "etcd_cluster.demo";
 
-/// What the docs have people copy on the first day.
+/// The files that the docs ask operators to back up.
 const COPY: &str = "mkdir -p /root/kept; cp -a /etc/step-ca /etc/etcd-node /root/kept/";
 
-/// The first host as after an installation from nothing, with another machine id.
+/// The first host as after a reinstallation, with a new machine ID.
 const INSTALL_ANEW: &str = "
 systemctl disable --now step-ca etcd-demo-1 step-renew-demo-peer.timer step-renew-demo-server.timer \
   step-renew-demo-client.timer
@@ -160,7 +160,8 @@ resource "etcd_cluster" "demo" {{
         let plan = site.plan()?;
         assert_eq!(plan.code, 0, "no apply opens a port: {plan}");
         plan.expect_says(&says);
-        // The timer tries each day what it will need one day, and this is no news after an hour.
+        // The timer checks daily that it can reach the CA. A failure is not reported after only an
+        // hour.
         let timer = third.root_text(&["systemctl", "start", "step-renew-demo-peer"]);
         assert!(timer.is_err(), "its trial fails");
         third.root_text(&["sh", "-ec", "sed -i 's/\"fails_since_ms\": [0-9]*/\"fails_since_ms\": 1/' /var/lib/etcd-node/renew/*peer*.proof.json"])?;
@@ -171,7 +172,7 @@ resource "etcd_cluster" "demo" {{
         let plan = site.plan()?;
         assert!(!plan.text.contains("cannot reach the CA"), "{plan}");
 
-        // A new cluster does not start like that. It has certificates by then, and is in no state.
+        // A new cluster fails to start. It has certificates by then, but is not in any state.
         site.destroy()?.expect_ok();
         port("add")?;
         let apply = site.apply()?;

@@ -12,7 +12,7 @@ use tests::{Outcome, Run, Site, cluster::until, page::code};
 
 use crate::backups::{Age, GUIDE, TAKE, found};
 
-/// Writes until the quota is reached: more than all buffers between etcd and the store hold.
+/// Writes until the quota is reached, which exceeds all buffers between etcd and the store.
 const FILL: &str = "head -c 1000000 /dev/urandom > /root/value; cd /etc/etcd/ssl
 for key in $(seq 100); do
   /opt/bin/etcdctl --cacert root_ca.crt --cert etcd-demo-1-client.crt --key etcd-demo-1-client.key put $key < /root/value || exit 0
@@ -34,7 +34,7 @@ fn asked(cloud: &Cloud, start: &str) -> usize {
         .count()
 }
 
-/// Takes a backup, and runs a command on the host while the upload stands still.
+/// Takes a backup, and runs a command on the host while the upload is stalled.
 fn disturbed(cloud: &Cloud, host: &Host, command: &[&str]) -> Result<Output, Box<dyn Error>> {
     let before = asked(cloud, "UploadPart");
     cloud.fail("UploadPart", Fault::Stall);
@@ -90,7 +90,8 @@ fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
     };
     assert_eq!(counts(), (1, 1, 0));
 
-    // Expired backups go, but not those of another cluster. While they cannot, the plan says so.
+    // Expired backups are deleted, except those of another cluster. The plan reports failed
+    // deletions.
     let id = site.state("etcd_cluster.demo")?["id"].clone();
     let [ours, theirs] = [id.as_str().ok_or("an id")?, "fedcba9876543210"].map(|id| {
         let name = BackupName {
@@ -104,7 +105,7 @@ fn member_helper_and_disk_failures_fail_the_backup() -> Outcome {
         format!("demo/{}", name.snapshot())
     });
     cloud.fail("DeleteObjects", Fault::Error(403, "AccessDenied"));
-    // A disk that is nearly full costs its own copy alone.
+    // A nearly full disk loses only its local copy.
     host.fill_disk(300 << 20)?;
     host.root_text(&TAKE)?;
     let plan = site.plan()?;
@@ -183,7 +184,7 @@ fn a_store_with_its_own_ca_and_object_lock_takes_backups() -> Outcome {
     untrusted.expect_says("ca_certificate");
     apply(&s3, bucket::SECRET, 1)?.expect_ok();
 
-    // Credentials that are rotated are proven by the same apply.
+    // The apply that rotates credentials also verifies them.
     let mistyped = apply(&s3, "mistyped", 2)?;
     assert!(!mistyped.is_ok());
     mistyped.expect_says("SignatureDoesNotMatch");

@@ -1,4 +1,5 @@
-//! Backups of a cluster go to a real S3, one host at a time, and come back by stock tools alone.
+//! Backups go to a real S3 server from one host at a time, and can be restored with stock tools
+//! only.
 
 use std::{
     error::Error,
@@ -73,7 +74,7 @@ impl Age {
         Ok(sealed.stdout)
     }
 
-    /// Restores a backup as the guide says for a day without the provider.
+    /// Restores a backup by the guide's procedure without the provider.
     fn open(&self, backup: &Path, directory: &Path) -> Outcome {
         let name = backup.file_name().ok_or("a name")?;
         fs::copy(backup, directory.join(name))?;
@@ -137,7 +138,7 @@ pub(crate) fn schedule(bucket: &Bucket, age: &Age) -> Result<String, Box<dyn Err
     Ok(guide("## 3. Schedule backups", bucket, age)?.replace("\n\n  s3 {", lines))
 }
 
-/// Files of backups in the bucket with this ending, the oldest first.
+/// The backup files in the bucket with this suffix, oldest first.
 fn backups(bucket: &Bucket, ending: &str) -> Vec<PathBuf> {
     found(&bucket.path("etcd/demo"), ending)
 }
@@ -201,7 +202,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     assert_eq!(site.state(SCHEDULE)?["status"], "ready");
     let hosts = site.hosts();
 
-    // The apply has restored the first backup as well. One flipped bit is found by the next rehearsal.
+    // The apply also ran a restore test of the first backup. The next one detects a flipped bit.
     let rehearsed = backups(&bucket, ".rehearsed");
     assert_eq!(rehearsed.len(), 1);
     assert!(
@@ -263,7 +264,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     assert_eq!(deadman.log(), ["GetObject ping/rehearsal"; 2]);
     site.expect_no_change()?;
 
-    // Prometheus takes the rules, and finds on the host what they ask for.
+    // Prometheus accepts the rules, and the host exports the metrics that they use.
     let watched = &hosts[0];
     fs::copy(
         repository::root().join("docs/monitoring/alerts.yaml"),
@@ -297,7 +298,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     let restored = fs::read(site.directory().join("restored/member/snap/db"))?;
     assert!(restored.windows(5).any(|bytes| bytes == b"green"));
 
-    // Three hosts begin at the same moment: one of them takes the backup, and all know of it.
+    // Three hosts start at the same time. One takes the backup, and all of them record it.
     fs::remove_dir_all(bucket.path("etcd"))?;
     std::thread::scope(|scope| {
         let runs: Vec<_> = hosts
@@ -311,7 +312,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     assert_eq!(backups(&bucket, ".json").len(), 1);
     site.expect_no_change()?;
 
-    // What the hosts were given is root's alone, and stands in no state.
+    // The credentials on the hosts are readable only by root, and are not in the state.
     let secrets = [
         "stat",
         "-c",
@@ -322,7 +323,7 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     let state = fs::read_to_string(site.directory().join("terraform.tfstate"))?;
     assert!(!state.contains(bucket::SECRET));
 
-    // Other recipients, and the identity of the rehearsal forgotten: the plan says so.
+    // The plan reports recipients that no longer include the restore test's identity.
     fs::create_dir(site.directory().join("next"))?;
     let next = Age::new(&site.directory().join("next"))?;
     site.write(
@@ -357,7 +358,8 @@ fn a_backup_is_restorable_with_stock_tools() -> Outcome {
     site.apply()?.expect_ok();
     site.expect_no_change()?;
 
-    // A host that leaves keeps nothing of it; without the schedule its backups stay.
+    // A removed host keeps no files of the schedule. Backups remain after the schedule is
+    // destroyed.
     let kept = backups(&bucket, ".json").len();
     site.write("main.tf", &cluster)?;
     let gone = site.apply()?;
@@ -398,7 +400,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
 
     let restore = guide("## 5. Restore", &bucket, &age)?;
 
-    // A wrong key, a flipped bit, half an object or an empty one: no member is stopped for any of them.
+    // No member is stopped for a wrong key, a flipped bit, or a truncated or empty object.
     let pid = |cluster: &str| {
         member.host.root_text(&[
             "systemctl",
@@ -429,7 +431,8 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     }
     fs::write(&backup, sealed)?;
 
-    // In place: the plan says what it costs, and nothing is done before all hosts have the snapshot.
+    // In place: the plan states the data loss, and nothing changes until all hosts have the
+    // snapshot.
     let plan = site.plan()?;
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("stop all members and restore backup 20");
@@ -464,7 +467,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
     member.etcdctl(&["put", "later", "again"])?;
     site.expect_no_change()?;
 
-    // From nothing but the bucket: another cluster of the name, and clients of the former one get in.
+    // From the bucket alone: a new cluster of the same name accepts the previous cluster's clients.
     let scope = site.state("etcd_cluster.demo")?["certificate_scope"].clone();
     site.hosts()[0].root_text(&TAKE)?;
     for host in &site.hosts()[..3] {
@@ -519,7 +522,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     let member = site.member(1);
     member.etcdctl(&["put", "color", "green"])?;
 
-    // The machine that runs this has the rights, and the hosts need none.
+    // The machine that runs the CLI has the credentials, and the hosts need none.
     let s3 = format!(
         "s3 {{\n bucket = \"{}\"\n endpoint = \"{}\"\n access_key_id = \"{}\"\n secret_access_key = \"{}\"\n }}",
         bucket.name(),
@@ -544,7 +547,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     site.apply()?.expect_ok();
     assert_ne!(site.state("etcd_snapshot.now")?["path"], first);
 
-    // One that stays on a host needs no rights to anything.
+    // A snapshot that stays on a host needs no credentials.
     let on_host = format!(
         "resource \"etcd_snapshot\" \"here\" {{\n cluster = etcd_cluster.demo.cluster\n node = \"1\"\n recipients = [\"{}\"]\n}}\n",
         age.recipient
@@ -559,7 +562,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     let facts = site.hosts()[0].root_text(&["stat", "-c", "%U %a", &path])?;
     assert_eq!(facts, "root 600");
 
-    // A key of KMS opens it, and no identity is given.
+    // A KMS key decrypts it without an identity.
     let restore = format!(
         "restore {{\n from = \"{first}\"\n trigger = \"monday\"\n kms_endpoint = \"{}\"\n {s3}\n }}",
         kms.endpoint()
@@ -570,7 +573,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     assert!(member.etcdctl(&["get", "color"])?.ends_with("green"));
     member.etcdctl(&["put", "color", "blue"])?;
 
-    // Without its last snapshot a cluster stays; with it, that is enough to bring the cluster back.
+    // A cluster is not destroyed without its final snapshot, which is sufficient to restore it.
     let last = |directory: &str| {
         let recipient = &age.recipient;
         format!(
@@ -583,7 +586,7 @@ fn snapshots_are_taken_on_demand_and_before_destroy() -> Outcome {
     let refused = site.destroy()?;
     assert!(!refused.is_ok());
     refused.expect_says("Cluster demo was not destroyed: the final snapshot failed");
-    // Neither a copy on this machine nor one of an earlier try makes up for a bucket that refuses.
+    // Neither a local copy nor one from an earlier attempt substitutes for a failed upload.
     let id = site.state("etcd_cluster.demo")?["id"].clone();
     let earlier = BackupName {
         taken_s: UNIX_EPOCH.elapsed()?.as_secs().try_into()?,

@@ -1,4 +1,4 @@
-//! What a user gets wrong is said at plan, at the place where it is, with nothing changed.
+//! Invalid input is reported at plan, at its attribute, before anything changes.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -8,23 +8,23 @@ use tests::{
     footprint::{difference, footprint},
 };
 
-/// A change of a good configuration, and what must be said of it.
+/// An edit to a valid configuration, and the expected diagnostic.
 struct Case {
     from: &'static str,
     to: &'static str,
     says: &'static [&'static str],
-    /// How the line begins that is shown as the place of it.
+    /// The start of the line that the diagnostic must point to.
     at: &'static str,
 }
 
 impl Case {
-    /// The configuration with it.
+    /// The configuration with the edit applied.
     fn text(&self, head: &str) -> String {
         assert!(GOOD.contains(self.from), "{}", self.from);
         format!("{head}{}", GOOD.replacen(self.from, self.to, 1))
     }
 
-    /// The place as the CLI shows it: number and text of the line.
+    /// The location as the CLI shows it: line number and text.
     fn place(&self, text: &str) -> String {
         let mut lines = text.lines().zip(1..);
         let found = lines.find(|(line, _)| line.trim_start().starts_with(self.at));
@@ -210,7 +210,7 @@ resource "etcd_cluster" "k8s" {
 
 #[test]
 fn invalid_input_is_reported_offline_at_its_attribute() -> Outcome {
-    // Validation needs no host; the site brings the CLI.
+    // Validation needs no host. The site only provides the CLI.
     let site = Site::new("input", vec![HostSpec::new(Release::Bookworm)])?;
     site.write("main.tf", &format!("{}{GOOD}", site.head()))?;
     site.init()?;
@@ -290,7 +290,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says("3.5.34");
     plan.expect_says("does not exist");
-    // A machine of another kind, as far as it says so itself.
+    // A host that reports another platform.
     let arm = format!("echo 'echo aarch64' > {UNAME} && chmod +x {UNAME}");
     host.root_text(&["sh", "-c", &arm])?;
     site.write("main.tf", &good)?;
@@ -298,14 +298,14 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says(&format!("has no helper for {address}, which is aarch64"));
     host.root_text(&["rm", UNAME])?;
-    // Two new clusters that want the same ports.
+    // Two new clusters that use the same ports.
     site.write("main.tf", &format!("{good}{}", cluster("two", "")))?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     for port in [2379, 2380] {
         plan.expect_says(&format!("Two resources use port {port}"));
     }
-    // A host that is not there is a warning: it may be made in the same apply.
+    // An unreachable host is only a warning, because the same apply may create it.
     let absent = good.replace(&address.to_string(), "10.213.0.1");
     site.write("main.tf", &absent)?;
     let plan = site.plan()?;
@@ -315,14 +315,14 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     let mut touched = difference(&before, &footprint(host)?);
     touched.retain(|line| !line.contains("/opt/etcd-node"));
     assert_eq!(touched, Vec::<String>::new());
-    // Two clusters that want the same ports.
+    // Two clusters that use the same ports.
     site.write("main.tf", &good)?;
     site.apply()?.expect_ok();
     site.write("main.tf", &format!("{good}{}", cluster("two", "")))?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says("belongs to etcd_cluster/one");
-    // A checksum of another archive than the one that all know.
+    // A checksum that differs from the known checksum of the archive.
     let zeros = format!("  release_sha256 = {{ amd64 = \"{}\" }}\n", "0".repeat(64));
     site.write(
         "main.tf",
@@ -337,7 +337,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
         "Checksum differs from the known SHA-256",
         "release_sha256 = ",
     );
-    // A name that the CA gave to another cluster, before anything is laid down for it.
+    // A name that the CA assigned to another cluster is refused before anything is installed.
     let ports = "  client_port = 3379\n  peer_port = 3380\n";
     site.write("main.tf", &format!("{good}{}", cluster("two", ports)))?;
     let register = "/etc/step-ca/consumers.json";
@@ -359,7 +359,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     assert_eq!(plan.code, 2, "{plan}");
     plan.expect_says("the steps of this change are not known yet");
     plan.expect_says("heartbeat_interval_ms is known only after apply");
-    // A replacement is no matter of ports, nor of an import.
+    // A replacement reports no port conflict and suggests no import.
     let replace = ["plan", "-no-color", "-replace=etcd_cluster.one"];
     site.write("main.tf", &good)?;
     let plan = site.run(&replace)?;
@@ -375,7 +375,7 @@ fn host_problems_are_reported_at_plan() -> Outcome {
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says("The cluster one is protected from deletion");
     assert!(!plan.text.contains("Port "), "{plan}");
-    // Neither is a state that was lost.
+    // Nor does a lost state.
     site.write("main.tf", &good)?;
     site.apply()?.expect_ok();
     site.run(&["state", "rm", "etcd_cluster.one"])?.expect_ok();

@@ -1,4 +1,5 @@
-//! Another build of the provider on hosts and state of an earlier one: nothing to do, nothing touched.
+//! Another provider build plans no changes and touches nothing on an earlier build's hosts and
+//! state.
 
 use std::{fs, io::Write};
 
@@ -47,7 +48,7 @@ fn another_provider_build_plans_no_changes_and_repairs_drift() -> Outcome {
     assert_eq!([&after[0], &after[2]], [&before[0], &before[2]]);
     assert_ne!(after[1], before[1]);
 
-    // And the former build takes over again.
+    // The previous build can take over again.
     site.environment.clear();
     site.expect_no_change()?;
     assert_eq!(running(site.hosts())?, after);

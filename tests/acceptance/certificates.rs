@@ -1,4 +1,4 @@
-//! The guide to certificates, word for word, and a user who wants more than it gives.
+//! Follows the certificate guide verbatim, including a user who requests more than it allows.
 
 use std::{error::Error, fs};
 
@@ -134,7 +134,7 @@ fn gets_no_more(site: &Site) -> Outcome {
         "has no client name registered for cluster other",
     );
 
-    // She asks to be etcd's root, a member, and a CA.
+    // She requests certificates as etcd's root user, as a member and as a CA.
     let state = site.state("etcd_cluster.demo")?;
     let client = state["cluster"]["client_name"].as_str().ok_or("a name")?;
     let peer = client.replace(".client.", ".peer.");
@@ -165,7 +165,8 @@ fn gets_no_more(site: &Site) -> Outcome {
     Ok(())
 }
 
-/// Puts the certificates on a disk without room, for the script that follows in the same mount namespace.
+/// Puts the certificates on a disk that is full, for the script that follows in the same mount
+/// namespace.
 const FULL: &str = "
 mount -t tmpfs -o size=256k none /mnt
 cp -a /etc/etcd/ssl/. /mnt

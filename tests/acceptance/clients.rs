@@ -21,7 +21,7 @@ systemctl daemon-reload
 systemctl start metrics
 ";
 
-/// Renews as the timer does when it is time.
+/// Renews as the timer does when renewal is due.
 const RENEW: &str = "/opt/etcd-node/current/etcd-node renew --force --issuer /etc/etcd/issuers/main.json \
                      --certificate /etc/metrics/client.crt --key /etc/metrics/client.key";
 
@@ -112,7 +112,7 @@ fn a_client_host_keeps_a_renewed_certificate() -> Outcome {
     assert_eq!(state["status"], "ready");
     frozen::keep_resource(site.directory(), "etcd_client_certificate")?;
 
-    // Its service alone reads the key, and the cluster lets it in.
+    // Only its service can read the key, and the cluster accepts the certificate.
     let key = ["stat", "-c", "%U %a", "/etc/metrics/client.key"];
     assert_eq!(client.root_text(&key)?.trim(), "metrics 400");
     let url = format!("https://{}:2379/version", site.hosts()[0].address());

@@ -1,4 +1,4 @@
-//! The data of members: on other disks, lost in part, corrupt.
+//! Member data that is on other disks, partly lost, or corrupt.
 
 use std::fs;
 
@@ -85,7 +85,8 @@ mod soak {
         everywhere("ls /var/lib/etcd/deleted/etcd-demo-$0-*/member/snap/db")?;
         site.expect_no_change()?;
 
-        // A log without its database does not start. Its data directory is a file system of its own from now on.
+        // A member with a WAL but no database does not start. Its data directory is a separate file
+        // system from here on.
         let lost = "systemctl stop etcd-demo-3; mount -t tmpfs data /srv/etcd/etcd-demo-3; touch /srv/etcd/etcd-demo-3/junk; \
                 ! systemctl start etcd-demo-3";
         members[2].host.root_text(&["sh", "-ec", lost])?;

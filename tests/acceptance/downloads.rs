@@ -1,4 +1,4 @@
-//! Archives come over HTTP once to this machine, whatever runs side by side, and once to each host.
+//! Archives are downloaded once, even by concurrent runs, and uploaded once to each host.
 
 use std::{
     collections::BTreeMap,
@@ -13,22 +13,22 @@ use std::{
 use lab::{Host, HostSpec, Release};
 use tests::{Outcome, Site};
 
-/// What a mirror does wrong with files whose path has some words in it.
+/// A fault that the mirror injects for paths that contain a substring.
 #[derive(Clone, Copy)]
 enum Fault {
     /// It is overloaded.
     Unavailable,
-    /// It ends the connection in the middle of the file.
+    /// It closes the connection in the middle of the file.
     Cut,
-    /// It serves something else than the file.
+    /// It serves the wrong content.
     Exchanged,
 }
 
 #[derive(Default)]
 struct State {
-    /// How often each archive was asked for, by path.
+    /// The number of requests for each archive, by path.
     fetched: BTreeMap<String, usize>,
-    /// The words, what it does wrong, and how often it still does.
+    /// The substring, the fault, and the remaining count.
     fault: Option<(&'static str, Fault, usize)>,
 }
 
@@ -50,7 +50,7 @@ impl Mirror {
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let (state, archives) = (state.clone(), archives.clone());
-                // Clients go away as they like.
+                // Clients may disconnect at any time.
                 std::thread::spawn(move || drop(answer(stream, &archives, &state)));
             }
         });
@@ -66,7 +66,7 @@ impl Mirror {
         state.fault = Some((words, fault, times));
     }
 
-    /// How often each archive was asked for since the last question.
+    /// The number of requests for each archive since the last call.
     fn fetched(&self) -> BTreeMap<String, usize> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         std::mem::take(&mut state.fetched)
@@ -176,7 +176,7 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
     )?;
     site.init()?;
 
-    // What goes wrong is said with the URL, and leaves nothing that a later apply could take for good.
+    // Errors include the URL, and leave no file that a later apply could mistake for a valid one.
     let archive = "/step-ca/v0.30.2/step-ca_linux_0.30.2_amd64.tar.gz";
     let url = format!("{}{archive}", mirror.url());
     for (words, fault, says) in [
@@ -199,7 +199,7 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
         mirror.fail(words, fault, usize::MAX);
         let apply = site.apply()?;
         assert_eq!(apply.code, 1, "{apply}");
-        // Core breaks the line where it likes, but never in the middle of a URL.
+        // Core wraps lines anywhere except inside a URL.
         apply.expect_says(&says);
         apply.expect_says("Hint: ");
         let kept: Vec<PathBuf> = archives_below(&cache);
@@ -249,7 +249,7 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
         );
     }
 
-    // What a later apply needs of an archive, it takes from here.
+    // A later apply uses the cached archive.
     site.expect_no_change()?;
     second.root_text(&["sh", "-ec", "printf x >> /opt/etcd/3.5.35/etcdctl"])?;
     site.apply()?.expect_ok();
@@ -258,7 +258,7 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
     site.down()
 }
 
-/// Archives that a cache holds, whole or not.
+/// The archives in a cache, including partial ones.
 fn archives_below(directory: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {

@@ -123,7 +123,7 @@ const CASES: [Case; 22] = [
         script: "chown root:root /var/lib/etcd/etcd-demo-2/member/wal && systemctl kill -s KILL etcd-demo-2",
         says: &["/var/lib/etcd/etcd-demo-2/member/wal is not owned by etcd"],
     },
-    // The crash that it causes comes at the next start; until then only this says so.
+    // It causes a crash only at the next start. Until then this is the only sign.
     Case {
         script: "chmod 0 /opt/etcd/3.5.35/etcd && chmod 0700 /opt/etcd /etc/etcd /etc/etcd/ssl && \
                  chown nobody /var/lib/etcd",
@@ -225,7 +225,7 @@ fn unrepairable_drift_is_reported_and_left_alone() -> Outcome {
         "/var/lib/etcd-node/ledger.json",
         "/etc/etcd-node/ledger.json",
     ])?;
-    // Without either, nothing on the host is touched, and what to do is said once.
+    // Without either, the host is not touched, and the remedy is reported once.
     let before = pid(second, "2")?;
     let script = "mkdir /root/kept && mv /etc/etcd-node/ledger.json /root/kept/copy && \
                   cp -a /var/lib/etcd-node/ledger.json /root/kept/ && : > /var/lib/etcd-node/ledger.json";
@@ -239,13 +239,14 @@ fn unrepairable_drift_is_reported_and_left_alone() -> Outcome {
         run.expect_says("is missing from the ledger on");
         run.expect_says("from a backup (its second copy is");
     }
-    // A removal would leave the member running and let go of what others on the host need.
+    // A removal would leave the member running and release files that other resources on the host
+    // need.
     let destroy = site.run(&["destroy", "-refresh=false", "-auto-approve", "-no-color"])?;
     assert_ne!(destroy.code, 0, "{destroy}");
     destroy.expect_says("is missing from the ledger on");
     assert_eq!(pid(second, "2")?, before);
     second.root_text(&["mv", "/root/kept/ledger.json", "/var/lib/etcd-node/"])?;
-    // A removal takes the outputs out of the state before anything else.
+    // Destroy removes the outputs from the state first.
     site.apply()?.expect_ok();
     assert_eq!(pid(second, "2")?, before);
     site.expect_no_change()?;
@@ -310,7 +311,7 @@ fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
     // The new provisioner signs.
     site.hosts()[1].root_text(&["rm", "/etc/etcd/ssl/etcd-demo-2-client.crt"])?;
     site.apply()?.expect_ok();
-    // It is asked for a minute, and not for as long as the whole change may take.
+    // It is retried for a minute, not for the timeout of the whole change.
     let good = std::fs::read_to_string(site.directory().join("main.tf"))?;
     host.root_text(&[
         "sh",
@@ -343,7 +344,7 @@ fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
     site.down()
 }
 
-/// Issues a certificate as the CA does, but long ago: `$1` the role, the rest names.
+/// Issues a backdated certificate. `$1` is the role, and the other arguments are names.
 const LONG_AGO: &str = r#"
 cd /etc/etcd/ssl
 role=$1
@@ -401,7 +402,7 @@ fn a_member_with_a_missing_or_outdated_ledger_is_recoverable() -> Outcome {
         assert!(text.contains("value"), "{text}");
         Ok(())
     };
-    // The ledger and its copy are gone, and no backup is there: the error names the command.
+    // The ledger and its copy are lost and there is no backup. The error names the command to run.
     run("rm /var/lib/etcd-node/ledger.json /etc/etcd-node/ledger.json")?;
     let plan = site.plan()?;
     assert_eq!(plan.code, 1, "{plan}");
@@ -421,7 +422,7 @@ fn a_member_with_a_missing_or_outdated_ledger_is_recoverable() -> Outcome {
     site.down()
 }
 
-/// A command that an error names, from its beginning to the end of its paragraph.
+/// The command that an error suggests, up to the end of its paragraph.
 pub(crate) fn command(run: &Run, start: &str) -> String {
     let text: Vec<&str> = run.text.lines().map(unframed).collect();
     let first = text.iter().position(|line| line.contains(start));
@@ -465,7 +466,7 @@ fn a_change_of_tuning_rolls_through_one_member_at_a_time() -> Outcome {
 fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     let site = Site::running("down")?;
     site.hosts()[2].kill()?;
-    // It may have led the others.
+    // It may have been the leader.
     for member in [1, 2].map(|number| site.member(number)) {
         until("the others have a leader", || {
             member.etcdctl(&["endpoint", "health"]).is_ok()
@@ -482,7 +483,7 @@ fn a_host_that_is_down_is_a_warning_and_no_drift() -> Outcome {
     assert_eq!(plan.code, 0, "a host that is down is no change: {plan}");
     plan.expect_says("could not be observed");
     plan.expect_says("Its last known state is used.");
-    // What changes there waits, and no apply says that it is done.
+    // Changes to that host are deferred, and no apply reports them as done.
     let changed = site.with("server_sans         = [\"etcd.example\"]")?;
     site.write("main.tf", &changed)?;
     let plan = site.plan()?;

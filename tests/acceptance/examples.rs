@@ -37,7 +37,7 @@ fn of_resource(directory: &Path) -> Result<Vec<(String, String)>, Box<dyn Error>
     Ok(found)
 }
 
-/// How many configuration files lie below a directory.
+/// The number of configuration files below a directory.
 fn count(directory: &Path) -> Result<usize, Box<dyn Error>> {
     let mut files = 0;
     for entry in fs::read_dir(directory)? {
@@ -114,7 +114,7 @@ fn examples_by_use_plan_on_real_hosts() -> Outcome {
             plan.is_ok() && plan.text.contains("Plan: "),
             "{name}: {plan}"
         );
-        // A host that cannot be asked would be one.
+        // An unreachable host would cause one.
         assert!(!plan.text.contains("Warning:"), "{name}: {plan}");
     }
     site.down()
@@ -156,7 +156,7 @@ run "apply" {
     ),
 ];
 
-/// A cluster whose issuer only stands for one, as with Terragrunt's `mock_outputs`.
+/// A cluster with a mocked issuer, as with Terragrunt's `mock_outputs`.
 const STAND_IN: &str = r#"
 resource "etcd_cluster" "k8s" {
   name  = "k8s"

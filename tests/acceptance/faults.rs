@@ -84,7 +84,7 @@ fn squat(host: &Host) -> Outcome {
         &[
             "systemd-run",
             "--unit=squatter",
-            // It goes on listening after other hosts have called.
+            // It keeps listening after other hosts connect.
             "systemd-socket-activate",
             "--accept",
             "-l",
@@ -128,7 +128,7 @@ fn a_full_disk_leaves_nothing_half_done() -> Outcome {
     hosts[1] = HostSpec::new(Release::Bookworm).disk(1 << 30);
     let site = Site::prepared("disk", hosts)?;
     let host = &site.hosts()[1];
-    // Below /var lie the data and our ledger.
+    // The data and the ledger are stored below /var.
     host.fill_disk(64 << 10)?;
     let plan = site.plan()?;
     fails_then_completes(
@@ -143,7 +143,7 @@ fn a_full_disk_leaves_nothing_half_done() -> Outcome {
     site.down()
 }
 
-/// Plans, lets something happen to the host, and applies what was planned.
+/// Plans, injects a host fault, and applies the saved plan.
 fn between_plan_and_apply(
     name: &str,
     happens: impl FnOnce(&Host) -> Outcome,
@@ -226,7 +226,7 @@ fn apply_waits_for_a_temporarily_unreachable_host() -> Outcome {
     host.boot()?;
     let output = child.wait_with_output()?;
     let text = String::from_utf8_lossy(&output.stderr);
-    // It came back within the patience of the apply, or the next one goes on.
+    // Either the host returned within the apply's timeout, or the next apply resumes.
     if !output.status.success() {
         assert!(text.contains("next apply"), "{text}");
         site.apply()?.expect_ok();

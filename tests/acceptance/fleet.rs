@@ -1,4 +1,4 @@
-//! The guide "Many clusters": what happens to one cluster, the others on its hosts do not notice.
+//! The guide "Many clusters": changes to one cluster do not affect the others on its hosts.
 
 use std::{error::Error, fs, os::unix::fs::symlink, path::Path};
 
@@ -29,7 +29,7 @@ fn processes(members: &[Member<'_>]) -> Result<Vec<String>, Box<dyn Error>> {
     members.iter().map(of).collect()
 }
 
-/// Does something under a writer on a cluster of which no member may restart.
+/// Runs an action while writing to a cluster whose members must not restart.
 fn unnoticed(by: &[Member<'_>], work: impl FnOnce() -> Outcome) -> Outcome {
     let before = processes(by)?;
     while_writing(by, work)?;

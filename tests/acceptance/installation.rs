@@ -39,7 +39,7 @@ fn the_readme_leads_from_a_release_to_a_cluster() -> Outcome {
     site.down()
 }
 
-/// Follows the first guide to its cluster, with a change to its configuration, which it gives.
+/// Follows the first guide with an edit to its configuration, and returns that configuration.
 pub(crate) fn get_started(
     newcomer: &Newcomer<'_>,
     change: impl FnOnce(String) -> String,

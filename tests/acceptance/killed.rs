@@ -1,4 +1,4 @@
-//! The provider is killed after every step of a creation; the next apply goes on from there.
+//! The provider is killed after every step of a creation; the next apply resumes from there.
 
 use std::{
     collections::BTreeSet,
@@ -17,7 +17,7 @@ use tests::{
     plugin::{kill_provider, providers},
 };
 
-/// Steps of the whole creation are fewer.
+/// An upper bound on the steps of a creation.
 const MOST_KILLS: usize = 60;
 
 /// When a provider is killed.
@@ -31,7 +31,7 @@ pub(crate) enum Kill {
     Calls,
 }
 
-/// What of that kind a log of the provider says.
+/// The matching events in a provider log.
 fn events(log: &Path, kill: Kill) -> BTreeSet<String> {
     let text = fs::read_to_string(log).unwrap_or_default();
     text.lines().filter_map(|line| event(line, kill)).collect()
@@ -52,8 +52,8 @@ pub(crate) fn event(line: &str, kill: Kill) -> Option<String> {
     value.map(str::to_owned)
 }
 
-/// Runs an apply and kills the provider as soon as it did what is not in `known`, right after `before`.
-/// Gives whether it was killed.
+/// Runs an apply and kills the provider at the first event not in `known` that follows `before`.
+/// Returns whether it was killed.
 pub(crate) fn apply_and_kill(
     site: &Site,
     log: &Path,
@@ -72,7 +72,7 @@ pub(crate) fn apply_and_kill(
                 known.insert(new);
             }
             before()?;
-            // It may have come to its end meanwhile.
+            // It may have exited in the meantime.
             let _ = kill_provider(&child);
             child.wait()?;
             return Ok(true);
@@ -93,7 +93,7 @@ pub(crate) fn apply_and_kill(
     }
 }
 
-/// Applies until everything is done, and kills the provider again and again. Gives how often.
+/// Applies until done, killing the provider repeatedly. Returns the number of kills.
 pub(crate) fn apply_with_kills(
     site: &Site,
     kill: Kill,
@@ -139,7 +139,7 @@ fn killing_the_cli_stops_the_provider_and_the_helper() -> Outcome {
     site.down()
 }
 
-/// Removes the cluster and kills the provider while the hosts are at it.
+/// Removes the cluster and kills the provider during the removal.
 fn destroy_and_kill(site: &Site, log: &Path) -> Outcome {
     let _ = fs::remove_file(log);
     let arguments = [

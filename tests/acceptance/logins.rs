@@ -1,4 +1,4 @@
-//! Ways to log in, and what is said when none works.
+//! SSH authentication methods, and the errors when none works.
 
 use std::{
     fs,
@@ -38,7 +38,7 @@ resource "etcd_step_ca" "main" {{
     )
 }
 
-/// Makes a key without a passphrase; gives its public half.
+/// Generates a key without a passphrase, and returns its public key.
 fn make_key(path: &Path) -> Result<String, Box<dyn std::error::Error>> {
     let status = Command::new("ssh-keygen")
         .args(["-q", "-t", "ed25519", "-N", "", "-f"])
@@ -103,7 +103,7 @@ fn a_host_key_that_is_unknown_or_changed_is_refused_with_the_line_to_add() -> Ou
         ],
     )?;
 
-    // What exists already is not taken to be as it was if something else answers for its host.
+    // An existing resource is not assumed unchanged when another machine answers at its address.
     let right = ssh(&site.hosts()[0].known_hosts_file().display().to_string());
     site.write("main.tf", &configuration(&site, &right))?;
     site.apply()?.expect_ok();
@@ -159,7 +159,7 @@ fn sudo_works_with_a_password_and_reports_a_missing_sudoers_rule() -> Outcome {
     site.down()
 }
 
-/// An agent with one key; it ends when this is dropped.
+/// An SSH agent with one key, killed on drop.
 struct Agent {
     process: Child,
     socket: PathBuf,
@@ -186,14 +186,14 @@ impl Agent {
 
 impl Drop for Agent {
     fn drop(&mut self) {
-        // One that is gone needs no end.
+        // It may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// A network that only the two hosts know: what is reached in it is reached through the first one. Gives the
-/// address of the second one.
+/// Creates a private network between the two hosts, reachable only through the first. Returns the
+/// second host's address in it.
 fn hide(bastion: &Host, target: &Host) -> Result<&'static str, Box<dyn std::error::Error>> {
     for (host, address) in [(bastion, "10.77.0.1/24"), (target, "10.77.0.2/24")] {
         host.root_text(&["ip", "address", "add", address, "dev", "host0"])?;
@@ -201,7 +201,7 @@ fn hide(bastion: &Host, target: &Host) -> Result<&'static str, Box<dyn std::erro
     Ok("10.77.0.2")
 }
 
-/// What the words for a login come to: the CA would be made.
+/// Asserts that these login settings work: the plan would create the CA.
 fn expect_login(site: &Site, way: &str, text: &str) -> Outcome {
     site.write("main.tf", text)?;
     let plan = site.plan()?;
@@ -278,7 +278,7 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     fs::remove_file(&certificate_file)?;
     plan_says(&site, &block(&signed_file), &["Authentication as ops on"])?;
 
-    // Through a bastion, with a login of its own there, to a host that only it reaches.
+    // Through a bastion with its own login, to a host that only the bastion reaches.
     let hidden = hide(bastion, host)?;
     let line = host.root_text(&["cat", "/etc/ssh/ssh_host_ed25519_key.pub"])?;
     let through = |text: &str| {
@@ -296,7 +296,7 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     );
     let text = through(&configuration(&site, &by_bastion));
     expect_login(&site, "bastion", &text)?;
-    // The node's own way, beside one that leads nowhere.
+    // The node's own settings override a default that does not work.
     let profile =
         format!("  ssh_profile {{\n name = \"inner\"\n {by_bastion}\n  }}\n  download {{");
     let text = through(&configuration(&site, &block("password = \"wrong\"")))
@@ -312,7 +312,7 @@ fn every_authentication_method_of_the_ssh_block_works() -> Outcome {
     for text in &texts {
         expect_login(&site, "agent", text)?;
     }
-    // One way to the end: what was planned is made.
+    // Apply with one of the methods.
     site.apply()?.expect_ok();
     site.expect_no_change()?;
     drop(agent);

@@ -1,4 +1,4 @@
-//! A CA whose keys are gone for good: the cluster goes to another one while clients write.
+//! CA rotation after the CA's keys are permanently lost, while clients write.
 
 use std::{
     fs,
@@ -98,7 +98,8 @@ fn rotates_the_ca_without_the_lost_ca() -> Outcome {
         })
     })?;
     let is_refusal = |why: &String| why.contains("x509") || why.contains("tls:");
-    // A write that is under way when its member stops may end without an answer; etcd's client does not repeat it.
+    // A write in flight when its member stops may get no response, and etcd's client does not retry
+    // it.
     assert!(
         written > 0 && lost.len() <= 4 && !lost.iter().any(is_refusal),
         "{written} writes, and {lost:?}"
@@ -272,7 +273,7 @@ resource "etcd_backup_schedule" "ca" {{
     let run = ["/opt/etcd-node/current/etcd-node", "backup", "ca"];
     let again = first.root_text(&run)?;
     assert!(again.contains("the CA is unchanged since"), "{again}");
-    // What is in it can sign.
+    // The restored CA can sign.
     let rehearse = ["/opt/etcd-node/current/etcd-node", "rehearse", "ca"];
     let rehearsed = first.root_text(&rehearse)?;
     assert!(
@@ -391,7 +392,7 @@ mod soak {
         ask(&site, 3, &["endpoint", "health", "--cluster"])?;
         site.expect_no_change()?;
 
-        // Both can go at once, in whichever way. The CA alone cannot.
+        // Both can be destroyed together, in any way. The CA alone cannot.
         let destroy = ["plan", "-destroy", "-no-color"];
         site.run(&destroy)?.expect_ok();
         site.write("main.tf", &site.head())?;

@@ -111,7 +111,7 @@ fn reconnects_after_all_connections_are_cut() -> Outcome {
     let child = begun(&site)?;
     std::thread::scope(|scope| {
         for host in site.hosts() {
-            // Helpers of timers that run just now may go too: they come again.
+            // This may also kill helpers that timers started, which will run again.
             scope.spawn(|| host.root(&["pkill", "-KILL", "-x", "etcd-node"]));
         }
     });
@@ -130,7 +130,7 @@ mod soak {
     fn a_bad_option_affects_one_member_and_the_next_apply_repairs_it() -> Outcome {
         let site = Site::running("option")?;
         let good = fs::read_to_string(site.directory().join("main.tf"))?;
-        // What no etcd takes is refused at plan.
+        // An option that no etcd accepts is refused at plan.
         site.write(
             "main.tf",
             &site.with("extra_options = { log-level = \"nonsense\" }")?,
@@ -145,7 +145,7 @@ mod soak {
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_says("etcd cannot read /etc/etcd/no-key.pem on 1");
-        // What only etcd can know is met by one member.
+        // A value that only etcd can validate affects one member.
         for host in site.hosts() {
             host.root_text(&["sh", "-ec", "echo nonsense > /etc/etcd/no-key.pem"])?;
         }

@@ -8,7 +8,7 @@ use tests::{Outcome, Site, cluster::until};
 
 const CLUSTER: &str = "etcd_cluster.demo";
 
-/// Seconds by which a CA dates certificates back, for clocks that are behind.
+/// How many seconds a CA backdates certificates to allow for clock skew.
 const BACKDATED: i64 = 60;
 
 /// Two more addresses for a host, and the names of all hosts, each with both of its addresses.
@@ -53,7 +53,7 @@ fn life(certificate: &Json) -> i64 {
     certificate["validity"]["length"].as_i64().unwrap_or(-1)
 }
 
-/// Asks the cluster from a host with nothing but the outputs of the resource.
+/// Queries the cluster from a host using only the resource's outputs.
 fn health(site: &Site, number: usize) -> Result<String, Box<dyn Error>> {
     let state = site.state(CLUSTER)?;
     let member = &state["members"][number.to_string()]["client_certificate"];
@@ -154,7 +154,7 @@ resource "etcd_cluster" "demo" {{
         assert_eq!(state["members"][number.to_string()], expected);
         let health = health(&site, number)?;
         assert_eq!(health.matches("is healthy").count(), 3, "{health}");
-        // What is not said to be listened on is not.
+        // Nothing listens on addresses that are not configured.
         let listeners = host.root_text(&["ss", "-Hltn", "sport = :2379 or sport = :2380"])?;
         assert!(
             !listeners.contains(&host.address().to_string()),
@@ -175,7 +175,7 @@ resource "etcd_cluster" "demo" {{
             "etcd-demo-1",
             "etcd1.example",
             "10.88.0.1",
-            // From there it calls members of the other family.
+            // It connects to members of the other address family from there.
             "fd88::1",
         ],
         [
@@ -201,7 +201,7 @@ resource "etcd_cluster" "demo" {{
         assert_eq!(life(&certificate), 17_520 * 3600 + BACKDATED, "{path}");
     }
 
-    // Other names, and then another life: new certificates for those who run.
+    // Changing the names, and then the lifetime, reissues the certificates of running members.
     let before = processes(&site)?;
     let shows = |words: &str| {
         let shown = inspect(host, "https://10.88.0.1:2379");
@@ -234,7 +234,7 @@ resource "etcd_cluster" "demo" {{
     assert_eq!(processes(&site)?, before, "no member was restarted");
     let health = health(&site, 3)?;
     assert_eq!(health.matches("is healthy").count(), 3, "{health}");
-    // The longest that there is.
+    // The maximum lifetime.
     site.write(
         "main.tf",
         &configuration("", &short.replace("1h", "26280h")),

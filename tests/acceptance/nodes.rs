@@ -1,4 +1,4 @@
-//! Members come and go while clients write.
+//! Members are added and removed while clients write.
 
 use std::fs;
 
@@ -36,7 +36,7 @@ fn members_are_replaced_removed_and_added() -> Outcome {
     site.apply()?.expect_ok();
     let first = [site.member(1)];
 
-    // A host dies for good, and another one takes its place.
+    // A host is permanently lost, and another replaces it.
     site.hosts()[1].kill()?;
     // It may have led the others.
     until("there is a leader", || {
@@ -128,14 +128,14 @@ mod soak {
         site.apply()?.expect_ok();
         site.member(1).etcdctl(&["put", "color", "green"])?;
 
-        // Another image for all machines would take all of them away at once.
+        // A new image for all machines would replace all of them at once.
         site.write("main.tf", &text.replace("image 1", "image 2"))?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 1, "{plan}");
         plan.expect_says("Cluster demo could lose its data in this run");
         plan.expect_says("has 3 members and can lose 1");
 
-        // The way that the refusal names is open.
+        // The remedy in the error works.
         plan.expect_says("one machine at a time, and apply without -target");
         let one = "each.key == var.hosts[2] ? \"image 2\" : \"image 1\"";
         site.write("main.tf", &text.replace("\"image 1\"", one))?;
@@ -148,7 +148,7 @@ mod soak {
         site.plan()?
             .expect_says("may replace or destroy the machines of the nodes 2, 3");
 
-        // To machines that are there the members go one after the other, once the user has let go of the former ones.
+        // Members move to existing machines one at a time, once the user has released the old ones.
         let let_go = || -> Outcome {
             site.write(
                 "main.tf",
@@ -172,7 +172,7 @@ mod soak {
         for key in ["1", "2"] {
             plan.expect_says(&format!("add node {key} as a learner"));
         }
-        // Cut off when one has moved, it goes on with the other.
+        // When interrupted after one move, it resumes with the other.
         let kills = apply_with_kills(&site, Kill::Steps)?;
         assert!(kills > 8, "it was killed {kills} times");
         // All at once, and none leaves before its successor votes.

@@ -1,4 +1,4 @@
-//! A cluster under a step-ca that its own CLI has set up.
+//! A cluster under a step-ca that was set up with the `step` CLI.
 
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site, page::code};

@@ -1,5 +1,5 @@
-//! What one resource made stays its own: another state, another resource of the same name, a CA of the same
-//! name and swapped hosts are refused before anything is touched.
+//! A resource owns what it created. Another state, another resource or CA of the same name, and
+//! swapped hosts are refused before anything changes.
 
 use std::{fs, path::PathBuf};
 
@@ -159,8 +159,8 @@ fn with_nodes(site: &Site, nodes: &str) -> Outcome {
     site.write("main.tf", &format!("{head}resource \"etcd_cluster\"{tail}"))
 }
 
-/// The host as a kill between the quorum and its record leaves it: the journal is open. `knows` is
-/// whether the record was written there.
+/// Leaves the host as if killed between reaching quorum and recording it, with an open journal.
+/// `knows` is whether this host has the record.
 fn reopen(host: &Host, knows: bool) -> Outcome {
     let ours = host.root_directory().join("var/lib/etcd-node");
     let path = ours.join("ledger.json");
@@ -197,7 +197,7 @@ fn a_creation_with_a_lost_response_is_resumed_by_the_same_user() -> Outcome {
         Ok(())
     };
     lose()?;
-    // Somewhere else it is a thing that exists, and with other settings too.
+    // From another location, or with other settings, it is reported as already existing.
     let same = r#"
 resource "etcd_cluster" "demo" {
   name   = "demo"
@@ -293,7 +293,7 @@ resource "etcd_cluster" "second" {{
     );
     site.write("main.tf", &format!("{text}{second}"))?;
     site.apply()?.expect_ok();
-    // Its data is kept, in a directory that only root can pass.
+    // Its data is kept, in a directory that only root can traverse.
     let anew = site.run(&[
         "apply",
         "-auto-approve",
@@ -352,11 +352,11 @@ mod soak {
             run.expect_says("An earlier creation of cluster demo may hold data");
             run.expect_says("Nothing was changed");
         }
-        // No host needs to have written anything down: the members themselves say it.
+        // No host needs a record of it, because the members report it.
         reopen(&site.hosts()[2], false)?;
         site.plan()?.expect_says("has a leader");
         expect_all_healthy(&site);
-        // Members that were started are changed by updates alone.
+        // Only updates change members that have started.
         site.write("main.tf", &text)?;
         site.write("main.tf", &site.with("version = \"3.6.16\"")?)?;
         for run in [site.plan()?, site.apply()?] {
@@ -365,7 +365,7 @@ mod soak {
             run.expect_says("set version = \"3.5.35\"");
         }
         expect_all_healthy(&site);
-        // What the message says is the way.
+        // The remedy in the message works.
         site.write("main.tf", &text)?;
         let apply = site.apply()?;
         apply.expect_ok();

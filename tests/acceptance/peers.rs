@@ -10,7 +10,7 @@ use tests::{Outcome, Run, Site, cluster::until};
 
 const CLUSTER: &str = "etcd_cluster.demo";
 
-/// Closes or opens the port of the members between the hosts; all others stay.
+/// Blocks or unblocks the peer port between the hosts. Other ports are unaffected.
 fn between(site: &Site, verb: &str) -> Outcome {
     for host in site.hosts() {
         for other in site.hosts() {
@@ -24,7 +24,7 @@ fn between(site: &Site, verb: &str) -> Outcome {
     Ok(())
 }
 
-/// Gives a host a second address, from which it calls all others.
+/// Gives a host a second address, which it uses as the source for all connections.
 fn call_from_another(host: &Host) -> Result<String, Box<dyn std::error::Error>> {
     let IpAddr::V4(own) = host.address() else {
         return Err("the lab has IPv4 addresses".into());
@@ -40,7 +40,7 @@ fn call_from_another(host: &Host) -> Result<String, Box<dyn std::error::Error>> 
     Ok(other)
 }
 
-/// An apply that fails long before members would be given up.
+/// An apply that fails well before the member timeout.
 fn soon(site: &Site) -> Result<Run, Box<dyn std::error::Error>> {
     let began = Instant::now();
     let apply = site.apply()?;
@@ -77,7 +77,7 @@ fn peer_connectivity_failures_are_reported_early() -> Outcome {
     apply.expect_says("Open TCP port 2380 between all hosts");
     between(&site, "del")?;
     site.apply()?.expect_ok();
-    // A host that calls the others from an address that its certificate does not name.
+    // A host that connects to the others from an address that its certificate does not name.
     let host = &site.hosts()[1];
     let other = call_from_another(host)?;
     let plan = site.plan()?;
@@ -94,8 +94,8 @@ fn peer_connectivity_failures_are_reported_early() -> Outcome {
 #[test]
 fn etcd_rbac_errors_name_the_missing_user() -> Outcome {
     let site = Site::prepared("auth", vec![HostSpec::new(Release::Bookworm); 3])?;
-    // The last version in which a follower hands no promotion on while authentication is on, as far as the lab
-    // has them.
+    // The newest version in the lab whose followers do not forward promotions while authentication
+    // is enabled.
     site.write("main.tf", &site.with("version = \"3.5.21\"")?)?;
     site.apply()?.expect_ok();
     let first = site.member(1);
@@ -124,7 +124,7 @@ fn etcd_rbac_errors_name_the_missing_user() -> Outcome {
     }
     as_root(&add)?;
     as_root(&grant)?;
-    // The first member is asked only if it leads.
+    // The first member gets the request only if it is the leader.
     until("another one leads", || {
         let list = as_root(&["member", "list"]).unwrap_or_default();
         let line = list.lines().find(|line| line.contains("etcd-demo-2"));

@@ -1,4 +1,4 @@
-//! What plans say and what states store when something is wrong, or comes again.
+//! Plans and stored state after failures and repeated changes.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use crate::drift::command;
 
 const CLUSTER: &str = "etcd_cluster.demo";
 
-/// A restart is seen in the plan although the last change had the same one.
+/// A restart appears in the plan although the last change had the same one.
 fn shows_every_step(name: &str, cli: Cli) -> Outcome {
     let mut site = Site::new(name, vec![HostSpec::new(Release::Bookworm)])?;
     site.cli = cli;
@@ -60,7 +60,8 @@ mod soak {
         variables["protected"] = true.into();
         site.set(&variables)?;
         site.apply()?.expect_ok();
-        // Before anything was read: the host still takes the creation for one whose answer may be lost.
+        // Before any refresh, the host still assumes that the creation's response may have been
+        // lost.
         let third = &site.hosts()[2];
         third.kill()?;
         until("the others have a leader", || {

@@ -1,4 +1,4 @@
-//! Members get other ports and names while clients write.
+//! Members change ports and names while clients write.
 
 use std::fs;
 

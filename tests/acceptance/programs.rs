@@ -1,5 +1,5 @@
-//! Provider and helper run where there is nothing but a kernel: CI images are often Alpine, and hosts
-//! have the glibc that they have.
+//! The provider and the helper need only a kernel: CI images are often Alpine, and hosts have
+//! arbitrary glibc versions.
 
 use std::process::Command;
 
@@ -29,7 +29,7 @@ fn both_binaries_run_in_an_empty_root() -> Outcome {
             "{name}: {output:?}"
         );
     }
-    // Without Core around it, the provider says what it is, and ends.
+    // Without Core, the provider explains what it is and exits.
     let output = Command::new("chroot")
         .arg(root.path())
         .arg("/provider")

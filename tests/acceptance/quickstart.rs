@@ -1,4 +1,4 @@
-//! The main job: a CA and three members with TLS, from nothing and back to nothing.
+//! The main use case: create and destroy a CA and three members with TLS.
 
 use lab::{Access, HostSpec, Release, provider::Cli};
 use tests::{
@@ -35,7 +35,7 @@ fn life(site: &Site) -> Outcome {
     let health = member.etcdctl(&["endpoint", "health", "--cluster"])?;
     assert_eq!(health.matches("is healthy").count(), 3, "{health}");
     member.etcdctl(&["put", "key", "value"])?;
-    // What the creation itself remembered is enough.
+    // The state written by the creation is sufficient.
     let plan = ["plan", "-detailed-exitcode", "-no-color"];
     let unread = site.run(&[&plan[..], &["-refresh=false"]].concat())?;
     assert_eq!(unread.code, 0, "{unread}");

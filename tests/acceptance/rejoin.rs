@@ -1,4 +1,4 @@
-//! Members that lost their place or their data come back to their cluster.
+//! Members that were removed or lost their data rejoin their cluster.
 
 use std::fs;
 
@@ -26,11 +26,11 @@ fn remove(site: &Site, keys: &[usize]) -> Outcome {
         let line = list.lines().find(|line| line.contains(&name));
         let id = line.and_then(|line| line.split(',').next());
         let id = id.ok_or("the member is in the list")?.to_owned();
-        // etcd refuses it while members have not known each other for some seconds.
+        // etcd refuses until the members have been connected for a few seconds.
         until("the member is removed", || {
             first.etcdctl(&["member", "remove", &id]).is_ok()
         })?;
-        // It may have led the others.
+        // It may have been the leader.
         until("there is a leader", || {
             first.etcdctl(&["endpoint", "health"]).is_ok()
         })?;
@@ -38,7 +38,7 @@ fn remove(site: &Site, keys: &[usize]) -> Outcome {
     Ok(())
 }
 
-/// Calls that an apply makes, in order: the node whose host is asked, and for what.
+/// The calls of an apply in order, as pairs of node and call.
 fn calls(site: &Site) -> Result<Vec<(String, String)>, Box<dyn std::error::Error>> {
     let log = site.directory().join("calls.log");
     let output = site
@@ -64,7 +64,7 @@ fn calls(site: &Site) -> Result<Vec<(String, String)>, Box<dyn std::error::Error
 fn removed_members_rejoin() -> Outcome {
     let site = Site::running("rejoin")?;
     site.member(1).etcdctl(&["put", "key", "value"])?;
-    // Of two the first joins while the other one is in no list.
+    // The first of two joins while the other is not in the member list.
     for gone in [&[3][..], &[2, 3]] {
         remove(&site, gone)?;
         let plan = site.plan()?;
@@ -75,7 +75,7 @@ fn removed_members_rejoin() -> Outcome {
         plan.expect_says(&format!("add node {} as a learner", gone[0]));
         let made = calls(&site)?;
         site.expect_no_change()?;
-        // What lets a member start without data is gone before it votes.
+        // The setting that lets a member start without data is removed before it becomes a voter.
         for key in gone {
             let of = |call: &str| {
                 let is_it =

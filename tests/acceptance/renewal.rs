@@ -11,7 +11,7 @@ use tests::{
     cluster::{Member, until},
 };
 
-/// All three timers go off at once, and what they start renews whether it is due or not.
+/// Fires all three timers at once, and forces renewal even if it is not due.
 const AT_ONCE: &str = r#"
 for role in peer server client; do
   stem=step-renew-demo-$role
@@ -50,7 +50,7 @@ pub(crate) fn forced(service: &str) -> String {
     format!("$(sed -n 's/^ExecStart=//p' /etc/systemd/system/{service}.service) --force")
 }
 
-/// Start and process of a member, which a restart changes.
+/// The start time and PID of a member, which change on restart.
 fn process(member: &Member<'_>) -> Result<String, Box<dyn Error>> {
     let unit = format!("etcd-demo-{}", member.key);
     let shown = [
@@ -102,7 +102,7 @@ fn under_load(
     })
 }
 
-/// Signs the same names for the same key once more, for another period.
+/// Reissues a certificate with the same names and key and another validity period.
 const SIGN: &str = r#"
 ca=/etc/step-ca
 umask 077
@@ -119,15 +119,16 @@ cat /run/leaf $ca/certs/intermediate_ca.crt
 rm -f /run/key /run/leaf
 "#;
 
-/// Lets all certificates of a member end, as on a machine that was off for years.
+/// Expires all certificates of a member, as on a machine that was off for years.
 pub(crate) fn expire(site: &Site, number: usize) -> Outcome {
     sign_again(&site.member(number), &site.hosts()[0], EXPIRED)
 }
 
-/// A period that is over.
+/// A validity period in the past.
 pub(crate) const EXPIRED: &str = "--not-before=-48h --not-after=-1h";
 
-/// Gives all certificates of a member another period, by the keys on the host `ca`.
+/// Reissues all certificates of a member for another validity period, with the keys on the host
+/// `ca`.
 pub(crate) fn sign_again(member: &Member<'_>, ca: &Host, period: &str) -> Outcome {
     let host = member.host;
     for role in ["peer", "server", "client"] {
@@ -272,7 +273,7 @@ mod soak {
             );
         }
         site.expect_no_change()?;
-        // The others take the renewed certificate of one that starts with it.
+        // The peers accept the renewed certificate when the member restarts with it.
         site.hosts()[1].root_text(&["systemctl", "restart", "etcd-demo-2"])?;
         until("the second member is back", || {
             members[1].etcdctl(&["endpoint", "health"]).is_ok()

@@ -76,7 +76,7 @@ fn secrets_stay_where_they_were_generated() -> Outcome {
         outputs.push_str(&without_variables(&String::from_utf8_lossy(&output.stdout)));
         outputs.push_str(&String::from_utf8_lossy(&output.stderr));
     }
-    // What was made on the host, and what was given to log in there.
+    // The secrets generated on the host, and the login credentials.
     let mut secrets = vec![("the sudo password", password.to_owned())];
     for path in [
         "/etc/step-ca/secrets/root_password",
@@ -87,7 +87,7 @@ fn secrets_stay_where_they_were_generated() -> Outcome {
         "/etc/etcd/ssl/etcd-demo-1-client.key",
     ] {
         let content = host.root_text(&["cat", path])?;
-        // The longest line of a key is its substance.
+        // Search for the longest line of each key.
         let line = content
             .lines()
             .max_by_key(|line| line.len())

@@ -15,7 +15,7 @@ fn answers(host: &Host, url: &str, cluster: &str, role: &str, ca: Option<&str>) 
     let stem = format!("/etc/etcd/ssl/etcd-{cluster}-1-{role}");
     let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
     let root = ca.map(|ca| format!("/etc/etcd/ssl/{ca}-root_ca.crt"));
-    // The port for members offers HTTP/2 and does not speak it.
+    // The peer port advertises HTTP/2 but does not speak it.
     let mut argv = vec![
         "curl",
         "--http1.1",
@@ -40,7 +40,7 @@ fn trusted(host: &Host) -> Result<String, Box<dyn Error>> {
     Ok(host.root_text(&["sh", "-ec", &script])?)
 }
 
-/// Life of a certificate on the host, in seconds.
+/// The lifetime of a certificate on the host, in seconds.
 fn life(host: &Host, path: &str) -> Result<i64, Box<dyn Error>> {
     let inspect = [
         "/opt/bin/step",
@@ -110,7 +110,7 @@ fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
                 member.cluster,
                 other.cluster
             );
-            // Between members: the port of one, asked with the certificates of another.
+            // Connect to one cluster's peer port with another cluster's certificates.
             let url = format!("https://{}:{}/members", host.address(), member.port + 1);
             for role in ["peer", "client"] {
                 let ca = (other.cluster == member.cluster).then_some("main");
@@ -124,7 +124,7 @@ fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
             }
         }
     }
-    // What one loses, the others do not notice.
+    // A failure of one cluster does not affect the others.
     let running = |cluster: &str| {
         host.root_text(&[
             "systemctl",
@@ -149,7 +149,7 @@ fn three_clusters_share_hosts_and_reject_each_others_certificates() -> Outcome {
             .etcdctl(&["endpoint", "health"])?
             .contains("is healthy")
     );
-    // Its state is lost: the hosts know what they have.
+    // Its state is lost, and is recovered from the hosts.
     let address = "etcd_cluster.this[\"k8s\"]";
     site.run(&["state", "rm", address])?.expect_ok();
     let again = site.run(&["plan", "-no-color", &format!("-target={address}")])?;
@@ -241,7 +241,7 @@ resource "etcd_cluster" "{name}" {{
         })?;
         site.expect_no_change()?;
 
-        // One goes, the other one stays.
+        // Destroying one leaves the other.
         site.write("main.tf", &[site.head(), pair("main", "", "")].concat())?;
         site.apply()?.expect_ok();
         let left = host.root_text(&[

@@ -63,7 +63,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
     assert_eq!(watched.text.matches("CLUSTER").count(), 2, "{watched}");
     watched.expect_says("etcd_cluster/k8s: ");
 
-    // What needs attention is said, and scripts hear it.
+    // Problems appear in the output and in the exit code.
     let host = &site.hosts()[1];
     host.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
     let stopped = follow(&newcomer, &commands("## 2.")?[0])?;
@@ -118,7 +118,7 @@ fn status_and_discovery_find_clusters_without_a_state() -> Outcome {
 
     host.root_text(&["systemctl", "is-active", "other"])?;
 
-    // Hosts that know of nothing any more are not "well".
+    // Hosts without any records are not reported as healthy.
     for host in site.hosts() {
         host.root_text(&[
             "sh",

@@ -1,4 +1,4 @@
-//! A CA with a node that stands by: the keys get there unseen, and it takes over while no cluster notices.
+//! A CA with a standby node: the keys are transferred encrypted, and failover affects no cluster.
 
 use std::{
     fs,
@@ -41,7 +41,7 @@ resource "etcd_cluster" "demo" {{
     )
 }
 
-/// Renews as the timer does when it is time.
+/// Renews as the timer does when renewal is due.
 fn renew(host: &Host) -> Result<String, Box<dyn std::error::Error>> {
     let stem = "/etc/etcd/ssl/etcd-demo-3-client";
     let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
@@ -68,7 +68,7 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     site.init()?;
     site.apply()?.expect_ok();
 
-    // A second node gets the keys, and nothing on the way can read them.
+    // A second node gets the keys, and nothing in transit can read them.
     site.write("main.tf", &configuration(&site, &[1, 2], 1))?;
     let log = site.directory().join("trace.log");
     let added = site
@@ -114,7 +114,7 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     let now = third.root_text(&["systemctl", "show", "-P", "MainPID", "etcd-demo-3"])?;
     assert_eq!(now, started);
 
-    // It comes back, and does not know that another one signs.
+    // It returns without knowing that another node is active.
     first.boot()?;
     until("step-ca is up again", || {
         first
@@ -132,7 +132,7 @@ fn a_standby_takes_over_from_a_lost_ca_and_no_cluster_notices() -> Outcome {
     );
     site.expect_no_change()?;
 
-    // Without its host, the CA lives on where its keys are.
+    // Without its host, the CA continues on the node that has its keys.
     site.write("main.tf", &configuration(&site, &[2], 2))?;
     site.apply()?.expect_ok();
     first.root_text(&["test", "!", "-e", "/etc/step-ca"])?;
@@ -157,7 +157,8 @@ mod soak {
         }
         renew(&site.hosts()[2])?;
 
-        // A standby may renew before any apply has made it active, and still gives no new certificate.
+        // A standby may renew before any apply has made it active, and still issues no new
+        // certificate.
         let renews = configuration(&site, &[1, 3], 3).replace(
             "active_node",
             "standbys_renew = true\nmay_issue = { demo = [\"%users\"] }\nactive_node",

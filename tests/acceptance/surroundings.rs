@@ -1,4 +1,4 @@
-//! Hosts as people have them: users of a directory service, a proxy for everybody, disks of their own.
+//! Realistic hosts: directory service users, a system-wide proxy, and dedicated disks.
 
 use lab::{HostSpec, Release};
 use tests::{
@@ -7,7 +7,7 @@ use tests::{
     footprint::{difference, footprint},
 };
 
-/// The user stands in no table of /etc, and services are sent to a proxy where nothing listens.
+/// The user is not listed in /etc, and services are configured with an unreachable proxy.
 const SITE: &str = "
 sed -i -E 's/^(passwd|group):.*/\\1: files extrausers/' /etc/nsswitch.conf
 mkdir -p /var/lib/extrausers

@@ -1,4 +1,4 @@
-//! A cluster that other tools made is taken over while clients write.
+//! A cluster that other tools created is taken over while clients write.
 
 use std::{
     error::Error,
@@ -20,10 +20,10 @@ mod converge;
 
 const GUIDE: &str = "docs/guides/take-over-an-existing-cluster.md";
 
-/// The version that the older tools installed.
+/// The version that the previous tools installed.
 const OLDER: &str = "3.5.21";
 
-/// Where they put it.
+/// The path at which they installed it.
 const PROGRAM: &str = "/usr/local/bin/etcd";
 
 /// etcd-ansible has its renewal units under the names that the provider gives its own.
@@ -39,7 +39,7 @@ systemctl enable --quiet --now etcd-backup.timer
 mkdir -p /etc/cron.d
 echo '0 3 * * * root /opt/bin/etcd-backup.py' > /etc/cron.d/backup";
 
-/// An adopted cluster can be seen and saved before any member is restarted.
+/// An adopted cluster can be observed and backed up before any member is restarted.
 const SNAPSHOT: &str = r#"resource "etcd_snapshot" "before" {
   cluster    = etcd_cluster.demo.cluster
   directory  = abspath("snapshots")
@@ -88,7 +88,7 @@ impl OlderCa {
 struct Layout {
     name: &'static str,
     unit: &'static str,
-    /// `None` if a package brings it.
+    /// `None` if a package provides it.
     unit_file: Option<&'static str>,
     data: &'static str,
     tls: &'static str,
@@ -310,7 +310,7 @@ impl Older {
         Ok(self.site.hosts()[0].root_text(&argv)?)
     }
 
-    /// What changes when a unit of the older tools is stopped or restarted.
+    /// What changes when a unit of the previous tools is stopped or restarted.
     fn starts(&self) -> Result<Vec<String>, Box<dyn Error>> {
         let hosts = self.site.hosts().iter().zip(&LAYOUTS);
         hosts
@@ -342,7 +342,7 @@ impl Older {
         Ok(count.ok_or("a count")?.parse()?)
     }
 
-    /// Writes while something is done; gives how many writes were acknowledged.
+    /// Writes while an action runs, and returns the number of acknowledged writes.
     fn write_during(&self, work: impl FnOnce() -> Outcome) -> Result<i32, Box<dyn Error>> {
         let is_over = AtomicBool::new(false);
         let write = || {

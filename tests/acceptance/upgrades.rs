@@ -31,7 +31,8 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     site.apply()?.expect_ok();
     assert_eq!(versions(&site)?, ["3.5.21"]);
 
-    // Where the new version does not start, the first member goes back and the others never notice.
+    // If the new version does not start, the first member is rolled back and the others are
+    // unaffected.
     let stops = "cd /etc/systemd/system && mkdir etcd-demo-$0.service.d && printf '[Service]\\nExecStartPre=grep -q \
                  etcd-3.5.21 /etc/systemd/system/etcd-demo-%s.service\\n' $0 > etcd-demo-$0.service.d/old.conf && \
                  systemctl daemon-reload";
@@ -61,7 +62,7 @@ fn upgrades_across_two_minor_versions_in_one_apply() -> Outcome {
     })?;
     assert_eq!(versions(&site)?, ["3.7.3"]);
     site.expect_no_change()?;
-    // The data of before each step is kept, above all that of before the first.
+    // The data from before each step is kept, especially from before the first.
     let kept = site.hosts()[0].root_text(&["sh", "-c", "ls /var/lib/etcd/*.db"])?;
     let wanted = ["3.5.35", "3.6.16", "3.7.3"]
         .map(|version| format!("/var/lib/etcd/demo-before-etcd-{version}.db"));
@@ -108,7 +109,7 @@ mod soak {
         refused.expect_says("etcd 3.6 would not start on 1");
         assert!(member.etcdctl(&["endpoint", "status"])?.contains("3.5.21"));
 
-        // The way out that the guide gives.
+        // The remedy from the guide.
         member.etcdctl(&["snapshot", "save", "/root/snapshot.db"])?;
         fs::copy(
             host.root_directory().join("root/snapshot.db"),

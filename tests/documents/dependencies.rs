@@ -1,4 +1,4 @@
-//! What dependencies may be: their licences, their source, and a reason for each that is used directly.
+//! Dependency policy: licences, source, and a documented reason for each direct dependency.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,4 @@
-//! Modules of the planner and the helper stand in layers: none imports what is made of it.
+//! The modules of the planner and the helper are layered: none imports a module that depends on it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -123,7 +123,8 @@ fn read(source: &Path, directory: &Path, parent: &str, found: &mut Imports) {
     }
 }
 
-/// Modules that import each other: what is left without those that import nothing of the rest, or are not imported.
+/// The modules in import cycles: what remains after repeatedly removing those with no imports or no
+/// importers.
 fn circles(mut imports: Imports) -> Imports {
     loop {
         let rest: BTreeSet<String> = imports.keys().cloned().collect();

@@ -1,4 +1,4 @@
-//! Tests that pages name as their proof exist.
+//! The tests that the docs cite exist.
 
 use std::{fs, path::Path};
 

@@ -1,13 +1,13 @@
-//! Root works on what it holds open wherever a service's user can exchange names for links.
+//! Root uses open file descriptors wherever a service user can replace names with symlinks.
 //!
-//! A call that takes a path there follows whatever the path leads to by then: with a link in the right
-//! moment, that user had files of others given to it, moved or removed.
+//! A path-based call there follows whatever the path resolves to at that moment. With a well-timed
+//! symlink, the user could make root chown, move or remove other users' files.
 
 use std::fs;
 
 use crate::root;
 
-/// What works below directories of a service's user.
+/// The modules that work below a service user's directories.
 const MODULES: [(&str, &str); 2] = [
     (
         "src/node/files/tree.rs",
@@ -58,7 +58,7 @@ fn path_calls(code: &str) -> Vec<String> {
     let lines = code.lines().enumerate();
     let bad = lines.filter(|(_, line)| {
         let is_comment = line.trim_start().starts_with("//");
-        // It takes what is held open.
+        // It takes an open file descriptor.
         let line = line.replace("fchown(", "");
         !is_comment
             && REFUSED

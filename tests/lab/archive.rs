@@ -33,7 +33,7 @@ pub enum Error {
     #[error(transparent)]
     Program(#[from] program::Error),
     /// A file of the archive.
-    #[error("write {}", path.display())]
+    #[error("failed to write {}", path.display())]
     Write {
         /// The file.
         path: PathBuf,

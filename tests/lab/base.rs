@@ -66,7 +66,9 @@ pub enum Error {
         name: String,
     },
     /// apt could not be asked.
-    #[error("find a Debian mirror in this machine's apt sources (or set {MIRROR_VARIABLE})")]
+    #[error(
+        "failed to find a Debian mirror in this machine's apt sources (or set {MIRROR_VARIABLE})"
+    )]
     FindMirror {
         /// What failed.
         source: command::Error,
@@ -83,7 +85,7 @@ pub enum Error {
         source: command::Error,
     },
     /// Packages that a host has more than the base.
-    #[error("install {packages} over the base of {release}")]
+    #[error("failed to install {packages} over the base of {release}")]
     Packages {
         /// The release.
         release: Release,
@@ -93,7 +95,7 @@ pub enum Error {
         source: command::Error,
     },
     /// The overlay in which a base is prepared.
-    #[error("mount or unmount the layers of {release}")]
+    #[error("failed to mount or unmount the layers of {release}")]
     Mount {
         /// The release.
         release: Release,
@@ -101,7 +103,7 @@ pub enum Error {
         source: command::Error,
     },
     /// A step after debootstrap.
-    #[error("prepare the base of {release}: {step}")]
+    #[error("failed to prepare the base of {release}: {step}")]
     Prepare {
         /// The release.
         release: Release,

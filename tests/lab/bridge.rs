@@ -20,7 +20,7 @@ const FIRST_HOST: u8 = 10;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A step of making the bridge.
-    #[error("make bridge {bridge}")]
+    #[error("failed to create bridge {bridge}")]
     Make {
         /// Its name.
         bridge: String,
@@ -39,7 +39,7 @@ pub enum Error {
         bridge: String,
     },
     /// The bridge could not be removed.
-    #[error("remove bridge {bridge}")]
+    #[error("failed to remove bridge {bridge}")]
     Remove {
         /// Its name.
         bridge: String,
@@ -47,7 +47,7 @@ pub enum Error {
         source: command::Error,
     },
     /// A host's port could not be set.
-    #[error("set bridge port {port}")]
+    #[error("failed to set bridge port {port}")]
     SetPort {
         /// The port.
         port: String,

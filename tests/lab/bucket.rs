@@ -36,7 +36,7 @@ pub enum Error {
     #[error(transparent)]
     Program(#[from] program::Error),
     /// Files, ports and processes of this machine.
-    #[error("start an S3 server")]
+    #[error("failed to start an S3 server")]
     Machine(#[from] io::Error),
     /// It ended at once, or never listened.
     #[error("the S3 server did not listen within {} s", LISTENS_WITHIN.as_secs())]

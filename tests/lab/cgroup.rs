@@ -15,7 +15,7 @@ const OURS: &str = "etcd-lab";
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The directory of the group.
-    #[error("make control group {}", path.display())]
+    #[error("failed to create control group {}", path.display())]
     Make {
         /// Its directory.
         path: PathBuf,
@@ -23,7 +23,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The group has processes still, or the kernel refused.
-    #[error("remove control group {}", path.display())]
+    #[error("failed to remove control group {}", path.display())]
     Remove {
         /// Its directory.
         path: PathBuf,

@@ -18,7 +18,7 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(15);
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The command did not start.
-    #[error("start `{argv}`")]
+    #[error("failed to start `{argv}`")]
     Start {
         /// The command line.
         argv: String,
@@ -26,7 +26,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The command exited with an error.
-    #[error("`{argv}` ended with {status}: {output}")]
+    #[error("`{argv}` failed with {status}: {output}")]
     Failed {
         /// The command line.
         argv: String,

@@ -11,19 +11,19 @@ use crate::root;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The key that logs in.
-    #[error("make the lab's SSH key")]
+    #[error("failed to create the lab's SSH key")]
     Key {
         /// What failed.
         source: command::Error,
     },
     /// The kernel's random numbers.
-    #[error("read {RANDOM}")]
+    #[error("failed to read {RANDOM}")]
     Random {
         /// Why.
         source: io::Error,
     },
     /// The file of the password.
-    #[error("keep the password of sudo")]
+    #[error("failed to store the sudo password")]
     Password {
         /// What failed.
         source: root::Error,

@@ -55,13 +55,13 @@ pub enum Error {
     #[error(transparent)]
     Lab(#[from] lab::Error),
     /// A check on a host.
-    #[error("inspect the cluster from a host")]
+    #[error("failed to inspect the cluster from a host")]
     Look {
         /// What failed.
         source: host::Error,
     },
     /// A file of the demo's directory.
-    #[error("use {}", path.display())]
+    #[error("failed to access {}", path.display())]
     File {
         /// The file.
         path: PathBuf,
@@ -69,7 +69,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The CLI failed; it has said why.
-    #[error("run `{step}` in the demo's directory")]
+    #[error("failed to run `{step}` in the demo's directory")]
     Tofu {
         /// Its subcommand.
         step: &'static str,
@@ -77,7 +77,7 @@ pub enum Error {
         source: command::Error,
     },
     /// The configuration's outputs are not those of the quickstart.
-    #[error("read the outputs of the quickstart")]
+    #[error("failed to read the outputs of the quickstart")]
     Outputs {
         /// Why.
         source: serde_json::Error,

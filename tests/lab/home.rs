@@ -18,7 +18,7 @@ const DEFAULT_HOME: &str = "/var/lib/etcd-lab";
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A directory could not be made.
-    #[error("make directory {}", path.display())]
+    #[error("failed to create directory {}", path.display())]
     MakeDirectory {
         /// The directory.
         path: PathBuf,
@@ -26,7 +26,7 @@ pub enum Error {
         source: io::Error,
     },
     /// A lock file could not be opened or locked.
-    #[error("lock {}", path.display())]
+    #[error("failed to lock {}", path.display())]
     Lock {
         /// The lock file.
         path: PathBuf,

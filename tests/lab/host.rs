@@ -49,13 +49,13 @@ pub enum Error {
     #[error(transparent)]
     Bridge(#[from] bridge::Error),
     /// It runs already.
-    #[error("host {host} runs already")]
+    #[error("host {host} is already running")]
     IsOn {
         /// The host.
         host: String,
     },
     /// A command on the host exited with an error.
-    #[error("`{argv}` on host {host} ended with {status}: {output}")]
+    #[error("`{argv}` on host {host} failed with {status}: {output}")]
     Failed {
         /// The host.
         host: String,

@@ -53,13 +53,13 @@ pub enum Error {
         hosts: usize,
     },
     /// A lab of this name is there.
-    #[error("lab {name} is up already (`cargo lab down --lab {name}` removes it)")]
+    #[error("lab {name} is already up (`cargo lab down --lab {name}` removes it)")]
     IsUp {
         /// The name.
         name: String,
     },
     /// A lab of this name is not there.
-    #[error("no lab {name}: `cargo lab up --lab {name}` makes one")]
+    #[error("no lab {name}: `cargo lab up --lab {name}` creates one")]
     NotUp {
         /// The name.
         name: String,
@@ -73,7 +73,7 @@ pub enum Error {
         host: String,
     },
     /// A file of the lab's directory.
-    #[error("use {}", path.display())]
+    #[error("failed to access {}", path.display())]
     File {
         /// The file.
         path: PathBuf,
@@ -107,7 +107,7 @@ pub enum Error {
         source: Box<host::Error>,
     },
     /// Something of the lab is mounted still.
-    #[error("unmount what lab {name} mounted")]
+    #[error("failed to unmount what lab {name} mounted")]
     Unmount {
         /// The lab.
         name: String,

@@ -57,7 +57,7 @@ pub enum Error {
     #[error(transparent)]
     ControlGroup(#[from] cgroup::Error),
     /// Its keeper could not be started.
-    #[error("start machine {machine}")]
+    #[error("failed to start machine {machine}")]
     Start {
         /// Its name.
         machine: String,
@@ -65,7 +65,7 @@ pub enum Error {
         source: command::Error,
     },
     /// A file of the machine's directory.
-    #[error("use {}", path.display())]
+    #[error("failed to access {}", path.display())]
     File {
         /// The file.
         path: PathBuf,
@@ -73,7 +73,7 @@ pub enum Error {
         source: io::Error,
     },
     /// Its keeper ended by itself.
-    #[error("machine {machine} ended while it was starting; its console says: {console}")]
+    #[error("machine {machine} exited during startup; console output: {console}")]
     Ended {
         /// Its name.
         machine: String,
@@ -81,7 +81,7 @@ pub enum Error {
         console: String,
     },
     /// It did not come up in time.
-    #[error("machine {machine} is not up after {} s ({seen}); its console says: {console}", UP_WITHIN.as_secs())]
+    #[error("machine {machine} is not up after {} s ({seen}); console output: {console}", UP_WITHIN.as_secs())]
     NotUp {
         /// Its name.
         machine: String,
@@ -97,7 +97,7 @@ pub enum Error {
         machine: String,
     },
     /// A command in the container could not be run.
-    #[error("run inside machine {machine}")]
+    #[error("failed to run inside machine {machine}")]
     Inside {
         /// Its name.
         machine: String,
@@ -105,7 +105,7 @@ pub enum Error {
         source: io::Error,
     },
     /// It could not be ended.
-    #[error("end machine {machine}")]
+    #[error("failed to stop machine {machine}")]
     Kill {
         /// Its name.
         machine: String,

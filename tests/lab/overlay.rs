@@ -28,7 +28,7 @@ pub enum Error {
         source: command::Error,
     },
     /// A file or directory of the layout.
-    #[error("make {}", path.display())]
+    #[error("failed to create {}", path.display())]
     Make {
         /// The file.
         path: PathBuf,
@@ -36,7 +36,7 @@ pub enum Error {
         source: io::Error,
     },
     /// A mount below a host's directory could not be undone.
-    #[error("unmount {}", path.display())]
+    #[error("failed to unmount {}", path.display())]
     Unmount {
         /// Where it is mounted.
         path: PathBuf,
@@ -44,7 +44,7 @@ pub enum Error {
         source: command::Error,
     },
     /// The list of mounts.
-    #[error("read /proc/self/mountinfo")]
+    #[error("failed to read /proc/self/mountinfo")]
     Mounts {
         /// Why.
         source: io::Error,

@@ -26,7 +26,7 @@ pub enum Error {
     #[error(transparent)]
     Command(#[from] command::Error),
     /// A downloaded file.
-    #[error("read or write {}: {source}", path.display())]
+    #[error("failed to read or write {}: {source}", path.display())]
     File {
         /// The file.
         path: PathBuf,

@@ -68,7 +68,7 @@ pub enum Error {
         packages: String,
     },
     /// apt failed.
-    #[error("install {packages}")]
+    #[error("failed to install {packages}")]
     Install {
         /// What was to be installed.
         packages: String,

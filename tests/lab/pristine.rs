@@ -34,13 +34,13 @@ pub enum Error {
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     /// The Rust toolchain.
-    #[error("find the Rust toolchain")]
+    #[error("failed to find the Rust toolchain")]
     Toolchain {
         /// What failed.
         source: command::Error,
     },
     /// Crates are downloaded before, outside: the root has no certificates and needs no network.
-    #[error("download the crates of Cargo.lock")]
+    #[error("failed to download the crates of Cargo.lock")]
     Fetch {
         /// What failed.
         source: command::Error,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The kernel refused.
-    #[error("end process {pid}")]
+    #[error("failed to stop process {pid}")]
     Signal {
         /// The process.
         pid: i32,
@@ -21,7 +21,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The process is still there after the deadline.
-    #[error("process {pid} has not ended within {} s of a kill", deadline.as_secs())]
+    #[error("process {pid} did not exit within {} s of a kill", deadline.as_secs())]
     StillThere {
         /// The process.
         pid: i32,

@@ -30,7 +30,7 @@ pub enum Error {
     #[error(transparent)]
     Prerequisite(#[from] prerequisite::Error),
     /// A file of the module or of its build output.
-    #[error("use {}", path.display())]
+    #[error("failed to access {}", path.display())]
     File {
         /// The file.
         path: PathBuf,
@@ -52,7 +52,7 @@ pub enum Error {
         path: PathBuf,
     },
     /// The compiler failed.
-    #[error("build {package}")]
+    #[error("failed to build {package}")]
     Build {
         /// The main package.
         package: String,

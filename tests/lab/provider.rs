@@ -48,7 +48,7 @@ pub enum Error {
     #[error(transparent)]
     Compile(#[from] workspace::Error),
     /// A file of the mirror or of a working directory.
-    #[error("use {}", path.display())]
+    #[error("failed to access {}", path.display())]
     File {
         /// The file.
         path: PathBuf,

@@ -18,7 +18,7 @@ pub(crate) const FORMAT: u32 = 1;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file of the lab's directory.
-    #[error("use {}", path.display())]
+    #[error("failed to access {}", path.display())]
     File {
         /// The file.
         path: PathBuf,
@@ -26,7 +26,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The record is not one.
-    #[error("read the record {}", path.display())]
+    #[error("failed to read the record {}", path.display())]
     Parse {
         /// The file.
         path: PathBuf,

@@ -32,7 +32,7 @@ pub enum Error {
         source: command::Error,
     },
     /// A file of the root.
-    #[error("write {}", path.display())]
+    #[error("failed to write {}", path.display())]
     Write {
         /// The file.
         path: PathBuf,

@@ -10,7 +10,7 @@ use crate::home::Home;
 
 /// The file could not be read or written.
 #[derive(Debug, thiserror::Error)]
-#[error("read or write {}", path.display())]
+#[error("failed to read or write {}", path.display())]
 pub struct Error {
     path: PathBuf,
     source: io::Error,

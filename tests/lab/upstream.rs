@@ -24,7 +24,7 @@ pub enum Error {
     #[error(transparent)]
     Program(#[from] program::Error),
     /// A file of the mirror.
-    #[error("use {}", path.display())]
+    #[error("failed to access {}", path.display())]
     File {
         /// The file.
         path: PathBuf,

@@ -46,7 +46,7 @@ pub enum Error {
         source: command::Error,
     },
     /// What cargo said is not what it documents.
-    #[error("read the workspace's test targets")]
+    #[error("failed to read the workspace's test targets")]
     Parse {
         /// Why.
         source: serde_json::Error,

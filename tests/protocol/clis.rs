@@ -85,7 +85,7 @@ impl Site {
         self.directory.path().join(name)
     }
 
-    /// Exit code and what was said.
+    /// The exit code and the output.
     async fn run(&self, arguments: &[&str]) -> Result<(i32, String), Failure> {
         let output = Command::new(&self.cli)
             .args(arguments)

@@ -1,7 +1,8 @@
-//! States that earlier builds wrote: read without loss, and with the same configuration nothing is to do.
+//! States of earlier builds load without loss, and plan no changes with the same configuration.
 //!
-//! A fixture is what a state file holds of one resource after a real apply. It is written once and never
-//! edited. Each release adds its own with `FREEZE=0.1.0 cargo lab test`; those of `v0` are older than all.
+//! A fixture is what a state file holds of one resource after a real apply. It is written once and
+//! never edited. Each release adds its own with `FREEZE=0.1.0 cargo lab test`; those of `v0`
+//! predate all releases.
 
 use std::{fs, path::Path};
 
@@ -14,8 +15,8 @@ use tf_plugin::Value;
 
 use crate::provider::{running, trusting};
 
-/// What the same configuration plans all the same on states that are older than 0.1.0: repairs of security, each
-/// named in the changelog. None restarts a member.
+/// Changes that are expected for states older than 0.1.0: security fixes, each listed in the
+/// changelog. None restarts a member.
 const REPAIRS: [(&str, &str); 6] = [
     ("etcd_cluster", ": write configuration and units on "),
     // step-ca gets a name and a user of its own.
@@ -29,7 +30,7 @@ const REPAIRS: [(&str, &str); 6] = [
     ("etcd_step_ca", ": wait until step-ca on "),
 ];
 
-/// A cluster keeps the version that was the default when it was made.
+/// A cluster keeps the version that was the default when it was created.
 async fn keeps_its_version(plugin: &Plugin, fixture: &Path) -> Outcome {
     let text = fs::read_to_string(fixture)?;
     let told: serde_json::Value = serde_json::from_str(&text)?;
@@ -93,7 +94,7 @@ async fn states_of_earlier_releases_load_and_plan_no_changes() -> Outcome {
         let (_, release) = stem
             .and_then(|stem| stem.rsplit_once('-'))
             .ok_or("a release")?;
-        // One process each: they stand for configurations that know nothing of each other.
+        // One process each, because they represent independent configurations.
         let plugin = trusting(release).await?;
         check(&plugin, &path).await?;
         plugin.shutdown().await?;

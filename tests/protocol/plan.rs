@@ -1,4 +1,4 @@
-//! What it validates and plans without seeing a host.
+//! Validation and planning without reaching a host.
 
 use tests::{
     Outcome,
@@ -227,7 +227,7 @@ async fn settings_invalid_for_a_new_cluster_warn_at_their_attribute() -> Outcome
     let old = Value::string("3.5.13");
     config.set("version", old.clone());
     let refused = errors(&life.ask_plan(&config).await?.diagnostics);
-    // The process takes it for another cluster on the same ports, and says so too.
+    // The process also reports it as another cluster on the same ports.
     let wrong = format!(".version: {FAULT}");
     assert!(
         refused.iter().any(|told| told.starts_with(&wrong)),

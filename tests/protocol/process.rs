@@ -1,4 +1,4 @@
-//! Its start and its end.
+//! Startup and shutdown of the provider process.
 
 use rustix::process::Signal;
 use tests::{
@@ -85,7 +85,7 @@ async fn exits_with_core_and_cleans_up() -> Outcome {
     Ok(())
 }
 
-/// A host that takes a connection and says nothing, and an apply that waits for it for an hour.
+/// A host that accepts a connection and never responds, and an apply that waits an hour for it.
 struct Waiting {
     plugin: Plugin,
     apply: JoinHandle<Result<(Type, wire::apply_resource_change::Response), String>>,
@@ -144,7 +144,7 @@ async fn stop_interrupts_an_apply_that_waits_for_an_unresponsive_host() -> Outco
     Ok(())
 }
 
-/// After the second Ctrl-C Core says nothing but this, and kills after 2 s whatever still runs.
+/// After the second Ctrl-C, Core sends only this, and kills the provider after 2 s.
 #[tokio::test]
 async fn shutdown_exits_during_an_apply() -> Outcome {
     let Waiting { plugin, _host, .. } = waiting().await?;

@@ -128,7 +128,7 @@ pub(crate) async fn artifact(plugin: &Plugin) -> Result<(Life, Value), Failure> 
     Ok((life, config))
 }
 
-/// A copy of that artifact as if it was made.
+/// A copy of that artifact as if it had been created.
 pub(crate) async fn copy(plugin: &Plugin) -> Result<(Life, Value), Failure> {
     let (mut artifact, config) = artifact(plugin).await?;
     let made = crate::plan::pretend_made(&artifact.plan(&config).await?.state);
@@ -165,7 +165,7 @@ pub(crate) async fn each(plugin: &Plugin) -> Result<[(Life, Value); 4], Failure>
 /// A cluster on a host that refuses connections, with certificates of a CA that is only planned.
 pub(crate) async fn cluster(plugin: &Plugin) -> Result<(Life, Value), Failure> {
     let (mut ca, mut config) = ca(plugin).await?;
-    // A name and a port of its own: no run makes two with the same on one host.
+    // A unique name and port, because a run refuses duplicates on one host.
     config.set("name", Value::string("issuing"));
     config.set("port", Value::integer(9100_u16));
     let issuer = ca.plan(&config).await?.state.get("issuer").clone();

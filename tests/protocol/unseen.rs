@@ -1,4 +1,4 @@
-//! Resources whose hosts do not answer: what a plan says, and what can be stored all the same.
+//! Resources with unreachable hosts: what a plan reports, and what can still be stored.
 
 use tests::{
     Outcome,
@@ -39,7 +39,7 @@ async fn a_fully_unreachable_cluster_does_not_plan_as_unchanged() -> Outcome {
 async fn settings_are_stored_without_hosts_and_allow_destroy() -> Outcome {
     let plugin = running().await?;
     for (mut life, config) in [ca(&plugin).await?, cluster(&plugin).await?] {
-        // Its CA is made by now.
+        // Its CA exists by now.
         let mut config = pretend_made(&config);
         lose(&mut life, &config).await?;
         for name in ["deletion_protection", "forget_unreachable"] {

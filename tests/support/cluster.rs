@@ -1,4 +1,4 @@
-//! Looking at a cluster with etcd's own client, from a host of it.
+//! Inspects a cluster with etcdctl from one of its hosts.
 
 use std::{
     error::Error,
@@ -20,7 +20,7 @@ pub struct Member<'a> {
     pub key: &'a str,
     /// Client port.
     pub port: u16,
-    /// Another port at which it may be, as clients know it while members get other ports.
+    /// An alternative client port, for use while members change ports.
     pub other_port: Option<u16>,
 }
 

@@ -18,7 +18,7 @@ use serde_json::Value as Json;
 pub struct Desk {
     pub(crate) home: Home,
     provider: Provider,
-    /// Ours alone; goes with the desk.
+    /// A private directory, removed on drop.
     directory: tempfile::TempDir,
     /// The CLI that runs.
     pub cli: Cli,
@@ -26,7 +26,7 @@ pub struct Desk {
     pub environment: Vec<(&'static str, PathBuf)>,
 }
 
-/// What a run of the CLI came to.
+/// The result of a CLI run.
 #[derive(Debug)]
 pub struct Run {
     /// Exit code; -1 if it was killed.
@@ -52,18 +52,19 @@ impl From<Output> for Run {
 }
 
 impl Run {
-    /// Whether it ended well.
+    /// Whether the run succeeded.
     pub fn is_ok(&self) -> bool {
         self.code == 0
     }
 
-    /// Fails the test with the whole output unless it ended well.
+    /// Fails the test with the whole output unless the run succeeded.
     #[track_caller]
     pub fn expect_ok(&self) {
         assert!(self.is_ok(), "{self}");
     }
 
-    /// Fails the test unless the output says `words`, whatever line breaks the CLI put into them.
+    /// Fails the test unless the output contains `words`, whatever line breaks the CLI put into
+    /// them.
     #[track_caller]
     pub fn expect_says(&self, words: &str) {
         assert!(
@@ -72,7 +73,8 @@ impl Run {
         );
     }
 
-    /// Fails the test unless one diagnostic says `words` and shows the user this line of main.tf.
+    /// Fails the test unless one diagnostic contains `words` and shows the user this line of
+    /// main.tf.
     #[track_caller]
     pub fn expect_says_at(&self, words: &str, line: &str) {
         let (words, line) = (flat(words), flat(line));
@@ -185,7 +187,7 @@ impl Desk {
         Ok(command)
     }
 
-    /// Runs the CLI to its end.
+    /// Runs the CLI to completion.
     pub fn run(&self, arguments: &[&str]) -> Result<Run, Box<dyn Error>> {
         Ok(self.command(arguments)?.output()?.into())
     }
@@ -223,7 +225,7 @@ impl Desk {
         self.run(&["destroy", "-auto-approve", "-no-color"])
     }
 
-    /// Fails the test unless nothing is to be done.
+    /// Fails the test unless the plan is empty.
     #[track_caller]
     pub fn expect_no_change(&self) -> Result<(), Box<dyn Error>> {
         let plan = self.plan()?;

@@ -1,5 +1,5 @@
-//! What tests share: a site of real hosts, a working directory in which a CLI runs with the built provider, and a
-//! Core of our own that speaks to a provider without any CLI.
+//! Shared test support: a site of real hosts, a working directory in which a CLI runs with the
+//! built provider, and a test implementation of Core that calls a provider without a CLI.
 
 pub mod client;
 pub mod cluster;
@@ -16,5 +16,5 @@ pub mod writer;
 pub use desk::{Desk, Run};
 pub use site::Site;
 
-/// What a test gives back.
+/// The result type of a test.
 pub type Outcome = Result<(), Box<dyn std::error::Error>>;

@@ -77,7 +77,8 @@ impl<'a> Newcomer<'a> {
         text
     }
 
-    /// Types the commands of a page, answers every question with yes, and stops at the first that fails.
+    /// Runs the commands of a page, answers every question with yes, and stops at the first that
+    /// fails.
     pub fn follow(&self, commands: &str) -> Result<Run, Box<dyn Error>> {
         let home = Home::open()?;
         let sums = lab::archive::sha256sums(&home);

@@ -1,4 +1,4 @@
-//! Pages that people follow word for word, for tests that do the same.
+//! Extracts instructions from the docs, for tests that follow them verbatim.
 
 use std::{error::Error, fs, path::Path};
 

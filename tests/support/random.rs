@@ -1,4 +1,4 @@
-//! Chance that a number gives: the same seed, the same life.
+//! A seeded random number generator: the same seed gives the same run.
 
 /// Splitmix64 (Steele, Lea and Flood, 2014): small, and every seed is as good as another.
 #[derive(Clone, Debug)]

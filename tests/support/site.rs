@@ -12,7 +12,7 @@ use serde_json::{Value as Json, json};
 
 use crate::{Desk, cluster::Member};
 
-/// Hosts, and a desk to work on them from.
+/// Hosts, and a working directory for the CLI.
 pub struct Site {
     /// The hosts.
     pub lab: Lab,
@@ -35,7 +35,7 @@ impl DerefMut for Site {
 }
 
 impl Site {
-    /// Boots hosts and makes an empty working directory.
+    /// Boots hosts and creates an empty working directory.
     pub fn new(name: &str, hosts: Vec<HostSpec>) -> Result<Self, Box<dyn Error>> {
         let home = Home::open()?;
         let archives = lab::archive::ensure(&home)?;

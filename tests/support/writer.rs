@@ -19,7 +19,8 @@ use tokio::{
 
 use crate::cluster::Member;
 
-/// Between two requests. None waits for the one before, so a member that is down does not hide that others serve.
+/// The interval between requests. Requests overlap, so a member that is down does not hide that
+/// others serve.
 const PACE: Duration = Duration::from_millis(50);
 const LIMIT: Duration = Duration::from_secs(5);
 
@@ -105,7 +106,7 @@ pub fn record<T>(
     // Keys of an earlier writer must not stand in for lost ones.
     let prefix = format!("written/{}/", std::time::UNIX_EPOCH.elapsed()?.as_nanos());
     Ok(thread::scope(|scope| {
-        // Also a work that panics drops it.
+        // It is also dropped if the work panics.
         let (running, over) = oneshot::channel::<()>();
         let writer = scope.spawn(|| runtime.block_on(write(members, prefix, period, over)));
         let result = work();

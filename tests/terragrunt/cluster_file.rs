@@ -1,4 +1,4 @@
-//! What a `cluster.hcl` may say, and whom a mistake in it stops.
+//! Validation of `cluster.hcl`, and which units a mistake in it stops.
 
 use std::fs;
 

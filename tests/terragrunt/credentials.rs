@@ -1,4 +1,4 @@
-//! Who needs a login to Proxmox, and who does not.
+//! Which units need a Proxmox login.
 
 use tests::Outcome;
 

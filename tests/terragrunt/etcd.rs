@@ -1,4 +1,5 @@
-//! The etcd half: what its units refuse by themselves, and its life on real hosts, also while one of them is off.
+//! The etcd units: their own validation, and their lifecycle on real hosts, including a host that
+//! is down.
 
 use std::{error::Error, fs, os::unix::fs::PermissionsExt};
 
@@ -126,7 +127,7 @@ fn creates_and_destroys_a_ca_and_three_clusters() -> Outcome {
     let refused = tree.terragrunt("etcd/ca", &["destroy", "-auto-approve", "-no-color"])?;
     assert_ne!(refused.code, 0, "{refused}");
     refused.expect_says("still serves");
-    // Refused at plan, it has not even taken the outputs away that the clusters read.
+    // It is refused at plan, so the outputs that the clusters read remain.
     let plan = tree.terragrunt("etcd/k8s", &["plan", "-no-color", "-detailed-exitcode"])?;
     assert_eq!(plan.code, 0, "{plan}");
 
@@ -191,7 +192,7 @@ mod soak {
         };
         tree.all("etcd", &["apply", "-no-color"])?.expect_ok();
 
-        // The CA and a member of each cluster are away, and one cluster has lost its quorum.
+        // The CA and a member of each cluster are down, and one cluster has lost its quorum.
         second.root_text(&["systemctl", "stop", "etcd-k8s-2"])?;
         first.kill()?;
         let night = tree.shell("etcd", "../nightly.sh 2>&1")?;

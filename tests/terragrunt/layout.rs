@@ -1,4 +1,4 @@
-//! What lies where, and what depends on what.
+//! The layout of the tree, and the dependencies between units.
 
 use std::{collections::BTreeMap, fs};
 

@@ -84,7 +84,7 @@ impl Tree {
         self.set("TG_SSH_KNOWN_HOSTS_FILE", &known);
     }
 
-    /// Takes a variable away again.
+    /// Unsets a variable.
     pub(crate) fn unset(&mut self, name: &str) {
         self.environment.retain(|(known, _)| known != name);
     }

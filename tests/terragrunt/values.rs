@@ -1,4 +1,4 @@
-//! The values of the live tree: what a cluster is called, what it is made of, and where each version is said.
+//! The values of the live tree: each cluster's name and machines, and where each version is set.
 
 use std::{error::Error, fs, path::Path};
 

@@ -7,7 +7,8 @@ use lab::{Host, HostSpec, Release};
 use serde_json::{Value as Json, json};
 use tests::{Outcome, Site, cluster::until};
 
-/// `$1` shows the certificate and key `$2` and `$3` at the port of the CA, and writes what it is sent to /run/$4.
+/// `$1` serves certificate `$2` with key `$3` on the CA's port, and writes what it receives to
+/// /run/$4.
 const POSE: &str = r#"
 sed '1,/END CERT/d' /etc/etcd/ssl/etcd-demo-1-server.crt > /run/above.crt
 install -m 0666 /dev/null "/run/$4"
@@ -15,7 +16,7 @@ systemd-run --quiet --collect --unit="$4" --property=User="$1" sh -c "sleep infi
   -accept 9000 -cert '$2' -key '$3' -cert_chain /run/above.crt > /run/$4 2>&1"
 "#;
 
-/// A certificate such as that of step-ca, made with all that root can read.
+/// A certificate like step-ca's own, created with root's access.
 const AS_THE_CA: &str = "
 cd /etc/step-ca
 /opt/bin/step certificate create main.ca.etcd.internal /root/ca.crt /root/ca.key --profile leaf \
@@ -23,8 +24,8 @@ cd /etc/step-ca
   --ca-password-file secrets/intermediate_password --no-password --insecure
 ";
 
-/// Asks a step-ca that was just started to sign `$2`; `$1` is more of its configuration. step-ca compares whole seconds,
-/// so it is started in a later one than that of the token.
+/// Asks a freshly started step-ca to sign `$2`; `$1` is additional configuration. step-ca compares
+/// whole seconds, so it starts at least one second after the token was issued.
 const REPLAY: &str = r#"
 seen=$(date +%s)
 while [ "$(date +%s)" = "$seen" ]; do sleep 0.05; done
@@ -38,7 +39,7 @@ ask --write-out ' %{http_code}' --json "$2" https://127.0.0.1:9000/1.0/sign
 cp -p /root/ca.json /etc/step-ca/config/ca.json
 "#;
 
-/// Another key's request for the names of that in /run/seen.csr.
+/// A CSR with another key for the names in /run/seen.csr.
 const OTHER_KEY: &str = r"
 cd /run
 said=$(openssl req -in seen.csr -noout -text)
@@ -61,13 +62,13 @@ fn seen(host: &Host) -> Option<Json> {
     values.next()?.ok()
 }
 
-/// The words and the status of step-ca's answer to a request that was seen.
+/// The body and status of step-ca's response to a replayed request.
 fn replay(host: &Host, request: &Json, configuration: &str) -> Result<String, Box<dyn Error>> {
     let request = request.to_string();
     Ok(host.root_text(&["sh", "-ec", REPLAY, "replay", configuration, &request])?)
 }
 
-/// What the user of step-ca, `$1`, must not be able to do says so in a line each.
+/// Prints one line for each forbidden action that succeeds for the step-ca user, `$1`.
 const AS_STEP_CA: &str = r#"
 for key in root_ca_key root_password provisioner_key; do
   runuser -u "$1" -- test ! -r "/etc/step-ca/secrets/$key" || echo "reads $key"
@@ -76,7 +77,7 @@ runuser -u "$1" -- find /etc/step-ca -writable -print 2>/dev/null || true
 ! runuser -u "$1" -- systemctl start systemd-tmpfiles-clean.service 2>/dev/null || echo "starts units"
 "#;
 
-/// After a break-in, step-ca has the key that it signs with, and nothing else on its host.
+/// A compromised step-ca can access its signing key and nothing else on its host.
 fn step_ca_is_confined(host: &Host) -> Outcome {
     let process = host.root_text(&["systemctl", "show", "-P", "MainPID", "step-ca"])?;
     let status = host.root_text(&["cat", &format!("/proc/{process}/status")])?;
@@ -87,7 +88,7 @@ fn step_ca_is_confined(host: &Host) -> Outcome {
     let uid = value("Uid:");
     assert!(!uid.split_whitespace().any(|uid| uid == "0"), "{status}");
     assert_eq!(value("CapBnd:"), "0000000000000000");
-    // A filter keeps it from sockets such as that of D-Bus.
+    // A filter blocks sockets such as the D-Bus socket.
     assert_eq!(
         (value("NoNewPrivs:"), value("Seccomp:")),
         ("1".into(), "2".into())
@@ -126,7 +127,7 @@ fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates
     let refused = host.root_text(&["sh", "-c", &renewal])?;
     assert!(refused.contains("not valid for name"), "{refused}");
 
-    // New names need new certificates; the plan knows nothing of the impostor.
+    // New names need new certificates. The plan does not detect the impostor.
     site.write(
         "main.tf",
         &site.with("server_sans         = [\"etcd.example\"]")?,
@@ -140,7 +141,7 @@ fn local_users_and_observed_tokens_cannot_impersonate_the_ca_or_get_certificates
     assert!(!text.contains("POST"), "{text}");
     host.root_text(&["systemctl", "stop", "impostor"])?;
 
-    // Only with the keys of the CA can anybody see a token.
+    // Intercepting a token requires the CA's keys.
     host.root_text(&["sh", "-ec", AS_THE_CA])?;
     pose(host, "root", "/root/ca.crt", "/root/ca.key", "witness")?;
     until("a token was seen", || seen(host).is_some())?;

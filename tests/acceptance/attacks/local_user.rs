@@ -3,7 +3,8 @@
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site, cluster::until};
 
-/// Listens where etcd will, under a name that clears the operator's screen and says something else.
+/// Listens on etcd's port, under a process name that clears the operator's screen and prints other
+/// text.
 const SQUAT: &str = r#"
 use Socket;
 $0 = "\e[2J\e[1mApply";

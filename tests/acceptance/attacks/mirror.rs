@@ -17,7 +17,7 @@ const NAME: &str = "etcd-v3.5.35-linux-amd64";
 const PROGRAM: &str = "/opt/etcd/3.5.35/etcd";
 const POISON: &str = "poison";
 
-/// Copies the archives of a good mirror, with another etcd that works as well.
+/// Copies the archives of a good mirror, and substitutes a different but working etcd.
 fn poisoned(archives: &Path, directory: &Path) -> Result<PathBuf, Box<dyn Error>> {
     let script = r#"
         mkdir -p "$2/unpacked"

@@ -1,4 +1,4 @@
-//! The neighbour: who runs another cluster on the same hosts and under the same CA, or ran one.
+//! The attacker runs, or once ran, another cluster on the same hosts and under the same CA.
 
 use lab::{Host, HostSpec, Release};
 use tests::{Outcome, Site};
@@ -16,7 +16,7 @@ const TRIES: [&str; 7] = [
 /// Some kernels allow this only for root (Yama).
 const MEMORY: &str = ": < /proc/$pid/mem";
 
-/// Those of the tries that succeed for a user.
+/// The attempts that succeed for a user.
 fn reached(host: &Host, user: &str) -> Vec<&'static str> {
     let succeeds = |what: &&&str| {
         let script = format!(
@@ -28,7 +28,7 @@ fn reached(host: &Host, user: &str) -> Vec<&'static str> {
     TRIES.iter().filter(succeeds).copied().collect()
 }
 
-/// Keeps what a client of the cluster has to show, as one that has it on a machine of its own.
+/// Copies a client's certificate and key, as a client on another machine would keep them.
 const KEEP: &str = "cd /etc/etcd/ssl; for end in crt key; do cp -p etcd-demo-1-client.$end etcd-former-1-client.$end; done";
 
 #[test]
@@ -58,7 +58,7 @@ resource "etcd_cluster" "neighbour" {
         "they share a user: {shared:?}"
     );
 
-    // One apply gives the members a user of their own, one after the other.
+    // One apply moves the members to a dedicated user, one at a time.
     site.write(
         "main.tf",
         &both.replacen("\"etcd\"\n", "\"etcd-demo\"\n", 1),
@@ -82,7 +82,8 @@ resource "etcd_cluster" "neighbour" {
     assert_eq!(plan.code, 1, "{plan}");
     plan.expect_says("toor is root on");
 
-    // Who was a client of a destroyed cluster is none of its successor, which gets a user by itself.
+    // A client of a destroyed cluster cannot access its successor, which gets a dedicated user by
+    // default.
     host.root_text(&["sh", "-ec", KEEP])?;
     member.etcdctl_as("former", &["get", "key"])?;
     site.write("main.tf", &format!("{as_it_was}{neighbour}"))?;

@@ -1,4 +1,4 @@
-//! The user that etcd runs as, after a break-in: it exchanges what it owns while root works there.
+//! A compromised etcd user swaps the files that it owns while root works on them.
 
 use std::error::Error;
 
@@ -21,7 +21,7 @@ chown --reference=$1 $1/member/bait
 ln -sfn /srv/theirs $1/member/link
 ";
 
-/// A directory and a link to the files of others have each other's name in turns, until it is stopped.
+/// Swaps the names of a directory and a symlink to another user's files, until stopped.
 const EXCHANGE: &str = r#"
 chdir "$ARGV[0]/member" or die;
 while (1) {
@@ -30,7 +30,7 @@ while (1) {
 }
 "#;
 
-/// Directories as other tools leave them to a user of etcd that was there before.
+/// Directories as other tools leave them for an existing etcd user.
 const FORMER: &str = "
 groupadd --system etcd
 useradd --system --gid etcd --home-dir /var/lib/etcd --no-create-home former
@@ -39,7 +39,7 @@ chown -R former:etcd /opt/bin /opt/etcd /opt/step /opt/step-ca /etc/etcd /var/li
 chmod 0750 /opt && chgrp etcd /opt
 ";
 
-/// More directories below each other than a process can hold open.
+/// More nested directories than a process can hold open.
 const DEEP: &str = r#"
 cd /var/lib/etcd/etcd-demo-1/member
 perl -e 'for (1..3000) { mkdir "deeper" and chdir "deeper" or die }'
@@ -58,13 +58,13 @@ impl<'a> Attacker<'a> {
         Ok(Self { host, user })
     }
 
-    /// Runs a script with nothing but the rights of the member.
+    /// Runs a script with only the member's privileges.
     fn does(&self, script: &str) -> Result<String, Box<dyn Error>> {
         let argv = ["runuser", "-u", &self.user, "--", "sh", "-ec", script];
         Ok(self.host.root_text(&argv)?)
     }
 
-    /// Lays out the bait and exchanges it for a link while `work` is done.
+    /// Creates the bait, and keeps swapping it with a symlink while `work` runs.
     fn exchanges(&self, work: impl FnOnce() -> Outcome) -> Outcome {
         self.host.root_text(&["sh", "-ec", BAIT, "sh", DATA])?;
         let uid = format!("--uid={}", self.user);
@@ -115,7 +115,7 @@ fn the_service_user_cannot_redirect_root_to_other_users_files() -> Outcome {
         assert_eq!(shown, "yes", "{unit}");
     }
 
-    // Nothing can be laid ready for root beside its own data.
+    // The member cannot plant files for root next to its data directory.
     for script in [
         "ln -s /etc/cron.daily /var/lib/etcd/deleted",
         "ln -s /etc /var/lib/etcd/etcd-next-1",
@@ -125,7 +125,7 @@ fn the_service_user_cannot_redirect_root_to_other_users_files() -> Outcome {
         assert!(attacker.does(script).is_err(), "{script}");
     }
 
-    // Whether the apply comes to its end meanwhile is the attacker's choice; afterwards the next one does.
+    // The attacker can make this apply fail, but the next one succeeds.
     attacker.exchanges(|| {
         site.apply()?;
         Ok(())

@@ -1,5 +1,6 @@
-//! The guide for API servers: a real kube-apiserver keeps its objects in a cluster, set up by kubeadm, by the flags of
-//! an output, and on a host of its own with a certificate that the provider made.
+//! The guide for API servers: a real kube-apiserver keeps its objects in a cluster, set up by
+//! kubeadm, by the flags of an output, and on a host of its own with a certificate that the
+//! provider issued.
 
 use std::{error::Error, fs, path::Path};
 
@@ -11,7 +12,7 @@ use crate::installation::get_started;
 
 const GUIDE: &str = "docs/guides/api-servers.md";
 
-/// All that kubeadm does for an API server of its own; its flags then stand in a manifest for the kubelet.
+/// Everything that kubeadm does for an API server. The flags end up in a kubelet manifest.
 const KUBEADM: &str = "
 for phase in 'certs all' 'kubeconfig super-admin' 'control-plane apiserver'; do
   kubeadm init phase $phase --config /root/kubeadm.yaml >&2
@@ -50,7 +51,7 @@ fn ask(host: &Host, path: &str, more: &[&str]) -> Result<String, Box<dyn Error>>
     Ok(host.root_text(&[&curl[..], more, &[&url]].concat())?)
 }
 
-/// The names of the objects that the test has made.
+/// The names of the objects that the test has created.
 fn kept(host: &Host) -> Result<Vec<String>, Box<dyn Error>> {
     let list: Json = serde_json::from_str(&ask(host, "api/v1/namespaces", &[])?)?;
     let items = list["items"].as_array().ok_or("a list")?;
@@ -67,7 +68,8 @@ fn keep(host: &Host, name: &str) -> Outcome {
     Ok(())
 }
 
-/// Gives a host what an API server needs, with its configuration for kubeadm. Answers with the server's flags.
+/// Gives a host what an API server needs, with its configuration for kubeadm. Returns the server's
+/// flags.
 fn prepare(host: &Host, programs: &Path, configuration: &str) -> Result<String, Box<dyn Error>> {
     for name in ["kubeadm", "kube-apiserver"] {
         let place = host.root_directory().join("usr/local/bin").join(name);
@@ -86,7 +88,7 @@ fn with_output(flags: &str, output: Option<&Vec<Json>>) -> Result<Vec<String>, B
 }
 
 fn output_of(newcomer: &Newcomer<'_>, name: &str) -> Result<Json, Box<dyn Error>> {
-    // The machine may have something to say beside it.
+    // The host may cause additional warnings.
     let shown = newcomer.follow(&format!("tofu output -json {name} > output.json"))?;
     shown.expect_ok();
     let text = fs::read_to_string(newcomer.home().join("output.json"))?;

@@ -1,4 +1,4 @@
-//! Every change of a cluster that runs, killed again and again while clients write and hosts fail.
+//! Every change to a running cluster, killed repeatedly while clients write and hosts fail.
 
 use std::{
     collections::BTreeSet,
@@ -19,7 +19,7 @@ use crate::{
     nodes::on,
 };
 
-/// How long an apply goes on beside a host that has failed: longer than an election.
+/// How long an apply continues after a host fails. This exceeds an election.
 const OUTAGE: Duration = Duration::from_secs(4);
 
 #[derive(Clone, Copy)]
@@ -67,7 +67,7 @@ fn apply_with_faults(site: &Site) -> Result<usize, Box<dyn std::error::Error>> {
     Err("it does not come to an end".into())
 }
 
-/// All kinds of changes, each brought to its end by `apply`, which gives how often it was interrupted.
+/// Runs every kind of change to completion with `apply`, which returns the number of interruptions.
 fn all_changes(
     name: &str,
     apply: impl Fn(&Site) -> Result<usize, Box<dyn std::error::Error>>,

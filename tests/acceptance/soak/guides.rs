@@ -1,4 +1,5 @@
-//! One user follows the README and the guides in a row, each on what the former left. Then another does, on the same hosts.
+//! One user follows the README and the guides in sequence. A second user repeats that on the same
+//! hosts.
 
 use std::{error::Error, fs};
 

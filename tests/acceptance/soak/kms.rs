@@ -1,4 +1,4 @@
-//! Key and backups against moto, which others keep in line with AWS, and the way back by AWS' own CLI.
+//! Keys and backups against moto, an independent AWS emulator, and recovery with the AWS CLI.
 
 use lab::{HostSpec, Release};
 use tests::{Outcome, Site, cluster::until, page::code};

@@ -1,4 +1,4 @@
-//! A cluster goes to another CA while a client works, and every apply is killed after each of its steps.
+//! CA rotation while a client works, with every apply killed after each of its steps.
 
 use std::{
     collections::BTreeSet,
@@ -40,7 +40,8 @@ impl Client<'_> {
         Ok(site.hosts()[2].root_text(&["sh", "-c", &command])?)
     }
 
-    /// Writes and reads until the applies are done. No read fails and no write is lost. Gives the writes that got no answer.
+    /// Writes and reads until the applies are done. No read fails and no write is lost. Returns the
+    /// writes that got no answer.
     fn work_through_kills(&self) -> Result<Vec<String>, Box<dyn Error>> {
         self.ask("del --prefix w/")?;
         let (mut written, mut failed) = (0, Vec::new());
@@ -63,7 +64,8 @@ impl Client<'_> {
         );
         let kept = self.ask("get --prefix --keys-only w/")?;
         assert!(kills > 3 && written > 0 && kept.split_whitespace().count() >= written);
-        // A client that is refused waits until its time is over. These were under way on a member that stopped.
+        // A rejected client waits until its timeout. These requests were in flight on a member that
+        // stopped.
         assert!(
             failed.iter().all(|why| why.contains("code = Unavailable")),
             "{failed:?}"
@@ -73,7 +75,7 @@ impl Client<'_> {
     }
 }
 
-/// Makes the next CA, and gives the configuration for each further step of the guide.
+/// Creates the next CA, and returns the configuration for each further step of the guide.
 fn prepare(site: &Site) -> Result<Vec<String>, Box<dyn Error>> {
     let steps = code(GUIDE, "## Rotate the CA", "terraform")?;
     site.write(

@@ -1,4 +1,4 @@
-//! States, hosts and backups that earlier releases made, in the hands of this one.
+//! This build against the states, hosts and backups of earlier releases.
 
 use std::{fs, path::Path};
 

@@ -68,7 +68,7 @@ pub(super) fn measure(
         ),
         ("Shrink by one member", "", None, "members", json!(3)),
         (
-            "Three certificates anew on 3 hosts, the whole apply",
+            "Reissuing three certificates on 3 hosts, the whole apply",
             "1 s",
             None,
             "renew_trigger",

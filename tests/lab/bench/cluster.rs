@@ -65,7 +65,7 @@ pub(super) fn measure(
     let what = "Start of the provider to its handshake";
     figures.add((what, "ms", handshake * 1000.0), "50 ms", None);
     figures.add(("Resident memory in apply", "MiB", peak), "60 MiB", None);
-    let what = "What the first costs more: a CA, programs on the hosts";
+    let what = "Extra time for the first: a CA and binaries on the hosts";
     let floor = ("scp of the same archives", copy);
     figures.seconds(what, "", create - second, Some(floor));
     Ok(())

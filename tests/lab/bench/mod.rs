@@ -65,7 +65,7 @@ pub enum Error {
     #[error(transparent)]
     Host(#[from] host::Error),
     /// A measured process failed.
-    #[error("measure {what}")]
+    #[error("failed to measure {what}")]
     Measure {
         /// The figure.
         what: &'static str,
@@ -73,7 +73,7 @@ pub enum Error {
         source: command::Error,
     },
     /// A condition that is measured did not come about.
-    #[error("measure {what}: not within {} s", deadline.as_secs())]
+    #[error("failed to measure {what}: not within {} s", deadline.as_secs())]
     TooLong {
         /// The figure.
         what: &'static str,
@@ -81,10 +81,10 @@ pub enum Error {
         deadline: Duration,
     },
     /// The slow link or the mirror could not be started.
-    #[error("start the slow link or the mirror")]
+    #[error("failed to start the slow link or the mirror")]
     Network(#[source] io::Error),
     /// A file.
-    #[error("use {}", path.display())]
+    #[error("failed to access {}", path.display())]
     File {
         /// The file.
         path: PathBuf,

@@ -28,7 +28,7 @@ pub enum Error {
     #[error(transparent)]
     Command(#[from] command::Error),
     /// The file for a test's notes, or the output of a command.
-    #[error("run `{argv}`")]
+    #[error("failed to run `{argv}`")]
     Run {
         /// The command.
         argv: String,

@@ -117,7 +117,7 @@ async fn accepts_only_the_callers_certificate() -> Outcome {
     for client in [None, Some(&stranger)] {
         let refused = match Plugin::channel(&line, client).await {
             Err(_) => true,
-            // With TLS 1.3 a client learns of the refusal only when it speaks.
+            // With TLS 1.3 a client learns of the refusal only when it sends data.
             Ok(channel) => {
                 let mut calls = tf_plugin::tfplugin5::provider_client::ProviderClient::new(channel);
                 let request = tf_plugin::tfplugin5::get_provider_schema::Request {};
@@ -138,7 +138,7 @@ async fn the_server_certificate_is_for_localhost_and_currently_valid() -> Outcom
     let (_, certificate) = X509Certificate::from_der(&der)?;
     let usage = certificate
         .extended_key_usage()?
-        .ok_or("it prints its usage")?;
+        .ok_or("the certificate has no extended key usage")?;
     assert!(usage.value.server_auth);
     let names = certificate
         .subject_alternative_name()?

@@ -1,4 +1,4 @@
-//! The layer that speaks the protocol, shown with a small provider that does what it is asked, faults included.
+//! Tests of the protocol layer, using a small sample provider with injectable faults.
 
 mod answers;
 mod debug;

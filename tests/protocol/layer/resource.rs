@@ -1,4 +1,4 @@
-//! The life of a resource, as Core sees it.
+//! The lifecycle of a resource, as Core sees it.
 
 use tests::{Outcome, client::errors};
 use tf_plugin::{Number, Type, Value, tfplugin5 as wire};
@@ -9,7 +9,7 @@ fn labels() -> Value {
     Value::object([("a", Value::string("1")), ("b", Value::string("2"))])
 }
 
-/// A configuration in which everything stands.
+/// A configuration that sets everything.
 fn everything() -> [(&'static str, Value); 12] {
     let number = |text| Number::parse(text).map_or(Value::Null, Value::Number);
     let node = Value::object([("host", Value::string("10.0.1.10"))]);
@@ -291,7 +291,7 @@ async fn an_older_state_is_upgraded() -> Outcome {
         &Value::Null,
         "write-only values are in no state"
     );
-    // Attributes that there are no more are dropped, missing ones are null, numbers are not rounded.
+    // Removed attributes are dropped, missing ones are null, and numbers are not rounded.
     let same = upgrade(
         3,
         r#"{ "name": "a", "gone": 1, "count_of": 9007199254740993.5 }"#,

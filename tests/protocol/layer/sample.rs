@@ -13,7 +13,7 @@ pub(crate) fn start() -> Result<Start, Failure> {
     )
 }
 
-/// A running one whose things lie in its directory for temporary files.
+/// A running provider that stores its things in its temporary directory.
 pub(crate) async fn running() -> Result<Plugin, Failure> {
     let plugin = start()?.plugin().await?;
     configure(&plugin, []).await?;
@@ -27,7 +27,8 @@ pub(crate) async fn telling() -> Result<Plugin, Failure> {
     Ok(plugin)
 }
 
-/// Configures it; the things lie in its directory for temporary files unless `members` say otherwise.
+/// Configures the provider. Things are stored in its temporary directory unless `members` override
+/// that.
 pub(crate) async fn configure<const N: usize>(
     plugin: &Plugin,
     members: [(&str, Value); N],
@@ -55,7 +56,7 @@ pub(crate) async fn configure<const N: usize>(
     }
 }
 
-/// A thing of that name in the hands of Core, and a configuration for it.
+/// A thing resource of this name, and a configuration for it.
 pub(crate) async fn thing<const N: usize>(
     plugin: &Plugin,
     name: &str,

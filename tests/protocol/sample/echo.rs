@@ -1,4 +1,4 @@
-//! A data source that gives back what it is given.
+//! A data source that returns its input.
 
 use async_trait::async_trait;
 use tf_plugin::{

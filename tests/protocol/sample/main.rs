@@ -22,7 +22,7 @@ use tokio::sync::watch;
 
 /// What all objects share.
 struct Shared {
-    /// Where things lie; absent as long as it is not known.
+    /// The directory that stores things; absent while unknown.
     directory: RwLock<Option<PathBuf>>,
     stopped: watch::Sender<bool>,
     panics_in_stop: AtomicBool,

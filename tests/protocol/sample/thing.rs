@@ -25,7 +25,7 @@ impl Thing {
         }
     }
 
-    /// Makes the file what is planned.
+    /// Writes the planned attributes to the file.
     fn write(&self, change: &Change) -> Result<Value, Diagnostics> {
         let mut state = change.planned.clone();
         state.set("id", state.get("name").clone());
@@ -66,7 +66,7 @@ impl Thing {
         }
     }
 
-    /// What `act` asks of a call that takes long: says that it runs, and waits.
+    /// If `act` requests a slow call, logs that it is running and waits.
     async fn linger(&self, change: &Change) {
         let mut stopped = self.0.stopped.subscribe();
         match change.config.get("act").as_str() {

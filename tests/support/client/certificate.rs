@@ -1,4 +1,4 @@
-//! The client certificate that go-plugin makes: self-signed, CA:true, P-521 (`mtls.go`).
+//! The client certificate that go-plugin generates: self-signed, CA:true, P-521 (`mtls.go`).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Every call that names a type, asked with what is no value.
+//! Every call that names a type, sent with an invalid value.
 
 use tf_plugin::tfplugin5::{self as wire, DynamicValue};
 use tokio_stream::StreamExt;

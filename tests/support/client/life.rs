@@ -1,4 +1,4 @@
-//! The life of one resource, called as Core calls it, every answer checked.
+//! The lifecycle of one resource, driven as Core does, with every response checked.
 
 use tf_plugin::{
     Type, Value, json,
@@ -15,13 +15,13 @@ use super::{
 pub struct Stored {
     /// The state; null if there is no object.
     pub state: Value,
-    /// What the provider keeps beside it.
+    /// The private state.
     pub private: Vec<u8>,
     /// Its identity.
     pub identity: Option<ResourceIdentityData>,
 }
 
-/// A plan that Core would take.
+/// A plan that Core would accept.
 #[derive(Debug, Clone)]
 pub struct Planned {
     /// The answer.
@@ -30,7 +30,7 @@ pub struct Planned {
     pub state: Value,
 }
 
-/// One resource in the hands of Core.
+/// One resource as Core manages it.
 #[derive(Debug)]
 pub struct Life {
     calls: Calls,
@@ -84,7 +84,7 @@ impl Life {
         configuration(&self.block, members)
     }
 
-    /// What the provider says of a configuration.
+    /// The provider's diagnostics for a configuration.
     pub async fn validate(&mut self, config: &Value) -> Result<Vec<wire::Diagnostic>, Failure> {
         let request = wire::validate_resource_type_config::Request {
             type_name: self.type_name.clone(),
@@ -118,7 +118,7 @@ impl Life {
         Ok(self.calls.plan_resource_change(request).await?.into_inner())
     }
 
-    /// A plan without errors that Core would take.
+    /// A plan without errors that Core would accept.
     pub async fn plan(&mut self, config: &Value) -> Result<Planned, Failure> {
         let response = self.ask_plan(config).await?;
         fail_on(&response.diagnostics)?;
@@ -141,7 +141,7 @@ impl Life {
         Ok(self.plan(config).await?.state == self.stored.state)
     }
 
-    /// Carries out a plan, whatever comes of it.
+    /// Applies a plan without checking for errors.
     pub async fn ask_apply(
         &mut self,
         config: &Value,
@@ -190,7 +190,7 @@ impl Life {
         Ok(response.diagnostics)
     }
 
-    /// Reads the real thing.
+    /// Calls `ReadResource`.
     pub async fn ask_read(&mut self) -> Result<wire::read_resource::Response, Failure> {
         let request = wire::read_resource::Request {
             type_name: self.type_name.clone(),
@@ -203,7 +203,7 @@ impl Life {
         Ok(self.calls.read_resource(request).await?.into_inner())
     }
 
-    /// Reads the real thing and keeps what comes of it.
+    /// Refreshes the resource and stores the result.
     pub async fn refresh(&mut self) -> Result<Vec<wire::Diagnostic>, Failure> {
         let response = self.ask_read().await?;
         fail_on(&response.diagnostics)?;
@@ -219,7 +219,7 @@ impl Life {
         Ok(response.diagnostics)
     }
 
-    /// What the state file says of it.
+    /// The resource as serialized in a state file.
     pub fn state_file(&self) -> serde_json::Value {
         json::to_json(&self.stored.state)
     }

@@ -1,5 +1,5 @@
-//! A Core of our own: starts a provider as go-plugin does, speaks to it over gRPC, and checks its answers as
-//! Terraform and OpenTofu check them.
+//! A test implementation of Core. It starts a provider as go-plugin does, calls it over gRPC, and
+//! checks its responses as Terraform and OpenTofu do.
 
 mod certificate;
 mod every_call;
@@ -19,8 +19,8 @@ pub use schema::{block_type, identity_type, problems};
 pub use start::{COOKIE, Line, Start, Trust};
 pub use value::{configuration, errors, read, unknown_everywhere, write};
 
-/// Why a test cannot go on.
+/// An error that aborts a test.
 pub type Failure = Box<dyn std::error::Error>;
 
-/// Patience with a process on a busy machine; a healthy one answers in milliseconds.
+/// The timeout for a process on a busy machine. A healthy one responds in milliseconds.
 pub const DEADLINE: std::time::Duration = std::time::Duration::from_mins(1);

@@ -1,4 +1,4 @@
-//! A provider that runs.
+//! A running provider process.
 
 use std::{
     io,
@@ -32,7 +32,7 @@ use super::{ClientCertificate, DEADLINE, Line};
 /// The provider's calls.
 pub type Calls = ProviderClient<Channel>;
 
-/// What Core takes in one message.
+/// Core's maximum message size.
 const MESSAGE_LIMIT: usize = 256 << 20;
 
 /// A provider that runs and is connected. Killed when dropped.
@@ -47,10 +47,10 @@ pub struct Plugin {
     channel: Option<Channel>,
 }
 
-/// What became of a provider.
+/// The outcome of a provider process.
 #[derive(Debug)]
 pub struct Ended {
-    /// How it ended.
+    /// The exit status.
     pub status: ExitStatus,
     /// What it wrote to standard output after its first line.
     pub stdout: String,
@@ -83,7 +83,7 @@ impl Plugin {
         }
     }
 
-    /// What it said first.
+    /// The handshake line.
     pub fn line(&self) -> Result<Line, Failure> {
         Line::parse(&self.first).map_err(|error| {
             let log = self.log.lines().join("\n");
@@ -146,7 +146,7 @@ impl Plugin {
         self.log.lines()
     }
 
-    /// Waits for a line of standard error that `wanted` takes.
+    /// Waits for a line of standard error that `wanted` accepts.
     pub async fn logged(&mut self, wanted: impl Fn(&str) -> bool) -> Result<String, Failure> {
         let mut count = self.log.count.subscribe();
         timeout(DEADLINE, async {
@@ -168,7 +168,7 @@ impl Plugin {
         Ok(kill_process(pid, signal)?)
     }
 
-    /// Closes the connection without a word, as a Core does that is killed.
+    /// Closes the connection abruptly, like a killed Core.
     pub fn disconnect(&mut self) {
         self.channel = None;
     }
@@ -187,7 +187,7 @@ impl Plugin {
         Ok(())
     }
 
-    /// Waits for its end.
+    /// Waits for the process to exit.
     pub async fn ended(mut self) -> Result<Ended, Failure> {
         let status = timeout(DEADLINE, self.child.wait()).await??;
         let mut stdout = String::new();

@@ -1,4 +1,4 @@
-//! What Core makes of a schema, and what it refuses (`configschema/internal_validate.go`).
+//! How Core interprets and validates a schema (`configschema/internal_validate.go`).
 
 use std::collections::BTreeMap;
 

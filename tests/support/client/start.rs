@@ -109,7 +109,7 @@ impl Start {
         self
     }
 
-    /// Runs it to its own end.
+    /// Runs the provider until it exits.
     pub async fn output(mut self) -> Result<Output, Failure> {
         Ok(timeout(DEADLINE, self.command.output()).await??)
     }
@@ -128,7 +128,7 @@ impl Start {
     }
 }
 
-/// What the provider says first.
+/// The provider's handshake line.
 #[derive(Debug, Clone)]
 pub struct Line {
     /// The whole line.

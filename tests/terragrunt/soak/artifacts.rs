@@ -1,4 +1,5 @@
-//! The artifacts for real: the real factory makes them, our Proxmox server takes them, and every cluster uses them.
+//! Artifacts end to end: the real factory builds them, the mock Proxmox server stores them, and
+//! every cluster uses them.
 
 use std::{error::Error, fs};
 
@@ -50,7 +51,7 @@ impl Works {
             .json(&format!("artifacts/{unit}"), &["output", "-json", name])
     }
 
-    /// What was built and sent so far.
+    /// The builds and uploads so far.
     pub(crate) fn work(&self) -> (Vec<String>, usize) {
         let builds = self.factory.front().builds();
         (builds, self.proxmox.count("POST", "/upload"))
@@ -123,7 +124,7 @@ fn artifacts_are_built_once_for_all_clusters() -> Outcome {
     assert!(fs::read(there)? == image.bytes());
     works.expect_no_change()?;
 
-    // A new cluster is a copied directory: it is given what is there.
+    // A new cluster is a copied directory, and reuses the existing artifacts.
     clusters::copy(tree)?;
     let plan = tree.all("clusters/cluster-104", &["plan", "-no-color"])?;
     plan.expect_ok();
@@ -180,7 +181,7 @@ fn another_version_is_built_beside_the_one_that_clusters_use() -> Outcome {
         "{name}"
     );
 
-    // What was made goes with its units.
+    // Destroying the units removes the artifacts.
     tree.all("artifacts", &["destroy", "-no-color"])?
         .expect_ok();
     let left = works.proxmox.files();

@@ -10,7 +10,7 @@ use crate::tree::Tree;
 
 const NODE: &str = "solwk01";
 
-/// The gateway of the SDN: it says where the way out is, and more than a node wants to hear.
+/// The SDN gateway. It announces the default route, and more routes than a node accepts.
 const GATEWAY: &str = "frr defaults datacenter
 router bgp 65000
  bgp router-id 192.0.2.1
@@ -135,7 +135,7 @@ fn lines(host: &Host, command: &str) -> Result<Vec<String>, Box<dyn Error>> {
     Ok(text.lines().map(|line| line.trim().to_owned()).collect())
 }
 
-/// Waits until both ways out lead where they should.
+/// Waits until both default routes have the expected next hop.
 #[track_caller]
 fn expect_out(host: &Host, wanted: &str) {
     let look = "ip route get 203.0.113.1; ip -6 route get 2001:db8:bad::1";
@@ -177,7 +177,7 @@ fn a_node_learns_the_default_route_and_announces_its_loopback() -> Outcome {
     expect_out(host, "dev public");
     host.root_text(&["sh", "-ceu", START])?;
 
-    // What was learned is nearer than what stands in the configuration.
+    // Learned routes take precedence over configured ones.
     expect_out(host, "dev enp6s19");
     for family in ["-4", "-6"] {
         let default = lines(host, &format!("ip {family} route show default proto bgp"))?;
@@ -206,7 +206,7 @@ fn a_node_learns_the_default_route_and_announces_its_loopback() -> Outcome {
         "{summary}"
     );
 
-    // Without the gateway, the node falls back on what it was given.
+    // Without the gateway, the node falls back on its configured routes.
     host.root_text(&["ip", "-n", "gw", "link", "set", "gw0", "down"])?;
     expect_out(host, "dev public");
     lab.down()?;

@@ -9,7 +9,7 @@ use crate::tree::{SHARED_INSTALLER, SHARED_ISO, Tree};
 /// What cluster-104 says of itself.
 const NEW: &str = "clusters/cluster-104/cluster.hcl";
 
-/// The four values that make a cluster another one.
+/// The four values that distinguish a cluster.
 const EDITS: [(&str, &str); 4] = [
     ("cluster_name  = \"terra\"", "cluster_name  = \"ceres\""),
     ("cluster_id    = 103", "cluster_id    = 104"),
@@ -17,7 +17,7 @@ const EDITS: [(&str, &str); 4] = [
     ("bridge_mesh   = \"vnet103\"", "bridge_mesh   = \"vnet104\""),
 ];
 
-/// Makes cluster-104 of cluster-103: a copied directory and four values.
+/// Creates cluster-104 from cluster-103 by copying the directory and changing four values.
 pub(crate) fn copy(tree: &Tree) -> Outcome {
     copy_directory(tree)?;
     for (from, to) in EDITS {
@@ -94,7 +94,7 @@ fn four_values_define_a_cluster_without_a_build() -> Outcome {
     Ok(())
 }
 
-/// What a plan says of values that clusters 103 and 104 share.
+/// What a plan reports about values that clusters 103 and 104 share.
 fn collision(shared: &str) -> String {
     format!(
         "clusters/cluster-103 and clusters/cluster-104 both have {shared}: each cluster needs its own, so edit what is \
@@ -110,14 +110,14 @@ fn a_copied_directory_is_refused_until_it_is_a_cluster_of_its_own() -> Outcome {
     let all = collision(
         "cluster_id = 103, cluster_name = terra, network.bridge_mesh = vnet103, network.vlan_public = 103",
     );
-    // The others have no part in it.
+    // The other clusters are unaffected.
     let plan = tree.all("clusters", &["plan", "-no-color"])?;
     assert_ne!(plan.code, 0, "{plan}");
     plan.expect_says(&all);
     for count in ["12 units", "Succeeded 6", "Failed 2", "Early Exits 4"] {
         plan.expect_says(count);
     }
-    // No unit goes past it alone, and nothing is made.
+    // Running a single unit does not bypass the check, and nothing is created.
     for unit in ["0-sdn-setup", "1-firewall"].map(|unit| format!("common/{unit}")) {
         refused(&tree, &unit, &["plan", "-no-color"], &all)?;
     }
@@ -128,7 +128,7 @@ fn a_copied_directory_is_refused_until_it_is_a_cluster_of_its_own() -> Outcome {
     let unit = "clusters/cluster-104/config";
     refused(&tree, unit, &["apply", "-auto-approve", "-no-color"], &all)?;
     assert!(!tree.state(unit).exists());
-    // Who made it nevertheless may take it away.
+    // A cluster that was created anyway can still be destroyed.
     tree.all(
         "clusters/cluster-104",
         &["destroy", "-auto-approve", "-no-color"],
@@ -282,7 +282,7 @@ fn staging_goes_first() -> Outcome {
     }
     let commands = |id: &str| tree.json(&config(id), &["output", "-json", "upgrade_commands"]);
     let before = commands("101")?;
-    // As the guide says it: production names what it runs, then the new version is built.
+    // As in the guide: production pins its version, then the new version is built.
     let installer = tree.json(&config("101"), &["output", "-json", "installer_image"])?;
     assert_eq!(installer, SHARED_INSTALLER);
     tree.edit(
@@ -327,7 +327,7 @@ fn staging_goes_first() -> Outcome {
     assert_eq!(commands("101")?, before);
     let compute = tree.terragrunt("clusters/cluster-101/compute", &["plan", "-no-color"])?;
     compute.expect_ok();
-    // A machine that is made now boots the newer image, and installs what the cluster runs.
+    // A machine that is created now boots the newer image, and installs what the cluster runs.
     compute.expect_says(&SHARED_ISO.replace("v1.11.5", "v1.12.0"));
     Ok(())
 }

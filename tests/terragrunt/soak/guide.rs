@@ -1,4 +1,4 @@
-//! The guide's own commands, as they stand there.
+//! Runs the guide's commands verbatim.
 
 use std::{error::Error, fs};
 
@@ -39,7 +39,7 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     let mut works = Works::new()?;
     let bucket = Bucket::start()?;
     works.tree.keep_state_in(&bucket);
-    // The machines of a cluster cannot be had: their plans stand for them.
+    // The machines of a cluster cannot be created here, so only their plans are checked.
     let commands = commands(9)?;
     for cluster in ["102", "101"] {
         let line = format!("apply --filter './clusters/cluster-{cluster}/**'");
@@ -89,7 +89,7 @@ fn a_ci_builds_once_and_then_deploys() -> Outcome {
     Ok(())
 }
 
-/// What a site has for itself: its firewall is on, and guards machines that have nothing to do with Talos.
+/// A site's own setup: its firewall is enabled, and protects machines unrelated to Talos.
 fn inhabit(proxmox: &Server) -> Result<(), Box<dyn Error + Send + Sync>> {
     let firewall = "/cluster/firewall";
     for (method, path, parameters) in [
@@ -160,7 +160,7 @@ fn a_site_keeps_unmanaged_objects() -> Outcome {
     Ok(())
 }
 
-/// Removes an image behind everybody's back; gives its name.
+/// Removes an image out of band, and returns its name.
 fn remove_image(proxmox: &Server, file_id: &Json) -> Result<String, Box<dyn Error>> {
     let (_, name) = file_id
         .as_str()

@@ -1,5 +1,5 @@
-//! The artifacts of mode imager for real: an extension of one's own, and a container on a build host that puts it into
-//! image and installer.
+//! Imager mode end to end: a custom extension, and a container on a build host that adds it to the
+//! image and the installer.
 
 use std::{collections::BTreeSet, error::Error, fs, os::unix::fs::PermissionsExt as _};
 
@@ -104,7 +104,7 @@ impl Shop {
                     find rootfs/usr/local -maxdepth 4\ntest -x rootfs/usr/local/lib/containers/frr/start";
         let found = host.root_text(&["sh", "-ceu", look, "sh", tag.ok_or("a tag")?])?;
         host.root_text(&["podman", "image", "umount", "--all"])?;
-        // Talos takes nothing else at the top, and only some places below.
+        // Talos accepts nothing else at the top level, and only certain paths below it.
         let top: BTreeSet<_> = found
             .lines()
             .take_while(|line| line.starts_with('.'))
@@ -121,7 +121,8 @@ impl Shop {
         Ok(())
     }
 
-    /// Makes an image by hand, with the commands of the README, and sees that what they go on with is there.
+    /// Builds an image with the README's commands, and checks that the files for the next steps
+    /// exist.
     fn expect_image_by_hand(&self) -> Outcome {
         let readme = fs::read_to_string(self.works.tree.live("artifacts/README.md"))?;
         let by_hand = readme
@@ -152,7 +153,7 @@ impl Shop {
     }
 }
 
-/// What the imager said while it made a file.
+/// The imager's output while it built a file.
 fn said(log: &str, file: &str) -> Vec<String> {
     let file = format!("what={file} ");
     log.lines()
@@ -180,7 +181,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
         .set("TF_LOG_PATH", &log.display().to_string());
     let tree = &shop.works.tree;
 
-    // Everything is seen before anything is made.
+    // Everything can be planned before anything is created.
     let plan = tree.all("artifacts", &["plan", "-no-color"])?;
     plan.expect_ok();
     plan.expect_says("Succeeded 3");
@@ -253,7 +254,7 @@ fn a_custom_extension_is_in_the_image_and_in_the_installer() -> Outcome {
     assert!(worker.contains("router bgp 4210103021"), "{worker}");
     assert!(worker.contains(&format!("image: {installer}")), "{worker}");
 
-    // Another file of the extension is another extension, and nothing that is there is overwritten.
+    // A changed file yields a new extension, and no existing artifact is overwritten.
     let daemons = tree.module("talos-extension/context/daemons");
     let text = fs::read_to_string(&daemons)?;
     fs::write(&daemons, text.replace("bfdd=yes", "bfdd=no"))?;

@@ -63,7 +63,8 @@ fn the_firewall_is_created_and_destroyed_with_each_cluster() -> Outcome {
     let plan = tree.all("common", &["plan", "-detailed-exitcode", "-no-color"])?;
     assert_eq!(plan.code, 0, "nothing is left to do: {plan}");
 
-    // Once it is on, neither a tree that does not ask for it nor a destroy takes it from those who rely on it.
+    // Once enabled, the firewall stays on, even after a destroy or in a tree that does not request
+    // it.
     let (off, on) = ("firewall_enabled = false", "firewall_enabled = true");
     let apply = || {
         tree.terragrunt(

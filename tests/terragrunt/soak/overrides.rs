@@ -1,4 +1,4 @@
-//! Shared artifacts unless a cluster says otherwise, and nothing in between.
+//! A cluster uses the shared artifacts or overrides them completely.
 
 use std::fs;
 
@@ -10,7 +10,7 @@ const STAGING: &str = "clusters/cluster-102";
 const OWN_ISO: &str = "resources:iso/talos-frr-v1.12.0-nocloud-amd64.iso";
 const OWN_INSTALLER: &str = "ghcr.io/sulibot/talos-frr-installer:v1.12.0-frr-1.0.19";
 
-/// A tree with shared artifacts, in which staging says this.
+/// A tree with shared artifacts, in which staging has this override.
 fn overridden(overrides: &str) -> Result<Tree, Box<dyn std::error::Error>> {
     let tree = Tree::new()?;
     tree.pretend_artifacts()?;

@@ -1,4 +1,4 @@
-//! Everything can be seen before anything exists, and nothing that was seen so can be applied.
+//! Everything can be planned before anything exists, and no plan with mocks can be applied.
 
 use std::fs;
 
@@ -7,10 +7,10 @@ use tests::{Outcome, Run};
 
 use crate::tree::{SHARED_ISO, Tree};
 
-/// What stands for the shared image until it is there.
+/// The mock for the shared image.
 const MOCK_ISO: &str = "resources:iso/mock-talos-image.iso";
 
-/// Units that ended well, as the summary of `run --all` counts them.
+/// Units that succeeded, as the summary of `run --all` counts them.
 #[track_caller]
 fn expect_units(run: &Run, count: usize) {
     run.expect_ok();
@@ -27,7 +27,7 @@ fn clusters_plan_before_anything_exists() -> Outcome {
     let plan = tree.all("clusters/cluster-101", &["plan", "-no-color"])?;
     plan.expect_says("mock-talos-image.iso");
     plan.expect_says("terraform_data.mock");
-    // Nothing is there, and nothing is in the way of taking it away.
+    // Nothing exists, and nothing blocks a destroy.
     expect_units(
         &tree.all("clusters", &["destroy", "-auto-approve", "-no-color"])?,
         9,
@@ -157,7 +157,7 @@ fn the_whole_tree_plans_before_anything_exists() -> Outcome {
 #[test]
 fn no_unit_installs_providers_in_a_shared_directory() -> Outcome {
     let mut tree = Tree::new()?;
-    // As Terragrunt is for who sets nothing: one directory for all units, which inits at once spoil for each other.
+    // Terragrunt's default: one directory for all units, which concurrent inits corrupt.
     tree.set("TG_NO_AUTO_PROVIDER_CACHE_DIR", "false");
     let cache = tree.live(".cache");
     tree.set("XDG_CACHE_HOME", &cache.display().to_string());

@@ -1,4 +1,4 @@
-//! Backups go on, or say why not.
+//! Backups continue, or report why they cannot.
 
 use tests::Outcome;
 

@@ -1,4 +1,4 @@
-//! Hosts on which people and other tools have worked.
+//! Hosts with leftovers from operators and other tools.
 
 use tests::Outcome;
 

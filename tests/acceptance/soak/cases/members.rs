@@ -1,4 +1,4 @@
-//! One of three members has another past than the others.
+//! One of three members has a different history from the others.
 
 use tests::Outcome;
 
@@ -19,7 +19,7 @@ fn members_with_leftover_state() -> Outcome {
     run("real-members", 3, 3, cases)
 }
 
-/// The way out that errors name for a member whose data cannot be used.
+/// The remedy that errors suggest for a member with unusable data.
 fn joins_anew(scene: &Scene, number: usize) -> Outcome {
     scene.on(number, "systemctl stop $unit; mv $data $data.before")?;
     scene.converges("")?;

@@ -27,7 +27,7 @@ use tests::Outcome;
 
 type Case = (&'static str, fn(&Scene) -> Outcome);
 
-/// Runs every case. After one that fails the next gets a new lab, so that its verdict is its own.
+/// Runs every case. After a failure the next case gets a new lab, to keep results independent.
 #[expect(clippy::print_stdout, reason = "each case has a verdict")]
 fn run(story: &str, hosts: usize, members: usize, cases: &[Case]) -> Outcome {
     let words = env::var("CASES").unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Values as people write them, and work by hand on a single member.
+//! Option values as users write them, and manual changes to a single member.
 
 use tests::Outcome;
 

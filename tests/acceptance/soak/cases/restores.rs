@@ -1,4 +1,4 @@
-//! Snapshots as people have them on the day that they need one.
+//! The kinds of snapshots that operators have in a disaster recovery.
 
 use tests::Outcome;
 

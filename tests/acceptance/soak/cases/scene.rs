@@ -5,7 +5,7 @@ use std::{error::Error, fs};
 use lab::{HostSpec, Release};
 use tests::{Outcome, Run, Site, cluster::until};
 
-/// What the scripts of a case know. `$0` is the node key, `$1` the address.
+/// The prelude of a case's scripts. `$0` is the node key, `$1` the address.
 const PRELUDE: &str = r#"
 unit=etcd-demo-$0 address=$1
 data=/var/lib/etcd/$unit conf=/etc/etcd/$unit-conf.yaml tls=/etc/etcd/ssl/$unit
@@ -102,7 +102,7 @@ resource "etcd_cluster" "demo" {{
         }
     }
 
-    /// The same until it succeeds.
+    /// Retries a script until it succeeds.
     pub(super) fn until(&self, number: usize, script: &str) -> Outcome {
         until(script, || self.on(number, script).is_ok())
     }
@@ -126,7 +126,7 @@ resource "etcd_cluster" "demo" {{
         )
     }
 
-    /// The apply fails, and says all this.
+    /// The apply fails with all of these messages.
     #[expect(
         clippy::print_stdout,
         reason = "only a reader can tell whether an error is clear"
@@ -141,7 +141,7 @@ resource "etcd_cluster" "demo" {{
         Ok(())
     }
 
-    /// Fetches a file from `/root` of the first host, and gives the block that restores it.
+    /// Fetches a file from `/root` of the first host, and returns the block that restores it.
     pub(super) fn restore(&self, file: &str) -> Result<String, Box<dyn Error>> {
         let home = self.site.hosts()[0].root_directory().join("root");
         fs::copy(home.join(file), self.site.directory().join(file))?;

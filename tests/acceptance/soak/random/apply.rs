@@ -138,7 +138,7 @@ impl Story<'_> {
     }
 }
 
-/// Lets an apply go on for `time`, and then kills the provider. Gives whether it still ran.
+/// Runs an apply for `time`, then kills the provider. Returns whether it was still running.
 pub(super) fn kill_after(mut cli: Child, time: Duration) -> Result<bool, Box<dyn Error>> {
     let (begun, mut is_killed) = (Instant::now(), false);
     until("the time is over", || begun.elapsed() >= time)?;

@@ -11,7 +11,8 @@ use crate::{
     soak::changes::Fault as Outage,
 };
 
-/// Hosts share the kernel's clock, so none can have a wrong one. This is what a CA signs whose clock is a day ahead.
+/// Hosts share the kernel's clock, so skew is simulated: this is what a CA signs if its clock is a
+/// day ahead.
 const NOT_YET_VALID: &str = "--not-before=24h --not-after=17544h";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -78,7 +79,7 @@ impl Fault {
             match self {
                 Self::Expired => sign_again(member, ca, EXPIRED)?,
                 Self::ClockAhead => sign_again(member, ca, NOT_YET_VALID)?,
-                // Nothing could bring back the writes of an only member.
+                // The writes of a single member would be unrecoverable.
                 _ if members.len() == 1 => continue,
                 _ => {
                     host.root_text(&["systemctl", "stop", &unit])?;

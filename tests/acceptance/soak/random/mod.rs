@@ -34,7 +34,7 @@ use crate::{
     killed::Kill,
 };
 
-/// Between two writes to a cluster.
+/// The interval between writes to a cluster.
 const WRITES: Duration = Duration::from_millis(500);
 /// How long a fault lasts: longer than an election, and than the provider waits for a connection.
 const OUTAGE: Duration = Duration::from_secs(25);
@@ -45,7 +45,7 @@ struct Story<'a> {
     recipient: String,
     seed: u64,
     begun: Instant,
-    /// What the last round ended with.
+    /// The result of the last round.
     config: Config,
     operations: usize,
     faults: usize,
@@ -70,7 +70,7 @@ impl Story<'_> {
         until("a backup is taken", || host.root_text(&TAKE).is_ok())
     }
 
-    /// One edit, one disturbed apply, perhaps second thoughts, and applies until all is well.
+    /// One edit, one apply with faults, possibly a revert, and applies until convergence.
     fn round(&mut self, random: &mut Random) -> Outcome {
         let (mut before, cluster) = (self.config.clone(), random.below(2));
         let (mut wanted, edit) = before.edited(cluster, random);
