@@ -58,7 +58,7 @@ fn decoded(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Reads the next request; `None` when the client has gone.
+/// Reads the next request; `None` when the client has disconnected.
 pub(crate) fn read(stream: &mut BufReader<TcpStream>) -> io::Result<Option<Request>> {
     let mut line = String::new();
     if stream.read_line(&mut line)? == 0 {

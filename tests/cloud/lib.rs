@@ -24,7 +24,7 @@ pub use kms::KEY;
 pub enum Fault {
     /// An error of the service: status and code.
     Error(u16, &'static str),
-    /// The connection ends without an answer.
+    /// The connection closes without a response.
     Cut,
     /// The service confirms another checksum than that of what it was sent.
     Damage,
@@ -126,7 +126,7 @@ impl Cloud {
         held(&self.state).log.clone()
     }
 
-    /// What the key service would have made of a secret, without a context.
+    /// The ciphertext that KMS would return for a secret without a context.
     pub fn encrypt(&self, secret: &[u8]) -> Vec<u8> {
         held(&self.state).secrets.keep(secret)
     }

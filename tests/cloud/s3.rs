@@ -35,7 +35,7 @@ pub(crate) fn checksum(bytes: &[u8]) -> String {
     BASE64_STANDARD.encode(digest(&SHA256, bytes))
 }
 
-/// An error as S3 says it.
+/// An error response in S3's format.
 pub(crate) fn error(status: u16, code: &str) -> Reply {
     let text =
         format!("<Error><Code>{code}</Code><Message>It was asked to fail.</Message></Error>");

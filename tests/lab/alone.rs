@@ -5,7 +5,7 @@ use std::fs;
 
 use crate::command::command;
 
-/// Says to a test that it has the process for itself.
+/// Signals to a test that it runs in its own process.
 const VARIABLE: &str = "ETCD_TEST_RUNS_ALONE";
 
 /// Whether this process runs one test alone. If not, it runs `test` in such a process, and fails if

@@ -23,7 +23,7 @@ const MADE_FROM: &str = ".made-from";
 /// Changes when the layout does.
 const LAYOUT: &str = "3";
 
-/// An archive could not be made.
+/// An archive could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The lab's home.
@@ -68,7 +68,7 @@ const RELEASED: [&str; 3] = ["etcd", "step-ca", "step"];
 /// The line of etcd that a configuration gets that names no version.
 const DEFAULT_LINE: &str = "3.5.";
 
-/// Makes the archives of all versions of etcd, step and step-ca; gives their directory.
+/// Packs the archives of all versions of etcd, step and step-ca, and returns their directory.
 pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
     for name in RELEASED {
         for program in Program::named(name)? {
@@ -78,7 +78,7 @@ pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
     Ok(home.archives())
 }
 
-/// Makes those alone that a configuration without versions wants; gives their directory.
+/// Packs only the archives of the default versions, and returns their directory.
 pub fn ensure_defaults(home: &Home) -> Result<PathBuf, Error> {
     for program in defaults()? {
         make(home, &program)?;
@@ -214,7 +214,7 @@ pub(crate) fn architecture() -> &'static str {
     }
 }
 
-/// Writes the archive and gives its SHA-256 in hex.
+/// Writes the archive and returns its SHA-256 in hex.
 fn pack(layout: &Layout, binaries: &Path, archive: &Path) -> io::Result<String> {
     let hashing = Hashing {
         file: File::create(archive)?,

@@ -20,7 +20,8 @@ use crate::progress;
 /// Environment variable that names the Debian mirror to take releases from, for machines whose own sources are not Debian's.
 pub const MIRROR_VARIABLE: &str = "ETCD_LAB_MIRROR";
 
-/// What a small server has before anybody prepared it for etcd. A change needs the bases removed by hand.
+/// The packages of a small server that is not yet prepared for etcd. After a change, remove the
+/// bases manually.
 const PACKAGES: &str =
     "systemd,systemd-sysv,dbus,openssh-server,iproute2,sudo,ca-certificates,curl";
 /// Changes when `prepare` does, so that a layer of another recipe is not taken for this one.
@@ -53,7 +54,7 @@ const MASKED_GENERATORS: [&str; 11] = [
     "veritysetup",
 ];
 
-/// A base root could not be made.
+/// A base root could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The lab's home.
@@ -159,7 +160,8 @@ impl FromStr for Release {
     }
 }
 
-/// The read-only layers of the base root of `release`, uppermost first, made where they are missing.
+/// The read-only layers of the base root of `release`, uppermost first, created where they are
+/// missing.
 pub fn ensure(home: &Home, release: Release) -> Result<[PathBuf; 2], Error> {
     let plain = home.bases().join(release.name());
     let prepared = home.bases().join(format!("{release}-host-{}", recipe()));
@@ -178,7 +180,8 @@ pub fn ensure(home: &Home, release: Release) -> Result<[PathBuf; 2], Error> {
     Ok(layers)
 }
 
-/// A root of `release` with these packages and what they need, made where it is missing. It is no host's.
+/// A root of `release` with these packages and their dependencies, created if missing. It belongs
+/// to no host.
 pub(crate) fn with_packages(
     home: &Home,
     release: Release,
@@ -226,8 +229,8 @@ fn prepare_layer(
     })
 }
 
-/// Makes a layer of what `work` changes in a root of the layers `below`, uppermost first. The lock of what is made is
-/// held.
+/// Creates a layer from the changes that `work` makes over the layers `below`, uppermost first. The
+/// caller holds the layer's lock.
 pub(crate) fn layer(
     release: Release,
     unfinished: &Path,
@@ -327,7 +330,7 @@ fn mirror() -> Result<String, Error> {
         .ok_or(Error::NoMirror)
 }
 
-/// Makes a fresh root a host's root: no keys and no identity of its own, no passwords, nothing that works by itself.
+/// Prepares a fresh root for hosts: no keys, identity, passwords or background jobs.
 fn prepare(release: Release, root: &Path) -> Result<(), Error> {
     let write = |path: &str, text: &str| {
         let file = root.join(path);

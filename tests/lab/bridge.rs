@@ -16,10 +16,10 @@ use crate::command::{self, run};
 /// Hosts' last address byte begins after this; 1 is the machine that runs the lab.
 const FIRST_HOST: u8 = 10;
 
-/// A bridge could not be made, found or removed.
+/// A bridge could not be created, found or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A step of making the bridge.
+    /// A step of creating the bridge.
     #[error("failed to create bridge {bridge}")]
     Make {
         /// Its name.
@@ -72,7 +72,7 @@ pub enum Family {
 pub struct Network(u8);
 
 impl Network {
-    /// Claims a free number by making its bridge, marked with `owner`.
+    /// Claims a free number by creating its bridge, marked with `owner`.
     pub(crate) fn claim(owner: &str) -> Result<Self, Error> {
         for network in (1..=250).map(Self) {
             if network.exists() || network.is_routed() {
@@ -91,7 +91,7 @@ impl Network {
         Err(Error::NoneFree)
     }
 
-    /// Makes the bridge again, which is gone after a restart of the machine; one that is there is fine.
+    /// Recreates the bridge if it is missing, as after a reboot.
     pub(crate) fn restore(self, owner: &str) -> Result<(), Error> {
         if !self.exists() {
             return self.make(owner);
@@ -140,7 +140,7 @@ impl Network {
         format!("lab{}-{host}", self.0)
     }
 
-    /// Name of a host's device on the bridge, as systemd-nspawn makes it.
+    /// Name of a host's device on the bridge, as systemd-nspawn generates it.
     fn port(self, host: u8) -> String {
         format!("vb-{}", self.machine(host))
     }
@@ -173,7 +173,7 @@ impl Network {
         }
     }
 
-    /// Removes the bridge if it is marked with `owner`; one that is gone already is fine.
+    /// Removes the bridge if it exists and is marked with `owner`.
     pub(crate) fn remove(self, owner: &str) -> Result<(), Error> {
         let bridge = self.bridge();
         if !self.exists() {
@@ -187,8 +187,8 @@ impl Network {
         Ok(())
     }
 
-    /// Lets a host's frames through or drops them in silence, as a switch does whose other side is gone: the host's
-    /// link stays up.
+    /// Forwards or silently drops a host's frames. The host's link stays up, as in an upstream
+    /// switch failure.
     pub(crate) fn set_port(self, host: u8, is_open: bool) -> Result<(), Error> {
         let port = self.port(host);
         let state = if is_open { "forwarding" } else { "disabled" };

@@ -19,7 +19,7 @@ pub const KEY: &str = "ops";
 /// The secret part of it, for a server that lives as long as what uses it.
 pub const SECRET: &str = "correct-horse-battery";
 const BUCKET: &str = "states";
-/// Where objects lie: they may be large, and `/tmp` may be memory.
+/// The parent directory for objects. They may be large, and `/tmp` may be in memory.
 const LARGE_FILES: &str = "/var/tmp";
 /// Attempts to find a port that stays free until the server binds it.
 const TRIES: usize = 10;
@@ -38,12 +38,12 @@ pub enum Error {
     /// Files, ports and processes of this machine.
     #[error("failed to start an S3 server")]
     Machine(#[from] io::Error),
-    /// It ended at once, or never listened.
+    /// The server exited at once, or never listened.
     #[error("the S3 server did not listen within {} s", LISTENS_WITHIN.as_secs())]
     Silent,
 }
 
-/// A server; it ends when this is dropped, and its objects are gone.
+/// A server. Dropping it stops it and deletes its objects.
 #[derive(Debug)]
 pub struct Bucket {
     child: Child,
@@ -108,7 +108,7 @@ impl Bucket {
         format!("{}://{}", self.scheme, self.address)
     }
 
-    /// Where an object of the bucket lies.
+    /// The path of an object of the bucket.
     pub fn path(&self, key: &str) -> PathBuf {
         self.directory.path().join("objects").join(BUCKET).join(key)
     }
@@ -116,7 +116,7 @@ impl Bucket {
 
 impl Drop for Bucket {
     fn drop(&mut self) {
-        // It may have ended by itself; either way it is gone.
+        // It may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -31,7 +31,7 @@ events_logger = "file"
 runtime = "crun"
 "#;
 
-/// An overlay file system cannot lie on another.
+/// An overlay file system cannot be stacked on another.
 const STORAGE: &str = r#"[storage]
 driver = "vfs"
 graphroot = "/var/lib/containers/storage"
@@ -67,7 +67,8 @@ pub fn prepare(host: &Host, image_mib: u32) -> Result<(), Error> {
     Ok(())
 }
 
-/// Moves the stand-in from the host's store to a registry that speaks plain HTTP; gives its reference there.
+/// Moves the stand-in from the host's store to a registry that speaks plain HTTP; returns its
+/// reference there.
 pub fn publish(host: &Host, registry: &str) -> Result<String, Error> {
     let trust = format!("[[registry]]\nlocation = \"{registry}\"\ninsecure = true\n");
     write(host, "/etc/containers/registries.conf.d/lab.conf", &trust)?;

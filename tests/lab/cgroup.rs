@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 const MOUNT: &str = "/sys/fs/cgroup";
 const OURS: &str = "etcd-lab";
 
-/// A control group could not be made or removed.
+/// A control group could not be created or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The directory of the group.
@@ -37,7 +37,8 @@ pub(crate) fn machine_has_systemd() -> bool {
     Path::new("/run/systemd/system").is_dir()
 }
 
-/// Makes the groups of the machine `name`, one in each tree that systemd in a container uses, and gives their directories.
+/// Creates the groups of the machine `name`, one in each tree that systemd in a container uses, and
+/// returns their directories.
 pub(crate) fn make(name: &str) -> Result<Vec<PathBuf>, Error> {
     if machine_has_systemd() {
         return Ok(Vec::new());
@@ -52,7 +53,7 @@ pub(crate) fn make(name: &str) -> Result<Vec<PathBuf>, Error> {
     Ok(groups)
 }
 
-/// Removes the groups of the machine `name`, whose processes have ended.
+/// Removes the groups of the machine `name`, whose processes have exited.
 pub(crate) fn remove(name: &str) -> Result<(), Error> {
     for path in directories(name) {
         remove_tree(&path)?;

@@ -30,7 +30,7 @@ pub enum Error {
     Failed {
         /// The command line.
         argv: String,
-        /// How it ended.
+        /// The exit status.
         status: ExitStatus,
         /// The end of what it printed.
         output: String,
@@ -64,12 +64,12 @@ pub(crate) fn command<S: AsRef<OsStr>>(argv: &[S]) -> Command {
     command
 }
 
-/// Runs `argv` and gives its standard output.
+/// Runs `argv` and returns its standard output.
 pub(crate) fn run<S: AsRef<OsStr>>(argv: &[S]) -> Result<String, Error> {
     output(&mut command(argv))
 }
 
-/// Runs a prepared command and gives its standard output.
+/// Runs a prepared command and returns its standard output.
 pub(crate) fn output(command: &mut Command) -> Result<String, Error> {
     let output = command.output().map_err(|source| Error::Start {
         argv: shown(command),
@@ -89,7 +89,8 @@ pub(crate) fn output(command: &mut Command) -> Result<String, Error> {
     })
 }
 
-/// Runs a command that may take minutes: its output is kept for the error, and `what` shows signs of life meanwhile.
+/// Runs a command that may take minutes. Its output is kept for the error, and progress is reported
+/// as `what`.
 pub(crate) fn long(what: &str, command: &mut Command) -> Result<String, Error> {
     let begun = Instant::now();
     let (done, waits) = mpsc::channel::<()>();
@@ -115,7 +116,7 @@ pub(crate) fn tail(text: &str) -> String {
     text[start..].to_owned()
 }
 
-/// The command line, for people.
+/// The command line, for display.
 pub(crate) fn shown(command: &Command) -> String {
     let mut words = vec![command.get_program().to_string_lossy().into_owned()];
     words.extend(

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::command::{self, run};
 use crate::root;
 
-/// A key or password could not be made.
+/// A key or password could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The key that logs in.
@@ -43,7 +43,7 @@ pub(crate) fn password_file(lab_directory: &Path) -> PathBuf {
     lab_directory.join("sudo_password")
 }
 
-/// Makes the key of the lab `name`.
+/// Creates the key of the lab `name`.
 pub(crate) fn make_key(lab_directory: &Path, name: &str) -> Result<(), Error> {
     let key = key_file(lab_directory).display().to_string();
     let comment = format!("etcd-lab-{name}");
@@ -63,7 +63,7 @@ pub(crate) fn make_key(lab_directory: &Path, name: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Makes the password, if the lab has none.
+/// Creates the password, if the lab has none.
 pub(crate) fn ensure_password(lab_directory: &Path) -> Result<(), Error> {
     let path = password_file(lab_directory);
     if path.exists() {

@@ -24,13 +24,13 @@ use crate::provider::{self, Cli, Provider};
 use crate::repository;
 use crate::spec::{DEFAULT_LAB, HostSpec, Spec};
 
-/// Hosts that the quickstart wants.
+/// The number of hosts that the quickstart needs.
 const HOSTS: usize = 3;
 /// etcd's own client as the provider installs it on hosts.
 const ETCDCTL: &str = "/opt/bin/etcdctl";
 const NO_PANIC: &str = "preparing the demo does not panic";
 
-/// The demo could not be made or removed.
+/// The demo could not be created or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The lab's home.
@@ -68,7 +68,7 @@ pub enum Error {
         /// Why.
         source: io::Error,
     },
-    /// The CLI failed; it has said why.
+    /// The CLI failed and has printed the reason.
     #[error("failed to run `{step}` in the demo's directory")]
     Tofu {
         /// Its subcommand.
@@ -84,7 +84,7 @@ pub enum Error {
     },
 }
 
-/// What the demo has made.
+/// What the demo has created.
 #[derive(Debug)]
 pub struct Demo {
     /// The CLI that applied the configuration.
@@ -93,7 +93,7 @@ pub struct Demo {
     pub directory: PathBuf,
     /// The hosts.
     pub lab: Lab,
-    /// What etcd's own client says on the first host over TLS, in its tables.
+    /// The tables that etcdctl prints on the first host over TLS.
     pub tables: Vec<String>,
     /// What was done and how long it took, in order.
     pub times: Vec<(&'static str, Duration)>,
@@ -122,7 +122,7 @@ struct ClientCertificate {
     key: String,
 }
 
-/// Makes the demo, or brings one that is there up to date.
+/// Creates the demo, or brings one that is there up to date.
 pub fn make(home: &Home) -> Result<Demo, Error> {
     let programs = archive::defaults()?;
     let mut times = Vec::new();
@@ -301,7 +301,7 @@ impl Runner<'_> {
     }
 }
 
-/// Asks etcd itself, on a host, with the client certificate that the provider made there.
+/// Asks etcd itself, on a host, with the client certificate that the provider issued there.
 fn look(runner: &Runner<'_>, lab: &Lab) -> Result<Vec<String>, Error> {
     let text = command::output(runner.command().args(["output", "-json"])).map_err(|source| {
         Error::Tofu {

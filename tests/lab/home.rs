@@ -1,6 +1,7 @@
-//! Where the lab keeps what it makes, and the locks that let several labs work at once.
+//! The lab's home directory, and the locks that let several labs run at once.
 //!
-//! Everything lies under one directory, so that removing it (after `cargo lab down --all`) leaves nothing behind.
+//! Everything is stored under one directory, so that removing it (after `cargo lab down --all`)
+//! leaves nothing behind.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -17,7 +18,7 @@ const DEFAULT_HOME: &str = "/var/lib/etcd-lab";
 /// What can go wrong with the lab's own directory.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// A directory could not be made.
+    /// A directory could not be created.
     #[error("failed to create directory {}", path.display())]
     MakeDirectory {
         /// The directory.
@@ -48,7 +49,7 @@ pub struct Lock {
 }
 
 impl Home {
-    /// Opens the home, making it where it is missing.
+    /// Opens the home, creating it where it is missing.
     pub fn open() -> Result<Self, Error> {
         let root = std::env::var_os(HOME_VARIABLE)
             .map_or_else(|| PathBuf::from(DEFAULT_HOME), PathBuf::from);
@@ -104,7 +105,8 @@ impl Home {
         self.root.join("times.tsv")
     }
 
-    /// Working directory of the demo's configuration and state. It lies in its lab's, so the state goes with the hosts.
+    /// The working directory of the demo. It is inside the lab's directory, so the state is removed
+    /// with the hosts.
     pub fn demo(&self) -> PathBuf {
         self.labs().join(DEFAULT_LAB).join("tofu")
     }
@@ -129,7 +131,7 @@ impl Home {
     }
 }
 
-/// Makes `path` and its parents; an existing directory is fine.
+/// Creates `path` and its parents; an existing directory is fine.
 pub(crate) fn make_directory(path: &Path) -> Result<(), Error> {
     fs::create_dir_all(path).map_err(|source| Error::MakeDirectory {
         path: path.to_owned(),

@@ -1,4 +1,4 @@
-//! A host of a lab, as tests and people use it.
+//! A host of a lab.
 
 use std::fs;
 use std::net::IpAddr;
@@ -61,7 +61,7 @@ pub enum Error {
         host: String,
         /// The command line.
         argv: String,
-        /// How it ended.
+        /// The exit status.
         status: std::process::ExitStatus,
         /// The end of what it printed.
         output: String,
@@ -226,7 +226,7 @@ impl Host {
         ssh
     }
 
-    /// Ends the host as a power failure does. What it had written is kept; one that is off is fine.
+    /// Stops the host like a power failure, keeping its files. Does nothing if it is off.
     pub fn kill(&self) -> Result<(), Error> {
         if let Some(keeper) = self.keeper() {
             self.machine.kill(&keeper)?;
@@ -234,7 +234,7 @@ impl Host {
         Ok(())
     }
 
-    /// Starts a host that is off and waits until people can log in.
+    /// Starts a host that is off and waits until it accepts logins.
     pub fn boot(&self) -> Result<(), Error> {
         self.start(Goal::Logins)
     }
@@ -295,7 +295,7 @@ impl Host {
         Ok(())
     }
 
-    /// Makes the root and starts the host.
+    /// Creates the root and starts the host.
     pub(crate) fn make(&self, public_key: &str) -> Result<(), Error> {
         let options = root::Options {
             spec: &self.record.spec,
@@ -314,7 +314,7 @@ impl Host {
         self.start(Goal::Settled)
     }
 
-    /// Ends the host and unmounts its root; its files stay.
+    /// Stops the host and unmounts its root; its files stay.
     pub(crate) fn end(&self) -> Result<(), Error> {
         self.kill()?;
         overlay::unmount(&self.machine.directory).map_err(|source| Error::Mount {

@@ -83,7 +83,7 @@ pub enum Error {
     /// The record of the lab.
     #[error(transparent)]
     Record(#[from] record::Error),
-    /// The directory was made by another version of the lab.
+    /// The directory was created by another version of the lab.
     #[error(
         "lab {name} has format {format}, this lab knows {FORMAT}: take it down with the version that made it"
     )]
@@ -258,7 +258,7 @@ impl Lab {
         self.make_hosts(specs)
     }
 
-    /// Takes the lab down: ends its hosts and removes all that was made for it.
+    /// Stops the lab's hosts and removes everything created for it.
     pub fn down(mut self) -> Result<(), Error> {
         let _lock = self.home.lock(&format!("lab-{}", self.name))?;
         self.remove()
@@ -292,7 +292,7 @@ impl Lab {
         {
             credentials::ensure_password(&self.directory)?;
         }
-        // Known before they are made, so that a killed run's hosts are found.
+        // Known before they are created, so that a killed run's hosts are found.
         self.save()?;
         let before = self.hosts.len();
         self.hosts = self.recorded_hosts();
@@ -426,7 +426,7 @@ fn sweep_one(home: &Home, name: &str) -> Result<(), Error> {
         }
     };
     {
-        // Under this lock a directory without a record is not one that is being made.
+        // Under this lock a directory without a record is not one that is being created.
         let _all = home.lock("labs")?;
         if leftover()?.is_none() {
             return Ok(());

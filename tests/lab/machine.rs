@@ -1,4 +1,5 @@
-//! One container: starts it so that it outlives this process, waits until it is up, ends it.
+//! One container, which outlives this process: starting it, waiting until it is up, and stopping
+//! it.
 
 use std::fs;
 use std::io::{self, Read};
@@ -18,13 +19,14 @@ use crate::root::MARKER;
 const UP_WITHIN: Duration = Duration::from_secs(90);
 /// Time for the container's keeper to appear.
 const STARTED_WITHIN: Duration = Duration::from_secs(10);
-/// Time for a killed process to be gone; the kernel first ends everything in its namespace.
+/// The timeout for a killed process to exit. The kernel first kills everything in its namespace.
 pub(crate) const GONE_WITHIN: Duration = Duration::from_secs(20);
 /// The polling interval for conditions that have no notification.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
-/// Leaves the caller's session and control groups, says its number, and keeps the container running through reboots.
-/// `$1` console, `$2` file for the number, then control groups up to `--`, then the command of the container.
+/// Leaves the caller's session and control groups, writes its PID, and keeps the container running
+/// through reboots. `$1` console, `$2` file for the PID, then control groups up to `--`, then the
+/// command of the container.
 const KEEP: &str = r#"
 exec </dev/null >>"$1" 2>&1
 echo $$ >"$2.new"
@@ -50,7 +52,7 @@ while :; do
 done
 "#;
 
-/// A container could not be started, reached or ended.
+/// A container could not be started, reached or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Its control groups.
@@ -72,7 +74,7 @@ pub enum Error {
         /// Why.
         source: io::Error,
     },
-    /// Its keeper ended by itself.
+    /// Its supervising process exited unexpectedly.
     #[error("machine {machine} exited during startup; console output: {console}")]
     Ended {
         /// Its name.
@@ -104,7 +106,7 @@ pub enum Error {
         /// Why.
         source: io::Error,
     },
-    /// It could not be ended.
+    /// It could not be stopped.
     #[error("failed to stop machine {machine}")]
     Kill {
         /// Its name.
@@ -119,7 +121,8 @@ pub enum Error {
 pub(crate) enum Goal {
     /// systemd has started everything.
     Settled,
-    /// People can log in. What was installed on the host since may still wait for other hosts.
+    /// The host accepts logins. What was installed on the host since may still wait for other
+    /// hosts.
     Logins,
 }
 
@@ -139,7 +142,7 @@ pub(crate) struct Machine {
 }
 
 impl Machine {
-    /// Starts the container; gives its keeper.
+    /// Starts the container; returns its keeper.
     pub(crate) fn start(&self) -> Result<Process, Error> {
         let groups = cgroup::make(&self.name)?;
         let console = self.console();
@@ -156,7 +159,7 @@ impl Machine {
         // The kernel takes the link of a container that was killed down some time later.
         let link = format!("vb-{}", self.name);
         if Path::new("/sys/class/net").join(&link).exists() {
-            // Gone by itself in the meantime is as good.
+            // It may have exited in the meantime.
             let _ = run(&["ip", "link", "delete", "dev", &link]);
         }
         // setsid forks once more, which orphans the container so that a test process need not reap
@@ -297,7 +300,7 @@ impl Machine {
         })
     }
 
-    /// Ends the container as a power failure does, and removes its control groups.
+    /// Stops the container as a power failure does, and removes its control groups.
     pub(crate) fn kill(&self, keeper: &Process) -> Result<(), Error> {
         let failed = |source| Error::Kill {
             machine: self.name.clone(),

@@ -1,4 +1,4 @@
-//! `cargo lab`: the one entry for demo, tests and bench, and a tool for people.
+//! `cargo lab`: the entry point for the demo, tests, benchmarks and manual experiments.
 
 #![expect(
     clippy::print_stderr,
@@ -70,7 +70,7 @@ fn run(action: Action) -> Outcome {
             say!("{text}");
             if is_whole {
                 let page = repository::root().join("docs/performance.md");
-                // The sections below the table are written by people.
+                // The sections below the table are written by hand.
                 let before = std::fs::read_to_string(&page)?;
                 let below = before.find("\n## ").map_or("", |start| &before[start..]);
                 std::fs::write(page, text + below)?;

@@ -135,7 +135,7 @@ pub(crate) fn seal(spec: &HostSpec, directory: &Path) -> Result<(), Error> {
 pub(crate) fn unmount(directory: &Path) -> Result<(), Error> {
     let mut mounts = mounts()?;
     mounts.retain(|mount| mount.starts_with(directory));
-    // Later mounts lie on earlier ones.
+    // Later mounts are stacked on earlier ones.
     for path in mounts.into_iter().rev() {
         let shown = path.display().to_string();
         run(&["umount", &shown])
@@ -189,7 +189,7 @@ fn disk(directory: &Path, root: &Path, bytes: u64) -> Result<(), Error> {
         })?;
         let aside = aside.display().to_string();
         let shown = new.display().to_string();
-        // No blocks kept for root: what is said to be full is full for etcd too.
+        // No blocks are reserved for root, so a full disk is full for every user.
         step(
             "format the disk",
             &[

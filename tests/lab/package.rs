@@ -1,6 +1,6 @@
-//! Packages that some hosts have more than the base: a layer over it, made once for each set.
+//! Additional packages for some hosts, as a layer over the base that is created once for each set.
 //!
-//! Hosts have no way out, so apt runs in a root that is not booted, with this machine's network.
+//! Hosts have no uplink, so apt runs in a root that is not booted, with this machine's network.
 
 use std::fs;
 use std::io;
@@ -20,7 +20,8 @@ const RECIPE: &str = "1";
 /// Keeps packages from starting what they install (invoke-rc.d(8)).
 const POLICY: &str = "usr/sbin/policy-rc.d";
 
-/// The read-only layers of `release` with `packages`, uppermost first, made where they are missing.
+/// The read-only layers of `release` with `packages`, uppermost first, created where they are
+/// missing.
 pub(crate) fn ensure(
     home: &Home,
     release: Release,

@@ -34,7 +34,7 @@ const BUILDS: [Prerequisite; 3] = [
 ];
 /// For the files of a release, and to unpack them as a user does.
 const RELEASES: [Prerequisite; 3] = [("gpg", "gnupg"), ("unzip", "unzip"), ("zip", "zip")];
-/// For the commands that examples and their guides have people run.
+/// For the commands in the examples and their guides.
 const EXAMPLES: [Prerequisite; 1] = [("jq", "jq")];
 /// For tests of the workspace that need no host: some log in to an SSH server of their own. They run in a root that has
 /// these packages, and the machine is left without them.
@@ -44,7 +44,7 @@ const TESTS: [Prerequisite; 3] = [
     ("sshd", "openssh-server"),
 ];
 
-/// The machine is not one for the lab, or could not be made one.
+/// The machine does not meet the lab's prerequisites, or installing them failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The lab's home.
@@ -77,12 +77,12 @@ pub enum Error {
     },
 }
 
-/// Makes sure that hosts can be made.
+/// Checks that hosts can be created.
 pub fn for_hosts(home: &Home) -> Result<(), Error> {
     install(home, &HOSTS)
 }
 
-/// Makes sure that the workspace can be built.
+/// Checks that the workspace can be built.
 pub fn for_builds(home: &Home) -> Result<(), Error> {
     install(home, &BUILDS)
 }
@@ -110,12 +110,12 @@ pub fn for_cross_builds(home: &Home, architecture: Architecture) -> Result<(), E
         })
 }
 
-/// Makes sure that a release can be packed, signed and unpacked.
+/// Checks that a release can be packed, signed and unpacked.
 pub fn for_releases(home: &Home) -> Result<(), Error> {
     install(home, &RELEASES)
 }
 
-/// Makes sure that the examples can be tried.
+/// Checks that the examples can be tried.
 pub fn for_examples(home: &Home) -> Result<(), Error> {
     install(home, &EXAMPLES)
 }

@@ -24,7 +24,7 @@ const PASSED_ON: [&str; 5] = [
     "UPDATE_EXPECT",
 ];
 
-/// The root could not be made.
+/// The root could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Its packages.
@@ -47,7 +47,7 @@ pub enum Error {
     },
 }
 
-/// The root, and what of this machine is seen in it.
+/// The root, and the parts of this machine that are visible in it.
 #[derive(Debug)]
 pub(crate) struct Pristine {
     root: PathBuf,
@@ -56,7 +56,7 @@ pub(crate) struct Pristine {
 }
 
 impl Pristine {
-    /// Makes the root where it is missing, and downloads crates.
+    /// Creates the root where it is missing, and downloads crates.
     pub(crate) fn ensure(home: &Home) -> Result<Self, Error> {
         prerequisite::for_hosts(home)?;
         let root = base::with_packages(home, Release::Bookworm, &prerequisite::of_tests())?;

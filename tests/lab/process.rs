@@ -1,4 +1,4 @@
-//! Which process is ours: a number is given out again after its process ended, a number with its start time is not.
+//! Identifies a process by PID and start time, because PIDs are reused.
 
 use std::fs;
 use std::io;
@@ -40,7 +40,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// The process that has number `pid` now; `None` if there is none, or it has ended and is not yet reaped.
+    /// The process with this `pid`, or `None` if there is none or it is a zombie.
     pub fn of(pid: i32) -> Option<Self> {
         let start_ticks = start_ticks(pid)?;
         Some(Self {

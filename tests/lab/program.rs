@@ -42,7 +42,7 @@ pub enum Error {
     Unknown {
         /// The name asked for.
         name: String,
-        /// Where the modules lie.
+        /// The directory of the modules.
         directory: PathBuf,
     },
     /// The module names no tool.
@@ -211,7 +211,7 @@ impl Program {
             "nice", "-n", "10", "go", "build", "-ldflags", &ldflags, "-o",
         ]);
         go.arg(output).arg(package).current_dir(&self.module);
-        // The compiler lives too short for its garbage to matter.
+        // The compiler is too short-lived for garbage collection to matter.
         go.env("GOGC", "400");
         // `-s -w` would discard the debug information anyway.
         go.env("CGO_ENABLED", "0").env(

@@ -11,7 +11,8 @@ use crate::host;
 use crate::process::Process;
 
 const FILE: &str = "lab.json";
-/// Layout of the record and the directory. A directory of another format is removed by the lab that made it.
+/// Layout of the record and the directory. A directory of another format is removed by the lab that
+/// created it.
 pub(crate) const FORMAT: u32 = 1;
 
 /// The record could not be read, written or removed.
@@ -38,9 +39,9 @@ pub enum Error {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Record {
     pub(crate) format: u32,
-    /// Process with which the lab ends; `None` for one that stays.
+    /// The process that the lab is tied to, or `None` for a persistent lab.
     pub(crate) owner: Option<Process>,
-    /// Process that is making the lab; `None` when it is complete.
+    /// Process that is creating the lab; `None` when it is complete.
     pub(crate) maker: Option<Process>,
     pub(crate) network: Option<Network>,
     pub(crate) hosts: Vec<host::Record>,
@@ -97,7 +98,7 @@ impl Record {
         Ok(())
     }
 
-    /// Whether the process that the lab depends on has ended.
+    /// Whether the process that the lab depends on has exited.
     pub(crate) fn is_leftover(&self) -> bool {
         [&self.owner, &self.maker]
             .into_iter()

@@ -1,4 +1,4 @@
-//! What makes a root directory the root of one host: its address, its name and keys, who logs in.
+//! Configures a root directory for one host: its address, name, keys and logins.
 
 use std::fs::{self, OpenOptions, Permissions};
 use std::io::{self, Write};
@@ -12,12 +12,12 @@ use crate::home::Home;
 use crate::overlay;
 use crate::spec::{Access, HostSpec};
 
-/// File on every host that says that it is a test host, and which; acceptance tests refuse hosts without it.
+/// A file that identifies each test host. Acceptance tests refuse hosts without it.
 pub const MARKER: &str = "/etc/etcd-lab-host";
 /// The kernel's random numbers.
 const RANDOM_UUID: &str = "/proc/sys/kernel/random/uuid";
 
-/// A host's root could not be made or removed.
+/// A host's root could not be created or removed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The mounts below it.
@@ -41,7 +41,7 @@ pub enum Error {
     },
 }
 
-/// What a root is made for.
+/// What a root is created for.
 pub(crate) struct Options<'a> {
     pub(crate) spec: &'a HostSpec,
     /// Directory of the host.
@@ -57,7 +57,7 @@ pub(crate) struct Options<'a> {
     pub(crate) password_file: &'a Path,
 }
 
-/// Makes the root and mounts it.
+/// Creates the root and mounts it.
 pub(crate) fn make(home: &Home, options: &Options<'_>) -> Result<(), Error> {
     overlay::mount(home, options.spec, options.directory)?;
     let root = overlay::root(options.directory);
@@ -213,7 +213,7 @@ fn login(root: &Path, options: &Options<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// The password goes from its file to chpasswd by standard input: argument lists are readable by everybody.
+/// The password is passed to chpasswd on standard input, because argument lists are world-readable.
 fn set_password(root: &Path, user: &str, options: &Options<'_>) -> Result<(), Error> {
     let line = options.directory.join("chpasswd");
     let failed = |path: &Path| {

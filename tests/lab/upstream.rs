@@ -33,7 +33,7 @@ pub enum Error {
     },
 }
 
-/// Builds what is missing and puts it into the mirror; gives the binary of the Proxmox provider.
+/// Builds what is missing and puts it into the mirror; returns the binary of the Proxmox provider.
 pub fn ensure(home: &Home) -> Result<PathBuf, Error> {
     let mut proxmox = PathBuf::new();
     for source in SOURCES {

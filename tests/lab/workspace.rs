@@ -36,7 +36,7 @@ pub enum Error {
         /// What failed.
         source: command::Error,
     },
-    /// rustc said something unexpected.
+    /// rustc printed unexpected output.
     #[error("rustc does not say for which target it compiles")]
     NoTarget,
     /// The list of test targets.
@@ -45,7 +45,7 @@ pub enum Error {
         /// What failed.
         source: command::Error,
     },
-    /// What cargo said is not what it documents.
+    /// Cargo's output does not match its documented format.
     #[error("failed to read the workspace's test targets")]
     Parse {
         /// Why.
@@ -59,7 +59,7 @@ pub enum Error {
         /// What failed.
         source: command::Error,
     },
-    /// The compiler failed and has said why.
+    /// The compiler failed and has printed the reason.
     #[error("{what}: does not compile")]
     Compile {
         /// What was to be compiled.
@@ -255,7 +255,7 @@ fn integration_tests() -> Result<Vec<(String, Target)>, Error> {
     Ok(found)
 }
 
-/// What `cargo metadata` says, as far as it matters here.
+/// The relevant parts of the output of `cargo metadata`.
 #[derive(Deserialize)]
 struct Metadata {
     packages: Vec<Package>,

@@ -9,10 +9,10 @@ use crate::enter::{PATH, View};
 use crate::home::Home;
 use crate::prerequisite;
 
-/// What the README has people install.
+/// The packages that the README asks users to install.
 const PACKAGES: [&str; 2] = ["openssh-client", "unzip"];
 
-/// The machine could not be made.
+/// The machine could not be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Its packages.
@@ -30,7 +30,7 @@ pub struct Workstation {
 }
 
 impl Workstation {
-    /// The machine, made where it is missing.
+    /// The machine, created where it is missing.
     pub fn ensure(home: &Home) -> Result<Self, Error> {
         prerequisite::for_hosts(home)?;
         let root = base::with_packages(home, Release::Bookworm, &PACKAGES)?;

@@ -18,7 +18,7 @@ use crate::{
     upid,
 };
 
-/// Tickets live for two hours.
+/// Tickets are valid for two hours.
 const LIFE: Duration = Duration::from_hours(2);
 
 /// Tickets that were given out.

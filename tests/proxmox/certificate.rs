@@ -1,4 +1,4 @@
-//! Certificates as a cluster makes them: a CA of its own, and one certificate for each node.
+//! Certificates as a cluster generates them: a CA of its own, and one certificate for each node.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

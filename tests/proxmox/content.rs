@@ -1,4 +1,4 @@
-//! `…/content`: what lies on a storage, and its removal.
+//! `…/content`: listing and removing the files of a storage.
 
 use std::{fs, path::PathBuf, sync::Arc};
 

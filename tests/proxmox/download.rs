@@ -147,7 +147,7 @@ async fn fetch(
     Ok(())
 }
 
-/// A file that goes, whatever happens.
+/// A file that is removed in any case.
 struct Temporary(PathBuf);
 
 impl Drop for Temporary {

@@ -1,4 +1,4 @@
-//! What can be made to go wrong.
+//! Injectable faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,9 +22,9 @@ pub struct Fault {
 pub enum Effect {
     /// It is answered with this status and reason, and not done.
     Answer(u16, String),
-    /// The connection ends after so many bytes of the body, and nothing is done.
+    /// The connection closes after this many bytes of the body, and the request has no effect.
     CutAfter(u64),
-    /// It is done, and the connection ends before the answer.
+    /// The request takes effect, but the connection closes before the response.
     CutAnswer,
     /// It is never answered, and not done.
     Silence,
@@ -79,7 +79,7 @@ pub enum TaskEnd {
 #[derive(Debug, Default)]
 pub(crate) struct Faults {
     pub(crate) calls: Vec<Fault>,
-    /// Next ends of tasks, by kind.
+    /// The outcomes of the next tasks, by kind.
     pub(crate) task_ends: Vec<(String, TaskEnd)>,
     /// How often a new task is unknown at first.
     pub(crate) unknown_task_polls: u32,

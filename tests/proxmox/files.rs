@@ -59,7 +59,7 @@ async fn give(mut stream: TcpStream, bytes: Arc<[u8]>) {
             bytes.len()
         )
     };
-    // The other side may go away whenever it likes.
+    // The peer may disconnect at any time.
     let _ = stream.write_all(head.as_bytes()).await;
     if !is_missing && first.starts_with("GET") {
         let _ = stream.write_all(&bytes).await;

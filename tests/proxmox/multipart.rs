@@ -9,10 +9,10 @@
 
 use std::{collections::BTreeMap, io, io::Write};
 
-/// What may stand before the file: the buffer of a connection.
+/// The limit for data before the file, which is the size of a connection's buffer.
 const MOST_BEFORE_FILE: usize = 64 * 1024;
 
-/// Fields that stand before the file.
+/// Fields that precede the file.
 const FIELDS: [&str; 3] = ["content", "checksum-algorithm", "checksum"];
 
 /// A form that is being read; the file's bytes go to `W`.

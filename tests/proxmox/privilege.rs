@@ -1,4 +1,4 @@
-//! Who may do what, as the access control lists say it.
+//! Permissions, as defined by the access control lists.
 
 use std::collections::BTreeSet;
 

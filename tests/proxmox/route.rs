@@ -25,7 +25,7 @@ pub(crate) struct Call<'a> {
     pub(crate) parameters: Parameters,
 }
 
-/// Whether the call can be made by anybody.
+/// Whether the call is allowed without a login.
 pub(crate) fn is_open(method: &str, segments: &[&str]) -> bool {
     matches!(
         (method, segments),
@@ -78,7 +78,7 @@ impl Call<'_> {
         }
     }
 
-    /// A parameter may repeat what stands in the path, and nothing else.
+    /// A parameter may only repeat the value in the path.
     fn take_repeated(&mut self, name: &str, in_path: &str) -> Result<(), Reply> {
         match self.parameters.remove(name) {
             Some(value) if value != in_path => Err(Reply::parameter(
@@ -129,7 +129,7 @@ impl Call<'_> {
             ("GET", ["query-url-metadata"]) => {
                 download::metadata(cluster, subject, node, query).await
             }
-            // Anybody who is logged in may see it.
+            // Any authenticated user may read it.
             ("GET", ["certificates", "info"]) => Ok(Reply::data(json!([{
                 "filename": "pve-root-ca.pem",
                 "fingerprint": cluster.ca_fingerprint,
@@ -179,7 +179,7 @@ impl Call<'_> {
         parameters::only(&self.parameters, &["path", "userid"])?;
         let spec = &self.cluster.spec;
         let of = |path: &str| -> Value {
-            // The value says whether the privilege holds for what is below.
+            // Whether the privilege propagates to deeper paths.
             privilege::effective(spec, subject, path)
                 .into_iter()
                 .map(|name| (name, json!(1)))

@@ -26,8 +26,8 @@ use crate::{
     spec::{ROOT, Spec, Storage},
 };
 
-/// A cluster that listens on 127.0.0.1. It ends when it is dropped, and its files go with it unless
-/// [`Spec::directory`] was given.
+/// A cluster that listens on 127.0.0.1. Dropping it stops it, and deletes its files unless
+/// [`Spec::directory`] was set.
 pub struct Server {
     cluster: Arc<Cluster>,
     nodes: BTreeMap<String, Node>,
@@ -39,7 +39,7 @@ pub struct Server {
 struct Node {
     address: SocketAddr,
     fingerprint: String,
-    /// False ends the listener and all its connections.
+    /// False closes the listener and all its connections.
     is_up: watch::Sender<bool>,
 }
 
@@ -263,7 +263,7 @@ impl Server {
         connection::open_uploads(&self.cluster)
     }
 
-    // --- how it is spoilt
+    // --- fault injection
 
     /// Adds a fault of calls.
     pub fn fault(&self, fault: Fault) {

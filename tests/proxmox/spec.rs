@@ -20,7 +20,7 @@ pub struct Spec {
     pub storages: Vec<Storage>,
     /// Users and their tokens.
     pub accounts: Vec<Account>,
-    /// What `/version` says.
+    /// The response of `/version`.
     pub version: String,
     /// Whether error answers repeat the message of the status line in their body, as newer versions
     /// do.

@@ -1,4 +1,4 @@
-//! Tasks: work that goes on after the answer.
+//! Tasks: work that continues after the response.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -24,7 +24,7 @@ use crate::{
     task::Task,
 };
 
-/// The temporary file of an upload; gone with this, unless its task has taken it over.
+/// The temporary file of an upload, deleted on drop unless its task has taken it over.
 #[derive(Debug)]
 pub(crate) struct Received {
     path: PathBuf,
@@ -42,7 +42,7 @@ impl Drop for Received {
 pub(crate) enum Lost {
     /// It was refused.
     Refused(Reply),
-    /// The connection ended, or has to end now.
+    /// The connection was closed, or must be closed now.
     Cut,
 }
 

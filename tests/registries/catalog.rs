@@ -13,7 +13,7 @@ pub struct Extension {
     pub name: String,
     /// Its own version, the tag of its image.
     pub version: String,
-    /// For people.
+    /// For display.
     pub description: String,
 }
 

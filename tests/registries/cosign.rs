@@ -1,6 +1,7 @@
-//! Signatures of images as cosign keeps them: an image beside the image, tagged by its digest (cosign, `specs/SIGNATURE_SPEC.md`).
+//! Signatures of images as cosign keeps them: an image beside the image, tagged by its digest
+//! (cosign, `specs/SIGNATURE_SPEC.md`).
 //!
-//! The factory serves an installer that lies in its registry only if its own key has signed it.
+//! The factory serves an installer that is in its registry only if its own key has signed it.
 
 use aws_lc_rs::{
     rand::SystemRandom,

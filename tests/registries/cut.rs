@@ -1,4 +1,4 @@
-//! A way to a server that breaks when a test wants it to.
+//! A TCP proxy that breaks connections on demand.
 
 use std::{
     net::SocketAddr,
@@ -16,8 +16,8 @@ use tokio::{
 
 use crate::http;
 
-/// A way to a server. It breaks a connection once a number of bytes has gone to the server, or come from it, and is whole
-/// again afterwards.
+/// A proxy that breaks a connection after a number of bytes in either direction, and then works
+/// again.
 #[derive(Debug)]
 pub struct Cut {
     address: SocketAddr,

@@ -71,7 +71,7 @@ impl Factory {
         });
         let client = client();
         for _ in 0..TRIES {
-            // The factory does not say which port it got, so it is given one.
+            // The factory does not report its port, so one is assigned.
             let address = http::listener().await.local_addr().expect("it is bound");
             configuration["http"]["httpListenAddr"] = address.to_string().into();
             let path = directory.path().join("config.json");
@@ -117,7 +117,7 @@ impl Factory {
         self.front.host()
     }
 
-    /// What stands before it: what it built, and how it is to fail.
+    /// The proxy in front of it, which records builds and injects faults.
     pub fn front(&self) -> &Front {
         &self.front
     }
@@ -132,7 +132,7 @@ impl Factory {
         self.process.said()
     }
 
-    /// Ends the real factory: the front answers 502 then.
+    /// Stops the real factory, after which the proxy returns 502.
     pub async fn stop(&mut self) {
         self.process.kill().await;
     }

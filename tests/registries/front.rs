@@ -39,11 +39,11 @@ use crate::{
 
 /// Repository of the installers below the factory's namespace.
 pub(crate) const INSTALLERS: &str = "installers";
-/// Bytes of an image unless a test wants others.
+/// The default size of an image in bytes.
 const SIZE: u64 = 1024 * 1024;
 /// End of the name of what is packed.
 const PACKED: &str = ".zst";
-/// Who owns schematics, where a login is wanted.
+/// Who owns schematics, where a login is required.
 const OWNER: &str = "lab";
 
 /// How a request is to fail.
@@ -55,7 +55,7 @@ pub enum Fault {
     CutAfter(u64),
 }
 
-/// What stands before the real factory.
+/// The proxy in front of the real factory.
 #[derive(Debug)]
 pub struct Front {
     server: Server,
@@ -80,7 +80,7 @@ struct State {
     faults: Mutex<VecDeque<Fault>>,
     /// What everything is answered with, while there is an outage.
     outage: Mutex<Option<StatusCode>>,
-    /// The header that is wanted.
+    /// The required header.
     login: Mutex<Option<String>>,
     refuses_installers: AtomicBool,
     /// Whether the login is of no interest to the factory.
@@ -199,13 +199,14 @@ impl Front {
             .store(refuses, Ordering::SeqCst);
     }
 
-    /// Wants this `Authorization` header from now on, as a factory of the enterprise edition does: schematics then get an
-    /// owner, and another id for it.
+    /// Requires this `Authorization` header from now on, as a factory of the enterprise edition
+    /// does: schematics then get an owner, and another id for it.
     pub fn require_login(&self, header: &str) {
         *self.state.login.lock().expect("no panic") = Some(header.to_owned());
     }
 
-    /// Wants the header, and gives the usual ids all the same, as a proxy before a factory does.
+    /// Requires the header but returns the usual IDs, like an authenticating proxy in front of a
+    /// factory.
     pub fn require_login_of_a_proxy(&self, header: &str) {
         self.require_login(header);
         self.state.is_proxy.store(true, Ordering::SeqCst);
@@ -323,7 +324,8 @@ impl State {
         let id = self.real_id(schematic);
         let asked = format!("{}/image/{id}/{version}/{file}", self.real);
         let said = self.client.head(asked).send().await.ok()?;
-        // Whose build was given up by another's going away is answered with nothing at all, which is a success to HTTP.
+        // A request whose build was cancelled by another client's disconnect gets an empty
+        // response, which HTTP treats as success.
         let has_tried =
             said.status() == StatusCode::INTERNAL_SERVER_ERROR || said.status().is_success();
         if !has_tried {

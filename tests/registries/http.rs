@@ -13,7 +13,7 @@ use tokio::{net::TcpListener, task::JoinHandle};
 /// What an answer consists of.
 pub(crate) type Body = UnsyncBoxBody<Bytes, io::Error>;
 
-/// A server; it ends when this is dropped.
+/// A server that stops when dropped.
 #[derive(Debug)]
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
@@ -58,7 +58,7 @@ where
                     let answered = answer(request);
                     async move { Ok::<_, Infallible>(answered.await) }
                 });
-                // Clients go away as they like.
+                // Clients may disconnect at any time.
                 let _ = http1::Builder::new()
                     .serve_connection(TokioIo::new(stream), service)
                     .await;

@@ -114,7 +114,7 @@ impl Layout {
         }
     }
 
-    /// Adds a blob; gives what points to it.
+    /// Adds a blob; returns what points to it.
     pub(crate) fn blob(&self, media_type: &str, content: &[u8]) -> Value {
         let digest = Digest::of(content);
         let path = self.directory.join("blobs/sha256").join(digest.hex());

@@ -124,7 +124,7 @@ impl Process {
         lines.iter().filter(|line| line.contains(text)).count()
     }
 
-    /// Kills it and waits until it is gone, with its port.
+    /// Kills the process and waits until it has exited and released its port.
     pub(crate) async fn kill(&mut self) {
         self.child.kill().await.expect("a child can be killed");
     }

@@ -9,14 +9,14 @@ use crate::{
     token::{ISSUER, SERVICE, TokenService},
 };
 
-/// The one user, where a login is wanted.
+/// The one user, where a login is required.
 pub const USER: &str = "ops";
 /// The user's password; with what must be escaped somewhere.
 pub const PASSWORD: &str = "correct horse: battery";
 /// bcrypt of the password, the one kind that the registry takes.
 const PASSWORD_HASH: &str = "$2y$04$abcdefghijklmnopqrstuuLWwnUiysqxaAvQXpJaPAchjKHrkmxwG";
 
-/// What a registry wants to see before it answers.
+/// The authentication that a registry requires.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Login {
     /// Nothing.
@@ -24,14 +24,14 @@ pub enum Login {
     None,
     /// Name and password.
     Basic,
-    /// A token of a service that wants name and password, or the identity token.
+    /// A token of a service that requires name and password, or the identity token.
     Bearer,
 }
 
 /// How a registry is to behave.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
-    /// What it wants to see.
+    /// The required authentication.
     pub login: Login,
     /// Whether it refuses all writing.
     pub is_read_only: bool,
@@ -41,7 +41,7 @@ pub struct Options {
     pub has_tls: bool,
 }
 
-/// A real registry that runs; it ends when this is dropped.
+/// A running registry that stops when dropped.
 #[derive(Debug)]
 pub struct RegistryServer {
     directory: TempDir,
@@ -63,7 +63,7 @@ impl RegistryServer {
         Self::run(directory, &format!("{address}:0"), options).await
     }
 
-    /// Ends it and starts it again with other options, at the same place and with what it holds.
+    /// Restarts it with other options, keeping its address and contents.
     pub async fn restart(self, options: Options) -> Self {
         let Self {
             directory,
@@ -184,7 +184,7 @@ fn configuration(
     text
 }
 
-/// Writes a certificate and key for 127.0.0.2; gives the CA's certificate.
+/// Writes a certificate and key for 127.0.0.2; returns the CA's certificate.
 fn certificate(directory: &TempDir) -> String {
     let mut ca = rcgen::CertificateParams::new(Vec::new()).expect("no names are fine");
     ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);

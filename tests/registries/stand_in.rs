@@ -7,8 +7,7 @@ use registry::{Digest, Hasher};
 /// Bytes of a piece.
 const PIECE: usize = 64 * 1024;
 
-/// Bytes that follow from a name: each name has its own, always the same. The marks by which an ISO and a qcow2 image are
-/// known stand where they belong.
+/// Deterministic bytes derived from a name, with the ISO and qcow2 magic numbers at their offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StandIn {
     name: String,

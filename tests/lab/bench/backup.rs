@@ -19,7 +19,7 @@ use crate::provider::Provider;
 const MEMBERS: usize = 3;
 /// The helper, run from the command line.
 const HELPER: &str = "/opt/etcd-node/current/etcd-node";
-/// Gives the cluster 2000 values of 1 MB.
+/// Writes 2000 values of 1 MB to the cluster.
 const FILL: &str = "head -c 1000000 /dev/urandom > /root/value
 seq 2000 | xargs -P 4 -I{} sh -c 'etcdctl put large/{} < /root/value > /dev/null'";
 /// The baseline: the manual procedure, without the provider and without encryption.
@@ -142,7 +142,7 @@ fn times(text: &str) -> Vec<f64> {
     times
 }
 
-/// Where the helper of a host lies, as its processes see it.
+/// The path of the helper on a host.
 fn helper(host: &Host) -> Result<PathBuf, Error> {
     let path = host.root_text(&["readlink", "-f", HELPER])?;
     Ok(PathBuf::from(path))

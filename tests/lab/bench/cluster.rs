@@ -71,7 +71,7 @@ pub(super) fn measure(
     Ok(())
 }
 
-/// Seconds from the provider's start until it says where it listens.
+/// Seconds from the provider's start until it prints its handshake line.
 fn handshake(binary: &Path) -> Result<f64, Error> {
     let failed = |source| Error::File {
         path: binary.to_owned(),

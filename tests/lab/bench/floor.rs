@@ -68,7 +68,7 @@ pub(super) fn copy(lab: &Lab, archives: &Path) -> Result<f64, Error> {
     })
 }
 
-/// Seconds from the start of three members, without TLS, until a write goes through.
+/// Seconds from the start of three members, without TLS, until a write succeeds.
 pub(super) fn etcd_alone(home: &Home, lab: &Lab) -> Result<f64, Error> {
     let what = "etcd alone";
     let programs = Program::named("etcd")?;

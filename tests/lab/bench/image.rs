@@ -129,7 +129,7 @@ impl Drop for Server {
     fn drop(&mut self) {
         drop(self.input.take());
         if !self.ends_with_input {
-            // It may have ended by itself.
+            // It may have exited already.
             let _ = self.child.kill();
         }
         let _ = self.child.wait();
@@ -225,8 +225,8 @@ fn variables(proxmox: &Json, factory: &Json) -> Json {
     })
 }
 
-/// Seconds of what anybody would do by hand: fetch the image, compute its checksum, send it to all nodes at once, and wait
-/// until it is in its place.
+/// Times the manual procedure in seconds: download the image, compute its checksum, upload it to
+/// all nodes in parallel, and wait for the tasks.
 fn by_curl(proxmox: &Json, factory: &Json, directory: &Path) -> Result<f64, Error> {
     let what = "an image by curl";
     let failed = |source| Error::Measure { what, source };

@@ -10,7 +10,8 @@ use std::time::Duration;
 /// missed.
 const LOOK_AGAIN: Duration = Duration::from_millis(25);
 
-/// Runs `act`; gives its result and the highest peak, in MiB, of all processes that run `binary` meanwhile.
+/// Runs `act`; returns its result and the highest peak, in MiB, of all processes that run `binary`
+/// meanwhile.
 pub(super) fn watched<T>(binary: &Path, act: impl FnOnce() -> T) -> (T, f64) {
     let is_done = AtomicBool::new(false);
     thread::scope(|scope| {

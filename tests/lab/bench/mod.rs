@@ -1,6 +1,6 @@
-//! `cargo lab bench`: what the provider takes, beside the floor that nothing on the same machine can go below.
+//! `cargo lab bench`: measures the provider against a baseline on the same machine.
 //!
-//! Each run begins with hosts that have never seen the provider. The figures are medians.
+//! Each run starts with fresh hosts. The figures are medians.
 
 mod backup;
 mod ca;
@@ -52,7 +52,7 @@ pub enum Error {
     /// The provider or the CLI.
     #[error(transparent)]
     Provider(#[from] provider::Error),
-    /// The servers that stand for others.
+    /// The mock servers.
     #[error(transparent)]
     Compile(#[from] workspace::Error),
     /// The S3 server.
@@ -104,7 +104,7 @@ pub enum Part {
     Changes,
     /// Forty clusters on eight hosts.
     Fleet,
-    /// Backups and restores, of clusters that are made for it.
+    /// Backups and restores, of clusters that are created for it.
     Backups,
     /// Images of Talos.
     Images,

@@ -1,4 +1,4 @@
-//! Hosts that have never seen the provider, and directories in which OpenTofu applies configurations to them.
+//! Fresh hosts, and directories in which OpenTofu applies configurations to them.
 
 use std::fs;
 use std::path::{Path, PathBuf};

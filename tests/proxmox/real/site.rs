@@ -28,14 +28,14 @@ pub(crate) struct Run {
 }
 
 impl Run {
-    /// Fails the test with everything that was said unless it ended with this code.
+    /// Fails the test with the whole output unless the exit code matches.
     #[track_caller]
     pub(crate) fn expect(&self, code: i32) -> &Self {
         assert_eq!(self.code, code, "{}", self.text);
         self
     }
 
-    /// Fails the test unless it was said, whatever lines it was broken into.
+    /// Fails the test unless the output contains the text, ignoring line breaks.
     #[track_caller]
     pub(crate) fn says(&self, words: &str) {
         let bare = self.text.replace(['│', '╷', '╵'], " ");
@@ -95,7 +95,7 @@ impl Site {
         Ok(fs::write(self.directory.path().join("main.tf"), text)?)
     }
 
-    /// Writes a file to be sent; gives its path.
+    /// Writes a file to be sent; returns its path.
     pub(crate) fn file(&self, name: &str, bytes: &[u8]) -> Result<PathBuf, Failure> {
         let path = self.directory.path().join(name);
         fs::write(&path, bytes)?;
