@@ -17,7 +17,7 @@ use super::{
 const FACTS_CHANGED: &str = "cluster changed since the plan";
 
 /// The hint of an apply that has no quorum without a broken member whose node was removed.
-const REVERT_NODES_HINT: &str = "give nodes as they were and apply first";
+const REVERT_NODES_HINT: &str = "revert nodes and apply first";
 
 /// An error is a violated invariant.
 pub(crate) async fn random_faults(terraform: &mut Terraform) -> Result<(), String> {
