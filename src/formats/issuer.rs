@@ -22,11 +22,11 @@ pub struct IssuerFile {
 const CA_SUFFIX: &str = ".ca.etcd.internal";
 
 /// The reserved name in a CA's server certificate.
-pub fn name_of_ca(ca: &str) -> String {
+pub fn reserved_ca_name(ca: &str) -> String {
     format!("{ca}{CA_SUFFIX}")
 }
 
 /// Whether a name is reserved for CAs.
-pub fn is_name_of_ca(name: &str) -> bool {
+pub fn is_reserved_ca_name(name: &str) -> bool {
     name.ends_with(CA_SUFFIX)
 }

@@ -36,7 +36,7 @@ impl Problems {
 
     /// Adds an error for each attribute that changes in the same apply as `what`, which needs a
     /// separate apply. `others` pairs each attribute with whether it changes.
-    pub fn refuse_together<const N: usize>(
+    pub fn reject_combined_changes<const N: usize>(
         &mut self,
         what: &str,
         detail: &str,

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{issuer::is_name_of_ca, name::Name};
+use crate::{issuer::is_reserved_ca_name, name::Name};
 
 /// The purpose of a member's certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ pub fn may_have(cluster: &str, name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let name = name.trim_end_matches('.');
     // This also applies to a cluster with the same name as a CA.
-    if is_name_of_ca(name) {
+    if is_reserved_ca_name(name) {
         return false;
     }
     let Some(stem) = name.strip_suffix(ROLES) else {

@@ -35,9 +35,9 @@ pub fn check(user: &str, problems: &mut Problems) {
             ),
         );
     } else if user == "root" {
-        problems.error(&["user"], "Members do not run as root", OWNS_ALL);
+        problems.error(&["user"], "Members do not run as root", ROOT_RISK);
     }
 }
 
 /// Explains why services must not run as root.
-pub const OWNS_ALL: &str = "A compromised service would control the whole host. Omit `user`, or set it to a dedicated user.";
+pub const ROOT_RISK: &str = "A compromised service would control the whole host. Omit `user`, or set it to a dedicated user.";

@@ -195,7 +195,7 @@ impl Block {
     }
 
     /// Sets write-only attributes to null, as plans and states require.
-    pub fn forget_write_only(&self, value: &mut Value) {
+    pub fn nullify_write_only(&self, value: &mut Value) {
         for attribute in &self.attributes {
             if attribute.write_only {
                 value.set(attribute.name, Value::Null);
@@ -204,15 +204,15 @@ impl Block {
         if let Value::Map(members) = value {
             for nested in &self.blocks {
                 match (members.get_mut(nested.name), nested.nesting) {
-                    (Some(inner), Nesting::Single) => nested.block.forget_write_only(inner),
+                    (Some(inner), Nesting::Single) => nested.block.nullify_write_only(inner),
                     (Some(Value::List(inner)), Nesting::List) => {
                         for inner in inner {
-                            nested.block.forget_write_only(inner);
+                            nested.block.nullify_write_only(inner);
                         }
                     }
                     (Some(Value::Map(inner)), Nesting::Map) => {
                         for inner in inner.values_mut() {
-                            nested.block.forget_write_only(inner);
+                            nested.block.nullify_write_only(inner);
                         }
                     }
                     _ => {}

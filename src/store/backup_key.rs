@@ -1,7 +1,7 @@
 //! Creates, observes, updates and deletes the KMS keys that encrypt backups.
 
 use aws_sdk_kms::operation::describe_key::DescribeKeyError;
-use formats::backup::{BackupKey, SeenKey};
+use formats::backup::{BackupKey, ObservedKey};
 
 use crate::{
     error::{Error, Kind},
@@ -61,7 +61,7 @@ impl Kms {
     }
 
     /// Observes a key by ARN, ID or alias. Returns `None` if it does not exist.
-    pub async fn observe_key(&self, id: &str) -> Result<Option<SeenKey>, Error> {
+    pub async fn observe_key(&self, id: &str) -> Result<Option<ObservedKey>, Error> {
         let doing = || format!("reading the KMS key {id}");
         let facts = match self.0.describe_key().key_id(id).send().await {
             Ok(answer) => answer.key_metadata,
@@ -94,7 +94,7 @@ impl Kms {
             .await;
         // A key that is pending deletion does not report its rotation status.
         let rotation = rotation.ok().filter(|status| status.key_rotation_enabled);
-        Ok(Some(SeenKey {
+        Ok(Some(ObservedKey {
             arn: facts.arn.unwrap_or_default(),
             state: facts
                 .key_state

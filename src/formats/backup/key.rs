@@ -45,7 +45,7 @@ pub struct BackupKey {
 
 /// The observed state of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SeenKey {
+pub struct ObservedKey {
     pub arn: String,
     /// The KMS key state, such as `Enabled`.
     pub state: String,
@@ -126,7 +126,7 @@ impl BackupKey {
     }
 
     /// Describes each difference from the desired state.
-    pub fn drift(&self, observed: &SeenKey) -> Vec<String> {
+    pub fn drift(&self, observed: &ObservedKey) -> Vec<String> {
         let mut drift = Vec::new();
         match observed.state.as_str() {
             "Enabled" => {}
@@ -193,8 +193,8 @@ mod tests {
         }
     }
 
-    fn observed() -> SeenKey {
-        SeenKey {
+    fn observed() -> ObservedKey {
+        ObservedKey {
             arn: ARN.to_owned(),
             state: "Enabled".to_owned(),
             policy: key().policy(ARN).to_string(),
@@ -226,13 +226,13 @@ mod tests {
         );
         assert_ne!(one, observed().policy);
         assert_eq!(
-            key().drift(&SeenKey {
+            key().drift(&ObservedKey {
                 policy: one,
                 ..observed()
             }),
             [""; 0]
         );
-        let changed = SeenKey {
+        let changed = ObservedKey {
             state: "PendingDeletion".to_owned(),
             policy: observed().policy.replace("role/ci", "role/everybody"),
             rotation_days: None,

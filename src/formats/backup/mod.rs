@@ -16,7 +16,7 @@ pub use files::{DIRECTORIES, job_file, log_file, metrics_file, record_file, secr
 pub use job::{
     Credentials, Encryption, FORMAT as JOB_FORMAT, Job, Kms, Member, Retention, S3, Secrets, Tls,
 };
-pub use key::{BackupKey, SeenKey};
+pub use key::{BackupKey, ObservedKey};
 pub use manifest::{FORMAT as MANIFEST_FORMAT, Manifest, Sealed};
 pub use name::{BackupName, CLAIMS, FINAL_NAME, SNAPSHOT_NAME, folder};
 pub use record::{FORMAT as RECORD_FORMAT, Record};

@@ -24,27 +24,30 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 const CHECKS: [Check<View>; 10] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan time, because the same apply may create the new machine.
-    row(&[Stage::Change], on_hosts::refuse_unseen_successors),
+    row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
     row(CREATIONS, admission::admit),
     row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
     row(&[Stage::PlanChange], |view, problems| {
-        check_hosts(&view.wanted, &view.answers, problems);
+        check_hosts(&view.desired, &view.answers, problems);
     }),
     // Hosts may have changed since the plan.
     row(ALL_WRITES, |view, problems| {
-        check_hosts(&view.wanted, &view.seen, problems);
+        check_hosts(&view.desired, &view.observed, problems);
     }),
     row(&[Stage::Read, Stage::Removal], |view, problems| {
-        let what = format!("Backup schedule {}", view.wanted.name);
-        on_hosts::refuse_forgotten(view, &what, &job_file(&view.wanted.name), problems);
+        let what = format!("Backup schedule {}", view.desired.name);
+        on_hosts::refuse_missing_ledger_entry(view, &what, &job_file(&view.desired.name), problems);
     }),
-    row(&[Stage::Read, Stage::Change], on_hosts::refuse_another),
+    row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
     // These are not drift, because no apply can free disk space or grant a permission.
     row(&[Stage::Read], |view, problems| {
-        let desired = &view.wanted;
+        let desired = &view.desired;
         for key in desired.nodes.keys() {
-            let record = view.seen.host(key).and_then(|host| record(desired, host));
+            let record = view
+                .observed
+                .host(key)
+                .and_then(|host| record(desired, host));
             // One warning: the CLI shows only the first of several with one summary.
             let warning = record.unwrap_or_default().warnings.join(" ");
             if !warning.is_empty() {
@@ -66,7 +69,7 @@ fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problem
             continue;
         };
         if let Some(path) = &configured.directory {
-            paths::is_roots("directory", path, &node.host, host, problems);
+            paths::check_root_only("directory", path, &node.host, host, problems);
         }
         for (place, zone) in time_zones(configured, key) {
             if time_zone::is_missing(&zone, host) {
@@ -83,7 +86,7 @@ fn check_hosts(configured: &Desired, observed: &Observed, problems: &mut Problem
 
 /// Rejects changes that would leave files behind on the hosts, or mix the backups of two clusters.
 fn refuse(view: &View, problems: &mut Problems) {
-    let (Some(before), configured) = (&view.before, &view.wanted) else {
+    let (Some(before), configured) = (&view.before, &view.desired) else {
         return;
     };
     let names = [

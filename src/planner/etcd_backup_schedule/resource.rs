@@ -71,7 +71,7 @@ impl OnHosts for Desired {
     }
 
     fn outlook(view: &View) -> Outlook {
-        let (steps, blocked) = plan(&view.wanted, &with_new_hosts(view));
+        let (steps, blocked) = plan(&view.desired, &with_new_hosts(view));
         Outlook::of(&steps, blocked)
     }
 

@@ -22,7 +22,7 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 const CHECKS: [Check<View>; 10] = [
     row(&[Stage::PlanChange], refuse),
     // Not at plan time, because the same apply may create the new machine.
-    row(&[Stage::Change], on_hosts::refuse_unseen_successors),
+    row(&[Stage::Change], on_hosts::refuse_unreachable_new_hosts),
     row(CREATIONS, admission::admit),
     row(JOINS, admission::admit_joining),
     row(CREATIONS, on_hosts::warn_resumed),
@@ -31,15 +31,20 @@ const CHECKS: [Check<View>; 10] = [
     row(ALL_WRITES, check_user_exists),
     row(ALL_WRITES, check_parents_writable_only_by_root),
     row(&[Stage::Read, Stage::Removal], |view, problems| {
-        let (name, path) = (&view.wanted.name, &view.wanted.certificate_file);
-        on_hosts::refuse_forgotten(view, &format!("Client certificate {name}"), path, problems);
+        let (name, path) = (&view.desired.name, &view.desired.certificate_file);
+        on_hosts::refuse_missing_ledger_entry(
+            view,
+            &format!("Client certificate {name}"),
+            path,
+            problems,
+        );
     }),
-    row(&[Stage::Read, Stage::Change], on_hosts::refuse_another),
+    row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
 ];
 
 /// Rejects changes that would leave files behind on the hosts.
 fn refuse(view: &View, problems: &mut Problems) {
-    let (Some(before), desired) = (&view.before, &view.wanted) else {
+    let (Some(before), desired) = (&view.before, &view.desired) else {
         return;
     };
     let names = [("name", before.name.as_str(), desired.name.as_str())].into_iter();
@@ -60,9 +65,9 @@ fn refuse(view: &View, problems: &mut Problems) {
 
 /// Refuses to overwrite files that belong to something else.
 fn check_paths_unused(view: &View, problems: &mut Problems) {
-    let desired = &view.wanted;
+    let desired = &view.desired;
     for (key, node) in &desired.nodes {
-        let host = view.seen.host(key).filter(|host| host.owner.is_none());
+        let host = view.observed.host(key).filter(|host| host.owner.is_none());
         let taken = |path: &str| host.is_some_and(|host| host.files.contains_key(path));
         for (attribute, path) in desired.paths().into_iter().filter(|(_, path)| taken(path)) {
             problems.error(
@@ -77,9 +82,9 @@ fn check_paths_unused(view: &View, problems: &mut Problems) {
 
 /// Checks that the user who is to own the key exists.
 fn check_user_exists(view: &View, problems: &mut Problems) {
-    let user = &view.wanted.user;
-    for (key, node) in &view.wanted.nodes {
-        let host = view.seen.host(key);
+    let user = &view.desired.user;
+    for (key, node) in &view.desired.nodes {
+        let host = view.observed.host(key);
         if user != "root" && host.is_some_and(|host| !host.users.contains(user)) {
             problems.error(
                 &["user"],
@@ -94,10 +99,10 @@ fn check_user_exists(view: &View, problems: &mut Problems) {
 /// Checks that only root can write to the parent directories, because root writes to the paths by
 /// name.
 fn check_parents_writable_only_by_root(view: &View, problems: &mut Problems) {
-    for (key, node) in &view.wanted.nodes {
-        if let Some(host) = view.seen.host(key) {
-            for (attribute, path) in view.wanted.paths() {
-                paths::is_roots(attribute, path, &node.host, host, problems);
+    for (key, node) in &view.desired.nodes {
+        if let Some(host) = view.observed.host(key) {
+            for (attribute, path) in view.desired.paths() {
+                paths::check_root_only(attribute, path, &node.host, host, problems);
             }
         }
     }

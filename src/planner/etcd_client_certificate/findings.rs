@@ -11,7 +11,7 @@ use crate::{
     lifecycle::finding::{self, Finding},
     name::NodeKey,
     observation::facts::{CertificateFact, HostFacts},
-    pki::renewal::{is_late, lives_otherwise},
+    pki::renewal::{has_other_lifetime, is_late},
 };
 
 pub(super) fn findings(desired: &Desired, key: &NodeKey, host: &HostFacts) -> Vec<Finding<Step>> {
@@ -105,7 +105,7 @@ fn certificate(desired: &Desired, host: &HostFacts) -> Option<String> {
     let expected = subject(desired);
     let sans = fact.dns_names.iter().chain(&fact.ip_addresses);
     let is_outdated = split_sans(sans.cloned()) != (expected.dns_names, expected.ip_addresses)
-        || lives_otherwise(fact, desired.lifetime_s)
+        || has_other_lifetime(fact, desired.lifetime_s)
         || desired.replaced.contains(&fact.fingerprint);
     let group = host.files.get(key).map(|file| &file.group);
     let what = if !fact.chain_error.is_empty() {

@@ -20,13 +20,13 @@ pub fn plan(desired: &Desired, observed: &Observed) -> (Vec<Step>, Vec<String>) 
 /// The desired state. If `renew_trigger` has changed, it marks the hosts' current certificates for
 /// replacement.
 pub fn renewing(view: &View) -> Desired {
-    let mut desired = view.wanted.clone();
+    let mut desired = view.desired.clone();
     let before = view.before.as_ref().map(|before| &before.renew_trigger);
     if desired.renew_trigger.is_some()
         && before.is_some_and(|before| *before != desired.renew_trigger)
     {
         let present = desired.nodes.keys().filter_map(|key| {
-            view.seen
+            view.observed
                 .host(key)?
                 .certificates
                 .get(&desired.certificate_file)
@@ -39,8 +39,8 @@ pub fn renewing(view: &View) -> Desired {
 /// The unit to reload at the end of this change. The path unit watches only the certificate, so new
 /// roots need an explicit reload.
 pub fn reloaded(view: &View) -> Option<&str> {
-    let has_other_roots = view.before.as_ref()?.trusted_roots != view.wanted.trusted_roots;
-    view.wanted
+    let has_other_roots = view.before.as_ref()?.trusted_roots != view.desired.trusted_roots;
+    view.desired
         .reload_unit
         .as_deref()
         .filter(|_| has_other_roots)

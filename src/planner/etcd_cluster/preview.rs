@@ -19,12 +19,12 @@ pub(crate) fn outlook(view: &View<Desired>) -> Outlook {
         plan: plan_with,
     };
     let before = view.before.as_ref();
-    if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.wanted)) {
+    if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.desired)) {
         forecast.outlook.refusal = Some(("issuer", summary, detail));
         return forecast.outlook;
     }
     for update in (SPLIT.views)(view) {
-        (transition(&update.wanted).preview)(&update, &mut forecast);
+        (transition(&update.desired).preview)(&update, &mut forecast);
     }
     forecast.outlook
 }

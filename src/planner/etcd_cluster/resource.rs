@@ -77,15 +77,15 @@ impl OnHosts for Desired {
         &self.id
     }
 
-    fn identified(&self, seen: &Observed, id: String) -> Self {
-        identified(self, seen, id)
+    fn identified(&self, observed: &Observed, id: String) -> Self {
+        identified(self, observed, id)
     }
 
     fn creation_fingerprint(&self) -> String {
         self.fingerprint()
     }
 
-    fn wanted_ports(&self) -> Vec<(&'static str, u16)> {
+    fn claimed_ports(&self) -> Vec<(&'static str, u16)> {
         self.ports_by_attribute()
     }
 
@@ -94,7 +94,7 @@ impl OnHosts for Desired {
         self
     }
 
-    fn dies_without(&self, gone: &[String], known: &Observed) -> Option<usize> {
+    fn tolerance_exceeded_by(&self, gone: &[String], known: &Observed) -> Option<usize> {
         let quorum = Quorum::of(self.nodes.len());
         let (lost, left): (Vec<&NodeKey>, Vec<&NodeKey>) = self
             .nodes
@@ -111,19 +111,19 @@ impl OnHosts for Desired {
         was.address == now.address || was.host == now.host
     }
 
-    fn moves(&self, wanted: &Self) -> Vec<NodeKey> {
+    fn moves(&self, desired: &Self) -> Vec<NodeKey> {
         // After a forced new cluster the other nodes rejoin, whichever machines they are on.
-        if forces_new_cluster(self, wanted) {
+        if forces_new_cluster(self, desired) {
             return Vec::new();
         }
-        moves(self, wanted)
+        moves(self, desired)
     }
 
-    fn intermediate(&self, wanted: &Self, seen: &Observed, known: &Observed) -> Vec<Self> {
-        (SPLIT.intermediate)(self, wanted, seen, known)
+    fn intermediate(&self, desired: &Self, observed: &Observed, known: &Observed) -> Vec<Self> {
+        (SPLIT.intermediate)(self, desired, observed, known)
     }
 
-    fn lost(&self, before: &Self, seen: &Observed) -> Vec<NodeKey> {
+    fn lost(&self, before: &Self, observed: &Observed) -> Vec<NodeKey> {
         let gone = self
             .restore
             .iter()
@@ -133,7 +133,7 @@ impl OnHosts for Desired {
         let unlisted = self
             .nodes
             .keys()
-            .filter(|key| standing(self, seen, key) == Standing::Absent);
+            .filter(|key| standing(self, observed, key) == Standing::Absent);
         gone.chain(unlisted.cloned()).collect()
     }
 
@@ -165,20 +165,20 @@ impl OnHosts for Desired {
         outlook(view)
     }
 
-    fn not_applied(&self, wanted: &Self, seen: &Observed) -> Vec<String> {
-        not_applied(self, wanted, seen)
+    fn not_applied(&self, desired: &Self, observed: &Observed) -> Vec<String> {
+        not_applied(self, desired, observed)
     }
 
-    fn is_gone(seen: &Observed) -> bool {
-        seen.is_gone()
+    fn is_gone(observed: &Observed) -> bool {
+        observed.is_gone()
     }
 
-    fn drift(&self, seen: &Observed) -> Vec<String> {
-        drift(self, seen)
+    fn drift(&self, observed: &Observed) -> Vec<String> {
+        drift(self, observed)
     }
 
-    fn status(&self, seen: &Observed) -> String {
-        status(self, seen)
+    fn status(&self, observed: &Observed) -> String {
+        status(self, observed)
     }
 
     fn is_same(&self, now: &Observed, before: &Observed) -> bool {

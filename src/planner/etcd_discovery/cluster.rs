@@ -133,7 +133,7 @@ impl UnmanagedCluster<'_> {
             .max()
             .filter(|version| version::line(version).is_some())
         else {
-            let (running, known) = (&status.version, version::lines_in_words());
+            let (running, known) = (&status.version, version::supported_lines());
             return Err(refusal(&format!(
                 "it running etcd {running}, but this provider supports {known}. Upgrade it with the tool that deployed it"
             )));

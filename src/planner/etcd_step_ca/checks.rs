@@ -23,47 +23,47 @@ pub(super) fn check(stage: Stage, view: &View) -> Problems {
 const CHECKS: [Check<View>; 12] = [
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
-            refuse(before, &view.wanted, problems);
+            refuse(before, &view.desired, problems);
         }
     }),
     row(CREATIONS, |view, problems| {
-        admit(&view.wanted, &view.seen, view.own_id(), problems);
+        admit(&view.desired, &view.observed, view.own_id(), problems);
     }),
     row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
-        check_unfinished_creation(&view.wanted, &view.seen, problems);
+        check_unfinished_creation(&view.desired, &view.observed, problems);
     }),
     // Nodes that are added to an existing CA.
     row(JOINS, |view, problems| {
-        let mut new = view.wanted.clone();
+        let mut new = view.desired.clone();
         new.nodes.retain(|key, _| view.joining.contains(key));
-        admit(&new, &view.seen, Some(&view.wanted.id), problems);
+        admit(&new, &view.observed, Some(&view.desired.id), problems);
     }),
     // A CA that is mistaken for deleted would be recreated, and no client would trust the new one.
     row(&[Stage::Read, Stage::Removal], forgotten),
-    row(&[Stage::Read, Stage::Change], on_hosts::refuse_another),
+    row(&[Stage::Read, Stage::Change], on_hosts::refuse_different_id),
     // Only a warning during a refresh, so that a destroy can proceed.
     row(&[Stage::Read], |view, problems| {
-        if let Some((summary, detail)) = other_root(&view.wanted, &view.seen) {
+        if let Some((summary, detail)) = other_root(&view.desired, &view.observed) {
             problems.warning(&[], summary, detail);
         }
     }),
     row(&[Stage::Change], |view, problems| {
-        if let Some((summary, detail)) = other_root(&view.wanted, &view.seen) {
+        if let Some((summary, detail)) = other_root(&view.desired, &view.observed) {
             problems.error(&[], summary, detail);
         }
     }),
     // A plan observes a host only if its connection settings have changed.
     row(&[Stage::PlanChange], |view, problems| {
-        if view.is_rerouted {
-            check_machines(&view.wanted, &view.seen, &view.known, problems);
+        if view.connection_changed {
+            check_machines(&view.desired, &view.observed, &view.known, problems);
         }
     }),
     row(&[Stage::Change], |view, problems| {
-        check_machines(&view.wanted, &view.seen, &view.known, problems);
+        check_machines(&view.desired, &view.observed, &view.known, problems);
     }),
     row(&[Stage::Read], |view, problems| {
-        warnings(&view.wanted, &view.seen, problems);
+        warnings(&view.desired, &view.observed, problems);
     }),
 ];
 
@@ -108,20 +108,20 @@ fn check_unfinished_creation(desired: &Desired, observed: &Observed, problems: &
 
 /// Detects a host that has this CA but whose ledger has no entry for it.
 fn forgotten(view: &View, problems: &mut Problems) {
-    let Some(root) = &view.wanted.root_fingerprint else {
+    let Some(root) = &view.desired.root_fingerprint else {
         return;
     };
     let has_unrecorded_ca = |host: &crate::observation::facts::HostFacts| {
         let ca = host.ca.as_ref();
         let has_root = ca.is_some_and(|ca| ca.root_fingerprint == *root);
         // Keys without a unit were restored from a backup.
-        let has_unit = host.files.contains_key(&unit_file(&view.wanted).path);
+        let has_unit = host.files.contains_key(&unit_file(&view.desired).path);
         host.owner.is_none() && host.journal.is_none() && has_root && has_unit
     };
-    let mut hosts = view.seen.hosts.iter();
+    let mut hosts = view.observed.hosts.iter();
     if let Some((key, _)) = hosts.find(|(_, fact)| fact.known().is_some_and(has_unrecorded_ca)) {
-        let what = format!("CA {}", view.wanted.name);
-        creation::forgotten(&what, &view.wanted.nodes[key].host, "", problems);
+        let what = format!("CA {}", view.desired.name);
+        creation::forgotten(&what, &view.desired.nodes[key].host, "", problems);
     }
 }
 
@@ -138,9 +138,9 @@ mod tests {
         let mut host = host(&desired);
         let root = host.ca.as_ref().map(|ca| ca.root_fingerprint.clone());
         let mut view = View::of(desired, Observed::default());
-        view.wanted.root_fingerprint = root;
+        view.desired.root_fingerprint = root;
         change(&mut view, &mut host);
-        view.seen = seen(host);
+        view.observed = seen(host);
         let problems = check(stage, &view).0.into_iter();
         problems.map(|problem| problem.summary).collect()
     }
@@ -153,13 +153,13 @@ mod tests {
         }
         let forgotten = stages.map(|stage| summaries(stage, |_, host| host.owner = None).len());
         assert_eq!(forgotten, [1, 0, 1]);
-        let theirs = |view: &mut View, _: &mut _| view.wanted.id = "another".to_owned();
+        let theirs = |view: &mut View, _: &mut _| view.desired.id = "another".to_owned();
         assert_eq!(
             stages.map(|stage| summaries(stage, theirs).len()),
             [1, 1, 0]
         );
         let new_root =
-            |view: &mut View, _: &mut _| view.wanted.root_fingerprint = Some("f00d".to_owned());
+            |view: &mut View, _: &mut _| view.desired.root_fingerprint = Some("f00d".to_owned());
         assert_eq!(
             summaries(Stage::Change, new_root),
             ["The CA on node 1 (10.0.1.10) has a different root"]

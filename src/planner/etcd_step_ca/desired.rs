@@ -9,7 +9,7 @@ use crate::{
     },
     host::rendered_file::sha256,
     name::{Name, NodeKey},
-    pki::issuer::{Issuer, name_of_ca},
+    pki::issuer::{Issuer, reserved_ca_name},
     problem::Problems,
     release::checksums::Archives,
     system_user,
@@ -213,7 +213,7 @@ impl Desired {
                 .chain(node.server_sans.clone())
             })
             .chain([
-                name_of_ca(self.name.as_str()),
+                reserved_ca_name(self.name.as_str()),
                 "localhost".to_owned(),
                 "127.0.0.1".to_owned(),
                 "::1".to_owned(),

@@ -11,7 +11,7 @@ use crate::{
     },
     name::NodeKey,
     observation::facts::{FileFact, HostFacts, UnitFact},
-    pki::issuer::name_of_ca,
+    pki::issuer::reserved_ca_name,
     release::{
         archive::Program,
         binaries::{lost_link, other_archive, program},
@@ -147,7 +147,7 @@ pub(super) fn findings(desired: &Desired, observed: &Observed, key: &NodeKey) ->
             format!(
                 "step-ca's certificate lacks the name {}, so members on its host could \
                  impersonate it",
-                name_of_ca(desired.name.as_str())
+                reserved_ca_name(desired.name.as_str())
             ),
             configure.clone(),
         )),

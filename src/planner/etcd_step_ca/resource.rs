@@ -66,7 +66,7 @@ impl OnHosts for Desired {
         self.fingerprint()
     }
 
-    fn wanted_ports(&self) -> Vec<(&'static str, u16)> {
+    fn claimed_ports(&self) -> Vec<(&'static str, u16)> {
         vec![("port", self.port)]
     }
 
@@ -89,12 +89,12 @@ impl OnHosts for Desired {
     }
 
     fn outlook(view: &View) -> Outlook {
-        let (steps, blocked) = plan(&view.wanted, &view.seen);
+        let (steps, blocked) = plan(&view.desired, &view.observed);
         let mut outlook = Outlook::of(&steps, blocked);
         // The hosts of new nodes have not been observed.
-        let new = view.wanted.nodes.keys();
-        let new = new.filter(|key| !view.seen.hosts.contains_key(*key));
-        let new = new.map(|key| announce_standby(&view.wanted, key));
+        let new = view.desired.nodes.keys();
+        let new = new.filter(|key| !view.observed.hosts.contains_key(*key));
+        let new = new.map(|key| announce_standby(&view.desired, key));
         outlook.steps.splice(0..0, new);
         outlook
     }

@@ -45,7 +45,7 @@ pub(crate) fn check(
 
 /// Rejects a path with a parent directory that other users can write to, because root writes to it
 /// by name.
-pub(crate) fn is_roots(
+pub(crate) fn check_root_only(
     attribute: &str,
     path: &str,
     name: &str,

@@ -12,10 +12,10 @@ pub(crate) const OLDEST_SYSTEMD: u32 = 239;
 
 /// Collects the problems that prevent a creation. An unreachable host is only a warning.
 pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
-    let desired = &view.wanted;
+    let desired = &view.desired;
     for (key, node) in desired.nodes() {
         let place = ["nodes", key.as_str(), "host"];
-        let host = match view.seen.hosts.get(key) {
+        let host = match view.observed.hosts.get(key) {
             None => continue,
             Some(Fact::Known(host)) => host,
             Some(Fact::Unknown(_)) => {
@@ -47,9 +47,9 @@ pub(crate) fn admit<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
 /// Refuses unsupported hosts among those that a change adds.
 pub(crate) fn admit_joining<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     for key in &view.joining {
-        if let Some(host) = view.seen.host(key) {
+        if let Some(host) = view.observed.host(key) {
             let place = ["nodes", key.as_str(), "host"];
-            check_host(&view.wanted.nodes()[key].host, host, &place, problems);
+            check_host(&view.desired.nodes()[key].host, host, &place, problems);
         }
     }
 }

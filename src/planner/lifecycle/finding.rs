@@ -49,11 +49,11 @@ pub(crate) fn plan<D: OnHosts, S: PartialEq>(
 /// The facts that a plan assumes: the host of a new node has not been refreshed, and counts as
 /// empty.
 pub(crate) fn with_new_hosts<D: OnHosts>(view: &View<D>) -> Observed {
-    let mut observed = view.seen.clone();
+    let mut observed = view.observed.clone();
     for key in view
         .before
         .iter()
-        .flat_map(|before| view.wanted.joining(before))
+        .flat_map(|before| view.desired.joining(before))
     {
         let bare = || Fact::Known(HostFacts::default());
         observed.hosts.entry(key).or_insert_with(bare);

@@ -43,7 +43,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 
     /// A copy with the ID that the creation generated.
     #[must_use]
-    fn identified(&self, seen: &Observed, id: String) -> Self;
+    fn identified(&self, observed: &Observed, id: String) -> Self;
 
     /// Adds what a change needs to know about the previous configuration.
     #[must_use]
@@ -59,7 +59,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
 
     /// If it would not survive the additional loss of these hosts, the number of hosts that it can
     /// lose.
-    fn dies_without(&self, _gone: &[String], _known: &Observed) -> Option<usize> {
+    fn tolerance_exceeded_by(&self, _gone: &[String], _known: &Observed) -> Option<usize> {
         None
     }
 
@@ -88,7 +88,7 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn creation_fingerprint(&self) -> String;
 
     /// The ports that it uses on each host, with the attribute that sets each.
-    fn wanted_ports(&self) -> Vec<(&'static str, u16)> {
+    fn claimed_ports(&self) -> Vec<(&'static str, u16)> {
         Vec::new()
     }
 
@@ -97,8 +97,8 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     fn settings(&self) -> Self;
 
     /// Whether the other configuration changes anything on the hosts.
-    fn is_other(&self, wanted: &Self) -> bool {
-        self.settings() != wanted.settings()
+    fn is_other(&self, desired: &Self) -> bool {
+        self.settings() != desired.settings()
     }
 
     /// The announced steps of a creation, before any host has been observed.
@@ -121,10 +121,10 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     }
 
     /// The sorted differences on the observed hosts, one sentence each.
-    fn drift(&self, seen: &Observed) -> Vec<String>;
+    fn drift(&self, observed: &Observed) -> Vec<String>;
 
     /// `ready`, or what is wrong.
-    fn status(&self, seen: &Observed) -> String;
+    fn status(&self, observed: &Observed) -> String;
 
     /// Whether the observations differ in nothing that a plan or a user would notice.
     fn is_same(&self, now: &Observed, before: &Observed) -> bool;
@@ -139,9 +139,9 @@ pub trait OnHosts: Clone + Debug + PartialEq + Send + Sync + 'static {
     }
 
     /// The nodes that the other configuration removes or moves to another host.
-    fn leaving(&self, wanted: &Self) -> Vec<NodeKey> {
+    fn leaving(&self, desired: &Self) -> Vec<NodeKey> {
         let stays = |(key, node): &(&NodeKey, &Node)| {
-            let now = wanted.nodes().get(*key);
+            let now = desired.nodes().get(*key);
             now.is_some_and(|now| Self::stays(node, now))
         };
         let leaving = self
@@ -178,18 +178,18 @@ pub struct View<D: OnHosts> {
     /// The configuration of the last apply; `None` before the first.
     pub before: Option<D>,
     /// The current configuration.
-    pub wanted: D,
+    pub desired: D,
     /// The current facts, or those of the last refresh.
-    pub seen: Observed,
+    pub observed: Observed,
     /// The previously stored facts.
     pub known: Observed,
     /// The nodes that were observed on a new host.
     pub joining: BTreeSet<NodeKey>,
     /// Whether the connection settings of any host have changed.
-    pub is_rerouted: bool,
+    pub connection_changed: bool,
     /// Whether the change stores settings that a deletion needs, which must succeed even if hosts
     /// are unreachable.
-    pub is_forgiving: bool,
+    pub stores_settings_only: bool,
     /// The ID of the resource that this creation replaces.
     pub replaced: Option<String>,
     /// Additional observations that only this resource needs.
@@ -198,15 +198,15 @@ pub struct View<D: OnHosts> {
 
 impl<D: OnHosts> View<D> {
     /// A view with only a configuration and facts.
-    pub fn of(wanted: D, seen: Observed) -> Self {
+    pub fn of(desired: D, observed: Observed) -> Self {
         Self {
             before: None,
-            wanted,
-            seen,
+            desired,
+            observed,
             known: Observed::default(),
             joining: BTreeSet::new(),
-            is_rerouted: false,
-            is_forgiving: false,
+            connection_changed: false,
+            stores_settings_only: false,
             replaced: None,
             answers: D::Answers::default(),
         }
@@ -215,22 +215,22 @@ impl<D: OnHosts> View<D> {
     /// The ID of the resource that a creation replaces or resumes. That resource's files and ports
     /// are not conflicts.
     pub(crate) fn own_id(&self) -> Option<&str> {
-        let begun = || unfinished(&self.seen.hosts).map(|journal| journal.id.as_str());
+        let begun = || unfinished(&self.observed.hosts).map(|journal| journal.id.as_str());
         self.replaced.as_deref().or_else(begun)
     }
 }
 
 /// Warns that an unfinished creation with the same configuration will be resumed.
 pub(crate) fn warn_resumed<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
-    let (name, config) = (view.wanted.name(), view.wanted.creation_fingerprint());
-    goes_on(D::WHAT, name, &view.seen.hosts, &config, problems);
+    let (name, config) = (view.desired.name(), view.desired.creation_fingerprint());
+    goes_on(D::WHAT, name, &view.observed.hosts, &config, problems);
 }
 
 /// Rejects hosts on which a different resource has the same name.
-pub(crate) fn refuse_another<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
-    let desired = &view.wanted;
+pub(crate) fn refuse_different_id<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+    let desired = &view.desired;
     for (key, node) in desired.nodes() {
-        let owner = view.seen.host(key).and_then(|host| host.owner.as_ref());
+        let owner = view.observed.host(key).and_then(|host| host.owner.as_ref());
         let Some(other) = owner.filter(|owner| owner.id != desired.id()) else {
             continue;
         };
@@ -254,17 +254,20 @@ pub(crate) fn refuse_another<D: OnHosts>(view: &View<D>, problems: &mut Problems
 
 /// Refuses to remove a host while a new one is unreachable, so that a mistyped address cannot cost
 /// a working node.
-pub(crate) fn refuse_unseen_successors<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
+pub(crate) fn refuse_unreachable_new_hosts<D: OnHosts>(view: &View<D>, problems: &mut Problems) {
     let Some(before) = &view.before else { return };
-    let leaving = before.leaving(&view.wanted);
+    let leaving = before.leaving(&view.desired);
     let Some(leaving) = leaving.first() else {
         return;
     };
     for key in &view.joining {
-        if let Some(Fact::Unknown(why)) = view.seen.hosts.get(key) {
+        if let Some(Fact::Unknown(why)) = view.observed.hosts.get(key) {
             problems.error(
                 &["nodes", key.as_str(), "host"],
-                format!("The new host of {} is unreachable", view.wanted.called(key)),
+                format!(
+                    "The new host of {} is unreachable",
+                    view.desired.called(key)
+                ),
                 format!(
                     "The connection failed: {why}. Nothing was changed, and {} stays in \
                      place.\nHint: Check the address and the host key, or wait until the machine \
@@ -277,14 +280,14 @@ pub(crate) fn refuse_unseen_successors<D: OnHosts>(view: &View<D>, problems: &mu
 }
 
 /// Refuses to work on a host that has the resource's file at `path` but no ledger entry for it.
-pub(crate) fn refuse_forgotten<D: OnHosts>(
+pub(crate) fn refuse_missing_ledger_entry<D: OnHosts>(
     view: &View<D>,
     what: &str,
     path: &str,
     problems: &mut Problems,
 ) {
-    for (key, node) in view.wanted.nodes() {
-        let is_forgotten = view.seen.host(key).is_some_and(|host| {
+    for (key, node) in view.desired.nodes() {
+        let is_forgotten = view.observed.host(key).is_some_and(|host| {
             host.owner.is_none() && host.journal.is_none() && host.files.contains_key(path)
         });
         if is_forgotten {
@@ -298,7 +301,7 @@ pub fn departures<D: OnHosts>(view: &View<D>) -> Vec<String> {
     let Some(before) = &view.before else {
         return Vec::new();
     };
-    let leaving = before.leaving(&view.wanted).into_iter();
+    let leaving = before.leaving(&view.desired).into_iter();
     leaving
         .map(|key| format!("remove the {} from {}", D::WHAT, before.called(&key)))
         .collect()

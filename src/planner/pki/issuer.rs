@@ -1,6 +1,6 @@
 //! The issuer: a cluster's reference to its CA, and the files about it on the cluster's hosts.
 
-pub use formats::issuer::{IssuerFile, is_name_of_ca, name_of_ca};
+pub use formats::issuer::{IssuerFile, is_reserved_ca_name, reserved_ca_name};
 
 use crate::{
     host::{item::Item, rendered_file::RenderedFile},

@@ -89,7 +89,7 @@ impl Renewal<'_> {
     }
 
     fn timer(&self) -> String {
-        let minutes = minutes_between_looks(self.lifetime_s);
+        let minutes = check_interval_minutes(self.lifetime_s);
         let spread = if minutes < 15 {
             "RandomizedDelaySec=30s\nAccuracySec=10s\n"
         } else {
@@ -117,7 +117,7 @@ const LONG_LIFETIME_S: u32 = 6 * 3600;
 
 /// How often timers check a certificate. The last third of its lifetime must leave room for retries
 /// during a CA outage.
-pub(crate) fn minutes_between_looks(lifetime_s: u32) -> u32 {
+pub(crate) fn check_interval_minutes(lifetime_s: u32) -> u32 {
     if lifetime_s < LONG_LIFETIME_S { 2 } else { 15 }
 }
 
@@ -127,7 +127,7 @@ const LIFETIME_SLACK_MS: i64 = 5 * 60_000;
 
 /// Whether the certificate was issued with a different lifetime. Renewal preserves the lifetime, so
 /// the certificate must be reissued.
-pub(crate) fn lives_otherwise(certificate: &CertificateFact, lifetime_s: u32) -> bool {
+pub(crate) fn has_other_lifetime(certificate: &CertificateFact, lifetime_s: u32) -> bool {
     let lifetime = certificate.not_after_ms - certificate.not_before_ms;
     (lifetime - i64::from(lifetime_s) * 1000).abs() > LIFETIME_SLACK_MS
 }

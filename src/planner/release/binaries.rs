@@ -41,15 +41,15 @@ pub(crate) fn other_archive(
 ) -> Option<String> {
     let directory = program.directory(version);
     let found = &host.files.get(&directory)?.recorded_sha256;
-    let wanted = archives.wanted(&Release {
+    let desired = archives.wanted(&Release {
         program,
         version: version.clone(),
         architecture: Architecture::from_machine(&host.architecture)?,
     })?;
-    (!found.is_empty() && *found != wanted.sha256).then(|| {
+    (!found.is_empty() && *found != desired.sha256).then(|| {
         format!(
             "{directory} was extracted from an archive with SHA-256 {found}, expected {}",
-            wanted.sha256
+            desired.sha256
         )
     })
 }

@@ -137,8 +137,8 @@ mod tests {
             &version::default_version(),
             Architecture::Amd64,
         );
-        let wanted = archives.wanted(&etcd).expect("a hash");
-        assert_eq!(wanted.sha256, NEWEST);
+        let desired = archives.wanted(&etcd).expect("a hash");
+        assert_eq!(desired.sha256, NEWEST);
         for line in version::LINES {
             let newest = Version::new(3, line.minor, line.newest);
             let newest = release(Program::Etcd, &newest, Architecture::Amd64);
@@ -186,9 +186,9 @@ mod tests {
         );
         let cluster = BTreeMap::from([("amd64".to_owned(), other.clone())]);
         let file = format!("# mine\n\n{own} *archives/{}\n", etcd.file_name());
-        let wanted = |archives: Archives| {
-            let wanted = archives.of_cluster(cluster.clone()).wanted(&etcd);
-            wanted.map(|wanted| (wanted.sha256, wanted.origin))
+        let desired = |archives: Archives| {
+            let desired = archives.of_cluster(cluster.clone()).wanted(&etcd);
+            desired.map(|desired| (desired.sha256, desired.origin))
         };
         let trusting = |file: &str| Archives::trusting(file).expect("checksums");
         assert_eq!(

@@ -88,6 +88,6 @@ pub fn plain(text: &str) -> Option<Version> {
 }
 
 /// The supported lines for messages: `3.5, 3.6 and 3.7`.
-pub fn lines_in_words() -> String {
+pub fn supported_lines() -> String {
     "3.5, 3.6 and 3.7".to_owned()
 }

@@ -60,7 +60,7 @@ impl Entry<dyn Resource> {
 
     /// Encodes a plan or state, with its write-only values set to null.
     fn write_state(&self, mut state: Value) -> (DynamicValue, Diagnostics) {
-        self.schema.block.forget_write_only(&mut state);
+        self.schema.block.nullify_write_only(&mut state);
         encode(state, &self.ty)
     }
 }

@@ -75,9 +75,9 @@ pub(super) fn run(arguments: &MirrorArguments) -> Result<String, Error> {
         .map_err(failed(directory))?;
     let mut lines = Vec::new();
     for release in releases {
-        let wanted = archives.known(&release);
+        let desired = archives.known(&release);
         let archive = runtime
-            .block_on(downloads.archive(&release, wanted.as_ref()))
+            .block_on(downloads.archive(&release, desired.as_ref()))
             .map_err(Error::Download)?;
         let path = directory.join(release.mirror_path());
         // Readable by a web server, and by other users of this machine.

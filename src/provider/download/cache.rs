@@ -82,11 +82,11 @@ impl LockedArchive {
         &self,
         client: &reqwest::Client,
         url: &str,
-        wanted: &Wanted,
+        desired: &Wanted,
     ) -> Result<Archive, Error> {
         let mut retries = Retries::new();
         loop {
-            match self.try_fill(client, url, wanted).await {
+            match self.try_fill(client, url, desired).await {
                 Err(error) => retries.wait(error).await?,
                 filled => return filled,
             }
@@ -97,7 +97,7 @@ impl LockedArchive {
         &self,
         client: &reqwest::Client,
         url: &str,
-        wanted: &Wanted,
+        desired: &Wanted,
     ) -> Result<Archive, Error> {
         let failed = |source| Error::File {
             path: self.path.clone(),
@@ -124,12 +124,12 @@ impl LockedArchive {
             file.write_all(&chunk).map_err(failed)?;
         }
         let found = hex::encode(hasher.finalize());
-        if found != wanted.sha256 {
+        if found != desired.sha256 {
             return Err(Error::Checksum {
                 place: url.to_owned(),
                 found,
-                wanted: wanted.sha256.clone(),
-                origin: wanted.origin,
+                desired: desired.sha256.clone(),
+                origin: desired.origin,
             });
         }
         file.persist(&self.path)

@@ -95,7 +95,7 @@ pub(crate) enum Error {
         /// What its bytes hash to.
         found: String,
         /// What they should hash to.
-        wanted: String,
+        desired: String,
         /// Its source: the configuration, the table, or the release's checksum file.
         origin: &'static str,
     },
@@ -201,10 +201,10 @@ impl Downloads {
     pub(crate) async fn checksum(
         &self,
         release: &Release,
-        wanted: Option<&Wanted>,
+        desired: Option<&Wanted>,
     ) -> Result<Wanted, Error> {
-        if let Some(wanted) = wanted {
-            return Ok(wanted.clone());
+        if let Some(desired) = desired {
+            return Ok(desired.clone());
         }
         let transfer = self.transfer(release).await;
         let published = transfer.published.get_or_try_init(|| async {
@@ -230,19 +230,19 @@ impl Downloads {
     pub(crate) async fn archive(
         &self,
         release: &Release,
-        wanted: Option<&Wanted>,
+        desired: Option<&Wanted>,
     ) -> Result<Archive, Error> {
         let transfer = self.transfer(release).await;
         let archive = transfer
             .archive
-            .get_or_try_init(|| self.obtain(release, wanted))
+            .get_or_try_init(|| self.obtain(release, desired))
             .await?;
-        match wanted {
-            Some(wanted) if wanted.sha256 != archive.sha256 => Err(Error::Checksum {
+        match desired {
+            Some(desired) if desired.sha256 != archive.sha256 => Err(Error::Checksum {
                 place: archive.path.display().to_string(),
                 found: archive.sha256.clone(),
-                wanted: wanted.sha256.clone(),
-                origin: wanted.origin,
+                desired: desired.sha256.clone(),
+                origin: desired.origin,
             }),
             _ => Ok(archive.clone()),
         }
@@ -260,9 +260,9 @@ impl Downloads {
     pub(crate) async fn offers(
         &self,
         release: &Release,
-        wanted: Option<&Wanted>,
+        desired: Option<&Wanted>,
     ) -> Result<(), Error> {
-        if wanted.is_none() {
+        if desired.is_none() {
             self.source.check_way(release)?;
         }
         match &self.source {
@@ -282,20 +282,20 @@ impl Downloads {
         }
     }
 
-    async fn obtain(&self, release: &Release, wanted: Option<&Wanted>) -> Result<Archive, Error> {
-        let wanted = self.checksum(release, wanted).await?;
+    async fn obtain(&self, release: &Release, desired: Option<&Wanted>) -> Result<Archive, Error> {
+        let desired = self.checksum(release, desired).await?;
         if let Source::Directory(directory) = &self.source {
-            return check(directory.join(release.mirror_path()), &wanted).await;
+            return check(directory.join(release.mirror_path()), &desired).await;
         }
         let client = self.client().await?;
         let directory = self.cache.as_deref().ok_or(Error::NoCache)?;
         let slot =
-            cache::LockedArchive::lock(directory, &wanted.sha256, &release.file_name()).await?;
-        if let Ok(archive) = check(slot.path().to_owned(), &wanted).await {
+            cache::LockedArchive::lock(directory, &desired.sha256, &release.file_name()).await?;
+        if let Ok(archive) = check(slot.path().to_owned(), &desired).await {
             return Ok(archive);
         }
         let url = self.source.url(release);
-        slot.fill(client, &url, &wanted).await
+        slot.fill(client, &url, &desired).await
     }
 
     async fn client(&self) -> Result<&reqwest::Client, Error> {
@@ -308,11 +308,11 @@ impl Downloads {
 /// The line of a `sha256sum` file that names the archive.
 fn checksum(text: &str, release: &Release, place: &str) -> Result<Wanted, Error> {
     let file = release.file_name();
-    let wanted = checksums::listed(text, &file).map(|sha256| Wanted {
+    let desired = checksums::listed(text, &file).map(|sha256| Wanted {
         sha256,
         origin: "the release's checksum file",
     });
-    wanted.ok_or_else(|| Error::NoChecksum {
+    desired.ok_or_else(|| Error::NoChecksum {
         place: place.to_owned(),
         file,
     })
@@ -333,7 +333,7 @@ async fn read(path: &Path) -> Result<String, Error> {
         })
 }
 
-async fn check(path: PathBuf, wanted: &Wanted) -> Result<Archive, Error> {
+async fn check(path: PathBuf, desired: &Wanted) -> Result<Archive, Error> {
     let (path, found) = tokio::task::spawn_blocking(move || {
         let found = cache::sha256(&path);
         (path, found)
@@ -349,7 +349,7 @@ async fn check(path: PathBuf, wanted: &Wanted) -> Result<Archive, Error> {
             source,
         },
     })?;
-    if found == wanted.sha256 {
+    if found == desired.sha256 {
         Ok(Archive {
             path,
             sha256: found,
@@ -358,8 +358,8 @@ async fn check(path: PathBuf, wanted: &Wanted) -> Result<Archive, Error> {
         Err(Error::Checksum {
             place: path.display().to_string(),
             found,
-            wanted: wanted.sha256.clone(),
-            origin: wanted.origin,
+            desired: desired.sha256.clone(),
+            origin: desired.origin,
         })
     }
 }

@@ -89,7 +89,7 @@ impl Kind for EtcdBackupSchedule {
         diagnostics: &mut Diagnostics,
     ) {
         check_joining::<Self>(target, view, diagnostics).await;
-        let (Some(before), configured) = (&view.before, &view.wanted) else {
+        let (Some(before), configured) = (&view.before, &view.desired) else {
             return;
         };
         let needs_other_paths =

@@ -95,7 +95,7 @@ impl Kind for EtcdClientCertificate {
             ..job.desired.clone()
         };
         let (hosts, reloads) = (&job.target.hosts, reloaded(&job.view).is_some());
-        let (steps, _) = plan(desired, &job.view.seen);
+        let (steps, _) = plan(desired, &job.view.observed);
         let mut ran = take_all::<Self>(Job { desired, ..job }, limits).await;
         let is_due = |key: &&NodeKey| match &ran.result {
             Ok(()) => true,

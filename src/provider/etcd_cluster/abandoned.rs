@@ -25,7 +25,7 @@ fn registered(context: &Arc<Context>, consumer: &Consumer) -> Option<(Value, Tar
     let record = serde_json::from_str(&consumer.record).ok()?;
     let mut state = json::from_json(&record, &schema::schema().block.ty()).ok()?;
     state.set("id", Value::string(&consumer.id));
-    import::drop_logins(&mut state);
+    import::reset_ssh_settings(&mut state);
     let target = Target::read::<EtcdCluster>(context, &state).ok()?;
     Some((state, target))
 }

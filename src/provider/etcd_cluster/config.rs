@@ -176,8 +176,8 @@ fn restore(values: &Value) -> Option<Restore> {
 /// Clears the selected backup when a new restore is triggered, so that the plan selects one again.
 fn forget_backup(change: &Change, planned: &mut Value) {
     let trigger = |values: &Value| text(values.get("restore"), "trigger");
-    let wanted = trigger(planned);
-    if change.prior.is_null() || (wanted.is_some() && wanted != trigger(&change.prior)) {
+    let desired = trigger(planned);
+    if change.prior.is_null() || (desired.is_some() && desired != trigger(&change.prior)) {
         planned.set(RESTORED, Value::Null);
     }
 }

@@ -109,8 +109,8 @@ pub(super) async fn take(
 async fn earlier(target: &Target<Desired>, to: &Destination, state: &Value) -> Option<String> {
     let limit = timeouts::limit(state, "read");
     let (facts, _) = observe::all(&target.hosts, &target.desired, limit, false).await;
-    let seen = Observed::of(facts);
-    if seen.hosts.keys().any(|key| seen.is_healthy(key)) {
+    let observed = Observed::of(facts);
+    if observed.hosts.keys().any(|key| observed.is_healthy(key)) {
         return None;
     }
     let cluster = cluster_handle::identify(state.get("cluster"), &mut Diagnostics::new())?;

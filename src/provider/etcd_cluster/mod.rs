@@ -87,8 +87,8 @@ impl Kind for EtcdCluster {
         }
     }
 
-    fn set_seen(state: &mut Value, desired: &Desired, seen: &Observed) {
-        state::set_seen(state, desired, seen);
+    fn set_seen(state: &mut Value, desired: &Desired, observed: &Observed) {
+        state::set_seen(state, desired, observed);
     }
 
     fn request(desired: &Desired, key: &NodeKey, stage: Stage) -> ObserveRequest {
@@ -128,7 +128,7 @@ impl Kind for EtcdCluster {
         work::run(job, limits).await
     }
 
-    fn given_up(desired: &Desired) -> String {
+    fn failed_creation_hint(desired: &Desired) -> String {
         if desired.issuer.is_foreign() {
             return format!(
                 "What was created stays on the hosts, and the next apply continues from there. To abandon the \

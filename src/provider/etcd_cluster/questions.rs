@@ -35,7 +35,7 @@ pub(super) async fn ask(
 ) {
     match stage {
         Stage::PlanCreation => {
-            offered(target, &view.seen.hosts, diagnostics).await;
+            offered(target, &view.observed.hosts, diagnostics).await;
             // A CA that does not exist yet has no consumers.
             if target.desired.issuer.fingerprint.is_some() {
                 view.answers.registered = registered(target, diagnostics).await;
@@ -54,7 +54,7 @@ pub(super) async fn ask(
             let is_upgrade = before.is_some_and(|before| before.version != target.desired.version);
             // A new host may have another architecture.
             if is_upgrade || !view.joining.is_empty() {
-                offered(target, &view.seen.hosts, diagnostics).await;
+                offered(target, &view.observed.hosts, diagnostics).await;
             }
             ask_access(target, view).await;
             ask_sizes(target, view).await;
@@ -88,7 +88,7 @@ async fn registered(target: &Target<Desired>, diagnostics: &mut Diagnostics) -> 
 
 /// Queries the members left by an earlier creation, on the ports that it used.
 async fn ask_leftovers(target: &Target<Desired>, view: &mut View) {
-    let left = leftovers(&target.desired, &view.seen);
+    let left = leftovers(&target.desired, &view.observed);
     let queries = left.iter().filter_map(|left| {
         let reach = left.reach(&target.desired.name)?;
         let request = observe::leftover(&reach);
@@ -119,7 +119,7 @@ async fn ask_disks(target: &Target<Desired>, view: &mut View) {
 async fn ask_joining(target: &Target<Desired>, view: &mut View, diagnostics: &mut Diagnostics) {
     let facts = check_joining::<EtcdCluster>(target, view, diagnostics).await;
     view.joining.extend(facts.keys().cloned());
-    view.seen.hosts.extend(facts);
+    view.observed.hosts.extend(facts);
 }
 
 /// Observes the files that a new `auth-token` names or a new user must read, and that user. For a creation, the user
@@ -169,7 +169,7 @@ async fn answers(
 /// Checks that the version is available for the architectures of the observed hosts.
 async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diagnostics) {
     let (desired, context) = (&target.desired, target.hosts.context());
-    let seen: BTreeSet<Architecture> = facts
+    let observed: BTreeSet<Architecture> = facts
         .values()
         .filter_map(|fact| Architecture::from_machine(&fact.known()?.architecture))
         .collect();
@@ -183,7 +183,7 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
     };
     let mut releases = Vec::new();
     for version in path.into_iter().filter(is_needed) {
-        releases.extend(seen.iter().map(|architecture| Release {
+        releases.extend(observed.iter().map(|architecture| Release {
             program: Program::Etcd,
             version: version.clone(),
             architecture: *architecture,
@@ -191,9 +191,13 @@ async fn offered(target: &Target<Desired>, facts: &Facts, diagnostics: &mut Diag
     }
     for release in releases {
         let version = &release.version;
-        let wanted = desired.archives.wanted(&release);
-        let Err(error) = context.downloads.offers(&release, wanted.as_ref()).await else {
-            if wanted.is_none() && context.downloads.is_believed() {
+        let configured = desired.archives.wanted(&release);
+        let Err(error) = context
+            .downloads
+            .offers(&release, configured.as_ref())
+            .await
+        else {
+            if configured.is_none() && context.downloads.is_believed() {
                 let file = release.file_name();
                 let warning = Diagnostic::warning(
                     format!("Only the mirror's checksum verifies {file}"),
@@ -237,7 +241,7 @@ pub(super) async fn ask_backup(
     config: &Value,
     diagnostics: &mut Diagnostics,
 ) {
-    let Some(restore) = &view.wanted.restore else {
+    let Some(restore) = &view.desired.restore else {
         return;
     };
     let is_new = matches!(stage, Stage::PlanCreation | Stage::Creation);
@@ -251,7 +255,10 @@ pub(super) async fn ask_backup(
     {
         return;
     }
-    let (name, place) = (&view.wanted.name, Path::attribute("restore").member("from"));
+    let (name, place) = (
+        &view.desired.name,
+        Path::attribute("restore").member("from"),
+    );
     if let Some(survivor) = restore.survivor() {
         let diagnostic = if is_new {
             let detail = "A new cluster has no members to recover from. Set restore.from to a backup; member:<key> \
@@ -269,8 +276,8 @@ pub(super) async fn ask_backup(
         return;
     }
     let chosen =
-        backup_in_progress(&view.wanted, &view.seen).unwrap_or_else(|| restore.from.clone());
-    let found = match restore::find(config, name, &view.wanted.id, &chosen).await {
+        backup_in_progress(&view.desired, &view.observed).unwrap_or_else(|| restore.from.clone());
+    let found = match restore::find(config, name, &view.desired.id, &chosen).await {
         Ok(found) => found,
         Err(error) => {
             let (cause, hint) = (diagnostics::sentence(&error.to_string()), error.hint());
@@ -312,8 +319,8 @@ pub(super) async fn ask_backup(
     let scope = found
         .manifest
         .as_ref()
-        .and_then(|manifest| scope_of(&view.wanted, manifest));
-    if let Some(restore) = &mut view.wanted.restore {
+        .and_then(|manifest| scope_of(&view.desired, manifest));
+    if let Some(restore) = &mut view.desired.restore {
         restore.scope = scope;
         restore.from.clone_from(&found.name);
     }

@@ -31,8 +31,8 @@ pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View)
         return;
     }
     let queries = desired.nodes.iter().filter_map(|(key, node)| {
-        let host = view.seen.host(key)?;
-        if view.seen.manifest(key).is_some() {
+        let host = view.observed.host(key)?;
+        if view.observed.manifest(key).is_some() {
             return None;
         }
         let origin = Origin::find(desired, key, host).ok()?;
@@ -62,7 +62,7 @@ pub(super) async fn ask(target: &Target<Desired>, stage: Stage, view: &mut View)
                 ..EtcdFact::default()
             }),
         };
-        if let Some(Fact::Known(host)) = view.seen.hosts.get_mut(key) {
+        if let Some(Fact::Known(host)) = view.observed.hosts.get_mut(key) {
             host.etcd = etcd;
         }
     }
@@ -74,10 +74,12 @@ const LIMIT: Duration = Duration::from_secs(20);
 /// Adds the processes of members that are about to converge, which a refresh does not store. The apply checks a host again
 /// that does not answer now.
 async fn add_processes(hosts: &Hosts, view: &mut View) {
-    if !view.wanted.converges() {
+    if !view.desired.converges() {
         return;
     }
-    let pending = hosts.keys().filter(|key| view.seen.origin(key).is_some());
+    let pending = hosts
+        .keys()
+        .filter(|key| view.observed.origin(key).is_some());
     let queries = pending.map(|key| async move {
         let request = ObserveRequest {
             strangers: true,
@@ -89,7 +91,8 @@ async fn add_processes(hosts: &Hosts, view: &mut View) {
         )
     });
     for (key, answer) in join_all(queries).await {
-        if let (Ok(Ok(response)), Some(Fact::Known(host))) = (answer, view.seen.hosts.get_mut(key))
+        if let (Ok(Ok(response)), Some(Fact::Known(host))) =
+            (answer, view.observed.hosts.get_mut(key))
         {
             host.processes = from_response(response, "").processes;
         }

@@ -72,7 +72,7 @@ impl Kind for EtcdStepCa {
         diagnostics: &mut Diagnostics,
     ) {
         let new_hosts = match stage {
-            Stage::PlanCreation => view.seen.hosts.clone(),
+            Stage::PlanCreation => view.observed.hosts.clone(),
             _ => check_joining::<Self>(target, view, diagnostics).await,
         };
         archives::check(target, &new_hosts, diagnostics).await;

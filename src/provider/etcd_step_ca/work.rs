@@ -62,14 +62,14 @@ pub(super) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
         locked: job.locked,
         desired: job.desired,
         claims: job.announced.is_some(),
-        unreachable: planner_ca::unreachable_standbys(job.desired, &job.view.seen),
-        last: Mutex::new(job.view.seen),
+        unreachable: planner_ca::unreachable_standbys(job.desired, &job.view.observed),
+        last: Mutex::new(job.view.observed),
         waiting: Mutex::new(None),
     };
     let result = on_hosts::run(&work, limits).await;
     Ran {
         result,
-        seen: work.last.into_inner().unwrap_or_default(),
+        observed: work.last.into_inner().unwrap_or_default(),
         // It has issued no certificate yet.
         exists: false,
         found: Vec::new(),

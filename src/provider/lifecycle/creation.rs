@@ -60,10 +60,10 @@ pub(crate) fn take_ports(hosts: &Hosts, ports: &[(&str, u16)], diagnostics: &mut
 }
 
 /// Drops the journal entries of finished creations that this run cannot be a retry of. See
-/// [`session::leave_made`].
-pub(crate) fn leave_made(hosts: &Hosts, facts: &mut Facts, fingerprint: &str) {
+/// [`session::drop_finished`].
+pub(crate) fn drop_finished(hosts: &Hosts, facts: &mut Facts, fingerprint: &str) {
     let context = hosts.context();
-    session::leave_made(facts, &context.origin, fingerprint, &context.in_state);
+    session::drop_finished(facts, &context.origin, fingerprint, &context.in_state);
 }
 
 /// Reserves the name on the observed machines when a creation starts. Fails if another creation in
@@ -79,7 +79,7 @@ pub(crate) fn begin(context: &Context, owner: &str, facts: &Facts) -> Result<(),
 }
 
 /// The error for a creation that failed before its first step.
-pub(crate) fn not_begun<D: OnHosts>(desired: &D, error: &HostError) -> Diagnostics {
+pub(crate) fn start_failed<D: OnHosts>(desired: &D, error: &HostError) -> Diagnostics {
     let summary = format!("Creation of {} {} could not start", D::WHAT, desired.name());
     error.diagnostic(summary).into()
 }

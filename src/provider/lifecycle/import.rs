@@ -172,7 +172,7 @@ pub(crate) fn recorded(schema: &Schema, id: &str, manifest: &str) -> Option<Valu
     make_printable(&mut record);
     let mut state = json::from_json(&record, &schema.block.ty()).ok()?;
     state.set("id", Value::string(id));
-    drop_logins(&mut state);
+    reset_ssh_settings(&mut state);
     // Generated values are stored beside the record.
     if let Some(scope) = manifest[SCOPE].as_str() {
         state.set(SCOPE, Value::string(scope));
@@ -197,10 +197,10 @@ fn make_printable(record: &mut serde_json::Value) {
 /// Resets every node in a record, including the CA's nodes, to the provider's default SSH settings.
 /// The record comes from an untrusted host, which could otherwise choose a host key or profile that
 /// sends passwords to itself or to another machine.
-pub(crate) fn drop_logins(value: &mut Value) {
+pub(crate) fn reset_ssh_settings(value: &mut Value) {
     match value {
-        Value::Dynamic(inner) => drop_logins(&mut inner.1),
-        Value::List(values) => values.iter_mut().for_each(drop_logins),
+        Value::Dynamic(inner) => reset_ssh_settings(&mut inner.1),
+        Value::List(values) => values.iter_mut().for_each(reset_ssh_settings),
         Value::Map(members) => {
             if members.contains_key("host") {
                 for name in LOGIN {
@@ -209,7 +209,7 @@ pub(crate) fn drop_logins(value: &mut Value) {
                     }
                 }
             }
-            members.values_mut().for_each(drop_logins);
+            members.values_mut().for_each(reset_ssh_settings);
         }
         _ => {}
     }
@@ -235,7 +235,7 @@ mod tests {
         let nodes = Value::object([("1", node())]);
         let nodes = Value::Dynamic(Box::new((Type::Dynamic, nodes)));
         let mut state = Value::object([("nodes", nodes), ("issuer", issuer)]);
-        drop_logins(&mut state);
+        reset_ssh_settings(&mut state);
         let of_ca = state.get("issuer").get("nodes").as_list();
         let of_ca = of_ca.and_then(<[Value]>::first).expect("a node");
         for node in [state.get("nodes").get("1"), of_ca] {

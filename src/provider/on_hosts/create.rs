@@ -36,10 +36,10 @@ async fn try_create<K: Kind>(setup: &Setup, change: &Change) -> Result<Outcome, 
     let owner = target.desired.owner();
     // Before locking: find problems that the user must fix, and the order in which to lock the machines.
     let view = admitted::<K>(&target, change).await?;
-    creation::begin(&context, &owner, &view.seen.hosts)?;
-    let locked = session::lock(&target.hosts, &owner, &view.seen.hosts)
+    creation::begin(&context, &owner, &view.observed.hosts)?;
+    let locked = session::lock(&target.hosts, &owner, &view.observed.hosts)
         .await
-        .map_err(|error| creation::not_begun(&target.desired, &error))?;
+        .map_err(|error| creation::start_failed(&target.desired, &error))?;
     let outcome = create_locked::<K>(&context, &target, &locked, change).await;
     locked.release().await;
     outcome
@@ -54,7 +54,7 @@ async fn admitted<K: Kind>(
     let limit = timeouts::limit(&change.planned, "read");
     let request = |key: &_| K::request(desired, key, Stage::Creation);
     let mut facts = observe(hosts, &desired.owner(), limit, request).await?;
-    creation::leave_made(hosts, &mut facts, &desired.creation_fingerprint());
+    creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
     let mut view = View::of(desired.clone(), Observed::of(facts));
     let (config, ignored) = (&change.config, &mut Diagnostics::new());
     K::ask(target, Stage::Creation, &mut view, config, ignored).await;
@@ -78,18 +78,18 @@ async fn create_locked<K: Kind>(
         target.desired.owner(),
         target.desired.creation_fingerprint(),
     );
-    let not_begun = |error| creation::not_begun(&target.desired, &error);
-    let id = session::settle_id(hosts, &view.seen.hosts, &owner, &fingerprint)
+    let start_failed = |error| creation::start_failed(&target.desired, &error);
+    let id = session::settle_id(hosts, &view.observed.hosts, &owner, &fingerprint)
         .await
-        .map_err(not_begun)?;
-    let desired = view.wanted.identified(&view.seen, id);
+        .map_err(start_failed)?;
+    let desired = view.desired.identified(&view.observed, id);
     K::make_room(target, &view, desired.id()).await;
     session::begin(hosts, &owner, desired.id(), &fingerprint)
         .await
-        .map_err(not_begun)?;
+        .map_err(start_failed)?;
     // A resumed creation may be a working resource whose state was never written.
-    let mut seen = view.seen.hosts.values().filter_map(Fact::known);
-    let rolls_back = K::ROLLS_BACK_CREATION && seen.all(|host| host.owner.is_none());
+    let mut observed = view.observed.hosts.values().filter_map(Fact::known);
+    let rolls_back = K::ROLLS_BACK_CREATION && observed.all(|host| host.owner.is_none());
     let job = Job {
         target,
         desired: &desired,
@@ -125,7 +125,7 @@ async fn create_locked<K: Kind>(
                     K::Desired::WHAT
                 )
             } else {
-                K::given_up(&desired)
+                K::failed_creation_hint(&desired)
             };
             return Err(diagnostics::run(&what, &error, &next).into());
         }

@@ -87,7 +87,7 @@ pub(super) async fn remove_from_hosts<K: Kind>(
         return Err(diagnostics);
     }
     let owner = desired.owner();
-    let (locked, _) = session::lock_reached(hosts, &owner, &view.seen.hosts)
+    let (locked, _) = session::lock_reached(hosts, &owner, &view.observed.hosts)
         .await
         .map_err(|error| {
             let what = K::Desired::WHAT;

@@ -67,7 +67,7 @@ pub(crate) async fn check_joining<K: Kind>(
     }
     let new_hosts = View {
         joining,
-        ..View::of(view.wanted.clone(), Observed::of(facts.clone()))
+        ..View::of(view.desired.clone(), Observed::of(facts.clone()))
     };
     let problems = K::Desired::check(Stage::PlanJoin, &new_hosts);
     diagnostics.extend(diagnostics::problems(problems));

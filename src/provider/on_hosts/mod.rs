@@ -108,9 +108,9 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     fn drop_outdated(_state: &mut Value) {}
 
     /// Sets the observed attributes. Those that could not be observed keep their values.
-    fn set_seen(state: &mut Value, desired: &Self::Desired, seen: &Observed) {
+    fn set_seen(state: &mut Value, desired: &Self::Desired, observed: &Observed) {
         Self::set_derived(state, desired);
-        set_sentences(state, &desired.drift(seen), &desired.status(seen));
+        set_sentences(state, &desired.drift(observed), &desired.status(observed));
     }
 
     /// The observation request for a node's host.
@@ -146,7 +146,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
     async fn run(job: Job<'_, Self::Desired>, limits: Limits) -> Ran;
 
     /// What the user can do after a failed creation.
-    fn given_up(desired: &Self::Desired) -> String {
+    fn failed_creation_hint(desired: &Self::Desired) -> String {
         format!(
             "What was created stays on the hosts, and the next apply continues from there. It is not in the state, so \
              no destroy removes it. To abandon it, run on each host\n  {}",
@@ -218,7 +218,7 @@ impl<D: OnHosts> Job<'_, D> {
 /// The result of a run.
 pub(crate) struct Ran {
     pub(crate) result: Result<(), executor::Error<String, HostError>>,
-    pub(crate) seen: Observed,
+    pub(crate) observed: Observed,
     /// The resource may already hold data, so it must be stored in the state.
     pub(crate) exists: bool,
     /// Attribute values that the run determined.
@@ -271,8 +271,8 @@ fn stored<K: Kind>(
     diagnostics: Diagnostics,
 ) -> Outcome {
     let known = Observed::load(&change.private).ok().flatten();
-    let mut seen = ran.seen.remembering(&known.unwrap_or_default());
-    seen.hosts = session::without_journal(seen.hosts, desired.id());
+    let mut observed = ran.observed.remembering(&known.unwrap_or_default());
+    observed.hosts = session::without_journal(observed.hosts, desired.id());
     let mut values = change.planned.clone();
     values.set("id", Value::string(desired.id()));
     for (name, value) in ran.found {
@@ -280,9 +280,9 @@ fn stored<K: Kind>(
             values.set(name, value);
         }
     }
-    K::set_seen(&mut values, desired, &seen);
+    K::set_seen(&mut values, desired, &observed);
     values.set("drift", Value::List(Vec::new()));
-    made(values, seen.store(), diagnostics)
+    made(values, observed.store(), diagnostics)
 }
 
 /// Implements Core's resource interface for a [`Kind`].
@@ -349,8 +349,8 @@ impl<K: Kind> Resource for HostResource<K> {
         delete::delete::<K>(&self.shared.get(), current).await
     }
 
-    async fn import(&self, wanted: Import) -> Outcome {
+    async fn import(&self, desired: Import) -> Outcome {
         let (kind, schema) = (K::Desired::KIND, K::schema());
-        import::import(&self.shared.get(), kind, &schema, &wanted).await
+        import::import(&self.shared.get(), kind, &schema, &desired).await
     }
 }

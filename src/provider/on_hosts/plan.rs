@@ -128,13 +128,13 @@ async fn observe<K: Kind>(
     let owner = desired.owner();
     let request = |key: &_| K::request(desired, key, Stage::PlanCreation);
     let mut facts = probe(hosts, &owner, request, diagnostics).await;
-    creation::leave_made(hosts, &mut facts, &desired.creation_fingerprint());
-    creation::take_ports(hosts, &desired.wanted_ports(), diagnostics);
+    creation::drop_finished(hosts, &mut facts, &desired.creation_fingerprint());
+    creation::take_ports(hosts, &desired.claimed_ports(), diagnostics);
     match creation::plan(hosts, &owner, K::Desired::WHAT, &facts, diagnostics) {
         Ok(id) => view.replaced = id,
         Err(protected) => return diagnostics.extend(protected),
     }
-    view.seen = Observed::of(facts);
+    view.observed = Observed::of(facts);
     K::ask(target, Stage::PlanCreation, view, config, diagnostics).await;
 }
 
@@ -163,7 +163,7 @@ async fn plan_change<K: Kind>(
         common::warn_unannounced(&what, K::MAY, &unknown, diagnostics);
         return Consent::default();
     };
-    let wanted = match &before {
+    let configured = match &before {
         Some(before) => desired.clone().succeeding(before),
         None => desired.clone(),
     };
@@ -171,13 +171,14 @@ async fn plan_change<K: Kind>(
         before,
         known: known.clone(),
         // Core also plans an update before a destroy, which can succeed only with this setting.
-        is_forgiving: stores_settings || planned.get("forget_unreachable").as_bool() == Some(true),
-        ..View::of(wanted, known.clone())
+        stores_settings_only: stores_settings
+            || planned.get("forget_unreachable").as_bool() == Some(true),
+        ..View::of(configured, known.clone())
     };
-    if let Some(target) = target::<K>(setup, read, &view.wanted, diagnostics) {
+    if let Some(target) = target::<K>(setup, read, &view.desired, diagnostics) {
         observe_rerouted::<K>(&target, prior, read, &mut view, diagnostics).await;
-        let former = view.before.as_ref().map(OnHosts::wanted_ports);
-        let mut ports = view.wanted.wanted_ports();
+        let former = view.before.as_ref().map(OnHosts::claimed_ports);
+        let mut ports = view.desired.claimed_ports();
         ports.retain(|(_, port)| {
             let mut former = former.iter().flatten();
             !former.any(|(_, former)| former == port)
@@ -221,7 +222,7 @@ async fn plan_change<K: Kind>(
     // The refreshed status describes the prior configuration, even if an interrupted apply left no steps.
     let is_changed = view.before.is_some_and(|before| before.is_other(desired));
     // An apply that reaches a host by a new route reports the status that it finds there.
-    if has_steps || view.is_rerouted || is_changed {
+    if has_steps || view.connection_changed || is_changed {
         common::unknown(planned, &["status"]);
     }
     if has_drift || planned != prior {
@@ -245,7 +246,7 @@ fn guard<D: OnHosts>(
     diagnostics: &mut Diagnostics,
 ) {
     let uncertain = nodes::uncertain(prior.get("nodes"), config.get("nodes"));
-    let Some(spare) = before.dies_without(&uncertain, known) else {
+    let Some(spare) = before.tolerance_exceeded_by(&uncertain, known) else {
         return;
     };
     let (what, count) = (titled::<D>(before.name().as_str()), before.nodes().len());
@@ -272,7 +273,7 @@ async fn observe_rerouted<K: Kind>(
     diagnostics: &mut Diagnostics,
 ) {
     let way = nodes::rerouted(prior.get("nodes"), &read.nodes.entries);
-    view.is_rerouted = !way.is_empty();
+    view.connection_changed = !way.is_empty();
     let Ok(hosts) = Hosts::new(target.hosts.context(), &way) else {
         return;
     };
@@ -289,5 +290,5 @@ async fn observe_rerouted<K: Kind>(
             diagnostics.push(warning.at(Path::attribute("nodes").key(key.as_str())));
         }
     }
-    view.seen.hosts.extend(facts);
+    view.observed.hosts.extend(facts);
 }

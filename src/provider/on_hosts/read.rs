@@ -49,21 +49,21 @@ pub(super) async fn read<K: Kind>(setup: &Setup, current: Current) -> Outcome {
     if is_refused {
         return Outcome::unchanged(current, diagnostics);
     }
-    if K::Desired::is_gone(&view.seen) {
+    if K::Desired::is_gone(&view.observed) {
         // An interrupted removal may not have notified related resources, and no object is left to destroy.
         diagnostics.extend(K::after_removal(&target).await);
         return gone(diagnostics);
     }
     let mut values = current.state;
     K::drop_outdated(&mut values);
-    K::set_seen(&mut values, desired, &view.seen);
+    K::set_seen(&mut values, desired, &view.observed);
     if values.get("change_plan").is_null() {
         values.set("change_plan", Value::List(Vec::new()));
     }
-    let private = if desired.is_same(&view.seen, &before) {
+    let private = if desired.is_same(&view.observed, &before) {
         current.private
     } else {
-        view.seen.store()
+        view.observed.store()
     };
     made(values, private, diagnostics)
 }

@@ -26,7 +26,7 @@ pub(crate) trait Steps: Kind {
     type Step: Clone + Debug + Display + PartialEq + Send + Sync + 'static;
 
     /// The remaining steps, and the reasons why others are blocked.
-    fn plan(desired: &Self::Desired, seen: &Observed) -> (Vec<Self::Step>, Vec<String>);
+    fn plan(desired: &Self::Desired, observed: &Observed) -> (Vec<Self::Step>, Vec<String>);
 
     /// The node on whose host the step runs.
     fn node(step: &Self::Step) -> &NodeKey;
@@ -45,7 +45,7 @@ struct Taking<'a, K: Steps> {
 
 /// Performs steps until none is left.
 pub(crate) async fn take_all<K: Steps>(job: Job<'_, K::Desired>, limits: Limits) -> Ran {
-    let last = Mutex::new(job.view.seen.clone());
+    let last = Mutex::new(job.view.observed.clone());
     let taking = Taking::<K> {
         job,
         last,
@@ -54,7 +54,7 @@ pub(crate) async fn take_all<K: Steps>(job: Job<'_, K::Desired>, limits: Limits)
     let result = run(&taking, limits).await;
     Ran {
         result,
-        seen: taking.last.into_inner().unwrap_or_default(),
+        observed: taking.last.into_inner().unwrap_or_default(),
         exists: false,
         found: Vec::new(),
     }
@@ -73,8 +73,8 @@ impl<K: Steps> Work for Taking<'_, K> {
             announced,
             ..
         } = &self.job;
-        let (seen, failure) = see_all::<K>(&target.hosts, desired, locked).await?;
-        let (mut steps, blocked) = K::plan(desired, &seen);
+        let (observed, failure) = see_all::<K>(&target.hosts, desired, locked).await?;
+        let (mut steps, blocked) = K::plan(desired, &observed);
         steps.retain(|step| announced.is_some() || !K::is_claim(step));
         // Apply the change to reachable hosts before waiting for the rest, so that a dead host delays no other.
         let goes_on = self.is_first.swap(false, Ordering::Relaxed)
@@ -83,7 +83,7 @@ impl<K: Steps> Work for Taking<'_, K> {
         if let Some(error) = failure.filter(|_| !goes_on) {
             return Err(error);
         }
-        *held(&self.last) = seen;
+        *held(&self.last) = observed;
         Ok(Next {
             wave: steps.clone(),
             left: steps,

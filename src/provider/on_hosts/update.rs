@@ -57,10 +57,10 @@ pub(super) async fn update<K: Kind>(setup: &Setup, mut change: Change) -> Outcom
 /// The intermediate plans for moving several nodes. Each moves one more node.
 async fn intermediate_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Value> {
     let read = |values| K::read(values, &setup.archives(), &mut Diagnostics::new()).desired;
-    let Some((before, wanted)) = read(&change.prior).zip(read(&change.planned)) else {
+    let Some((before, configured)) = read(&change.prior).zip(read(&change.planned)) else {
         return Vec::new();
     };
-    if before.moves(&wanted).len() < 2 {
+    if before.moves(&configured).len() < 2 {
         return Vec::new();
     }
     let target = ready(setup).and_then(|context| Target::read::<K>(&context, &change.planned));
@@ -76,7 +76,7 @@ async fn intermediate_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Valu
     let planned = |desired: K::Desired| {
         let mut planned = change.planned.clone();
         let mut nodes = planned.get("nodes").as_map().cloned().unwrap_or_default();
-        for key in desired.moves(&wanted) {
+        for key in desired.moves(&configured) {
             let former = change.prior.get("nodes").get(key.as_str());
             nodes.insert(key.to_string(), former.clone());
         }
@@ -84,7 +84,7 @@ async fn intermediate_plans<K: Kind>(setup: &Setup, change: &Change) -> Vec<Valu
         K::set_derived(&mut planned, &desired);
         planned
     };
-    let intermediate = before.intermediate(&wanted, &Observed::of(facts), &known);
+    let intermediate = before.intermediate(&configured, &Observed::of(facts), &known);
     intermediate.into_iter().map(planned).collect()
 }
 
@@ -129,9 +129,9 @@ async fn try_update<K: Kind>(
     }
     let lost = before
         .as_ref()
-        .map(|before| desired.lost(before, &view.seen));
+        .map(|before| desired.lost(before, &view.observed));
     let lost = lost.unwrap_or_default();
-    let mut lockable = view.seen.hosts.clone();
+    let mut lockable = view.observed.hosts.clone();
     lockable.retain(|key, fact| fact.known().is_some() || !lost.contains(key));
     let locked = session::lock(hosts, &desired.owner(), &lockable)
         .await
@@ -162,7 +162,7 @@ async fn try_update<K: Kind>(
         failure.severity = Severity::Warning;
         diagnostics.push(failure);
     }
-    let not_applied = before.map(|before| before.not_applied(desired, &ran.seen));
+    let not_applied = before.map(|before| before.not_applied(desired, &ran.observed));
     if let Some(reasons) = not_applied.filter(|reasons| !reasons.is_empty()) {
         return Err(diagnostics::blocked(&what, &reasons, next).into());
     }

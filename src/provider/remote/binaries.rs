@@ -113,8 +113,8 @@ impl<'a> Route<'a> {
             architecture,
         };
         let downloads = &hosts.context().downloads;
-        let wanted = installation.archives.wanted(&release);
-        let checksum = downloads.checksum(&release, wanted.as_ref()).await?;
+        let desired = installation.archives.wanted(&release);
+        let checksum = downloads.checksum(&release, desired.as_ref()).await?;
         if downloads.direct_url(&release).is_none() {
             downloads.archive(&release, Some(&checksum)).await?;
         }

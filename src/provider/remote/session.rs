@@ -40,7 +40,12 @@ const LOST_MS: i64 = 15 * 60 * 1000;
 /// Drops the journal entries of finished creations, so that a run treats them as existing resources. An entry is kept
 /// if its result may have been lost: it is recent, has the same configuration and origin, and is in no state of this
 /// run. If a host lacks the resource, it was deleted since, and the entry is on a host that was down at the time.
-pub(crate) fn leave_made(facts: &mut Facts, origin: &str, fingerprint: &str, in_state: &InState) {
+pub(crate) fn drop_finished(
+    facts: &mut Facts,
+    origin: &str,
+    fingerprint: &str,
+    in_state: &InState,
+) {
     let hosts = facts.values().filter_map(Fact::known);
     let owners = hosts.map(|host| host.owner.as_ref().map(|owner| owner.id.clone()));
     let owners: Vec<Option<String>> = owners.collect();
@@ -384,22 +389,22 @@ mod tests {
             Fact::Known(host)
         };
         let nothing = InState::default();
-        let seen = |origin: &str, hosts| {
+        let observed = |origin: &str, hosts| {
             let mut facts = facts(hosts);
-            leave_made(&mut facts, origin, "w", &nothing);
+            drop_finished(&mut facts, origin, "w", &nothing);
             id(&facts).map(str::to_owned)
         };
         assert_eq!(seen("ops", [made(), made(), made()]).as_deref(), Some("1"));
         assert_eq!(seen("another", [made(), made(), made()]), None);
         let mut other = facts([made(), made(), made()]);
-        leave_made(&mut other, "ops", "another", &nothing);
+        drop_finished(&mut other, "ops", "another", &nothing);
         assert_eq!(id(&other), None);
         // It stands in a state, or the user would have noticed a lost answer long ago.
         let in_state = InState::default();
         let object = Value::object([("id", Value::string("1"))]);
         in_state.note("etcd_cluster/k8s".to_owned(), &object);
         let mut known = facts([made(), made(), made()]);
-        leave_made(&mut known, "ops", "w", &in_state);
+        drop_finished(&mut known, "ops", "w", &in_state);
         assert_eq!(id(&known), None);
         // Deleted while one host was away, and that one has its entry still.
         assert_eq!(

@@ -140,9 +140,9 @@ impl ArtifactError {
         match self {
             Self::Factory(error) => error.hint(),
             Self::Proxmox(error) => match error.kind() {
-                proxmox::Kind::Fingerprint { seen } => format!(
+                proxmox::Kind::Fingerprint { observed } => format!(
                     "compare it with the fingerprint in the node's web interface. If they \
-                     match, set fingerprint = \"{seen}\" in the provider's proxmox block."
+                     match, set fingerprint = \"{observed}\" in the provider's proxmox block."
                 ),
                 _ => error.hint(),
             },

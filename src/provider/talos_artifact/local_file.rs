@@ -35,15 +35,15 @@ pub(super) async fn observe(
         let previous = previous.and_then(|fact| fact.known()?.clone());
         let is_destination = desired.local_file.as_ref() == Some(path);
         let file = PathBuf::from(path);
-        let seen = tokio::task::spawn_blocking(move || {
-            let seen = inspect(&file, previous)?;
-            if seen.is_none() && is_destination {
+        let observed = tokio::task::spawn_blocking(move || {
+            let observed = inspect(&file, previous)?;
+            if observed.is_none() && is_destination {
                 check_creatable(&file)?;
             }
-            Ok::<_, io::Error>(seen)
+            Ok::<_, io::Error>(observed)
         });
-        let fact = match seen.await.expect("reading a file does not panic") {
-            Ok(seen) => Fact::Known(seen),
+        let fact = match observed.await.expect("reading a file does not panic") {
+            Ok(observed) => Fact::Known(observed),
             Err(error) => Fact::Unknown(error.to_string()),
         };
         found.insert(path.clone(), fact);
@@ -71,8 +71,9 @@ fn inspect(
         return Err(io::Error::other("it is not a regular file"));
     }
     let changed_at = Some((metadata.ctime(), metadata.ctime_nsec()));
-    let unchanged =
-        previous.filter(|seen| seen.changed_at == changed_at && seen.size_bytes == metadata.len());
+    let unchanged = previous.filter(|observed| {
+        observed.changed_at == changed_at && observed.size_bytes == metadata.len()
+    });
     if unchanged.is_some() {
         return Ok(unchanged);
     }
@@ -102,8 +103,8 @@ fn check_creatable(path: &Path) -> io::Result<()> {
 pub(super) async fn sha256(path: &str) -> Result<Option<String>, Error> {
     let path = PathBuf::from(path);
     blocking(move || {
-        let seen = inspect(&path, None).map_err(|source| Error::Local { path, source })?;
-        Ok(seen.and_then(|seen| seen.sha256))
+        let observed = inspect(&path, None).map_err(|source| Error::Local { path, source })?;
+        Ok(observed.and_then(|observed| observed.sha256))
     })
     .await
 }

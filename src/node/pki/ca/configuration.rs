@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use formats::issuer::is_name_of_ca;
+use formats::issuer::is_reserved_ca_name;
 use rcgen::KeyPair;
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
@@ -79,7 +79,7 @@ impl Configuration {
     /// Whether the CA has a reserved name. A CA that an older version created gets one at its next
     /// apply.
     pub(crate) fn has_reserved_name(&self) -> bool {
-        self.dns_names.iter().any(|name| is_name_of_ca(name))
+        self.dns_names.iter().any(|name| is_reserved_ca_name(name))
     }
 
     /// The name that the local helper verifies in the CA's certificate: preferably the reserved
@@ -87,7 +87,7 @@ impl Configuration {
     pub(super) fn own_name(&self) -> Result<&str, Failed> {
         self.dns_names
             .iter()
-            .find(|name| is_name_of_ca(name))
+            .find(|name| is_reserved_ca_name(name))
             .or_else(|| self.dns_names.iter().find(|name| *name == LOCALHOST))
             .or_else(|| {
                 self.dns_names

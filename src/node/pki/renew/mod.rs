@@ -20,7 +20,7 @@ use std::{
 };
 
 use formats::{
-    issuer::{IssuerFile, name_of_ca},
+    issuer::{IssuerFile, reserved_ca_name},
     timestamp::rfc3339,
 };
 use futures::{StreamExt as _, stream::FuturesUnordered};
@@ -317,7 +317,7 @@ fn known_name(root: &Root, issuer: &IssuerFile) -> Option<String> {
         .flatten();
     named
         .filter(|named| named.root == issuer.fingerprint)
-        .map(|_| name_of_ca(&issuer.name))
+        .map(|_| reserved_ca_name(&issuer.name))
 }
 
 /// Checks whether the CA now presents its reserved name, and records that. An unreachable CA is
@@ -327,7 +327,7 @@ async fn learn_name(root: &Root, path: &str) {
         return;
     };
     let is_known = known_name(root, &issuer).is_some() || !root.at(ledger::HOME).is_dir();
-    let name = name_of_ca(&issuer.name);
+    let name = reserved_ca_name(&issuer.name);
     if is_known || probe(root, &issuer, Some(&name)).await.is_err() {
         return;
     }

@@ -88,8 +88,8 @@ impl Notes {
         let is_wanted = |mark: &&Restored| {
             mark.trigger.is_some() && mark.trigger.as_deref() == desired.restore_trigger()
         };
-        let wanted = done.clone().find(is_wanted).cloned();
-        wanted.or(own).or_else(|| done.next().cloned())
+        let configured = done.clone().find(is_wanted).cloned();
+        configured.or(own).or_else(|| done.next().cloned())
     }
 
     /// The member that another tool runs on the host of a node.

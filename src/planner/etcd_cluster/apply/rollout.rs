@@ -47,19 +47,19 @@ impl<'a> Rollout<'a> {
     }
 
     /// The next task, given the latest observation; `None` when the apply is finished.
-    pub fn next_task(&mut self, seen: &Observed) -> Option<Result<Task, Halt>> {
+    pub fn next_task(&mut self, observed: &Observed) -> Option<Result<Task, Halt>> {
         self.target = None;
         loop {
             match self.stages.pop_front()? {
                 Stage::Perform(task) => {
                     if let Task::Converge(target) = &task {
-                        self.remember_machines(&target.desired, seen);
+                        self.remember_machines(&target.desired, observed);
                         self.target = Some(target.clone());
                     }
                     return Some(Ok(task));
                 }
                 Stage::Decide(decision, desired) => {
-                    match decision(&self.progress(seen), &desired) {
+                    match decision(&self.progress(observed), &desired) {
                         Ok(stages) => {
                             self.stages = stages.into_iter().chain(self.stages.drain(..)).collect();
                         }
@@ -87,11 +87,11 @@ impl<'a> Rollout<'a> {
     }
 
     /// Replaces the remaining stages by the rollbacks. A rollback that fails does not stop the next one.
-    pub fn fail(&mut self, failure: Failure, seen: &Observed) {
+    pub fn fail(&mut self, failure: Failure, observed: &Observed) {
         if std::mem::replace(&mut self.has_failed, true) {
             return;
         }
-        let (progress, mut stages) = (self.progress(seen), VecDeque::new());
+        let (progress, mut stages) = (self.progress(observed), VecDeque::new());
         if let Some(target) = &self.target {
             stages.extend(
                 ROLLBACKS
@@ -111,15 +111,15 @@ impl<'a> Rollout<'a> {
         Some(target.desired.version.clone())
     }
 
-    fn progress<'b>(&'b self, seen: &'b Observed) -> Progress<'b> {
+    fn progress<'b>(&'b self, observed: &'b Observed) -> Progress<'b> {
         Progress {
             view: self.view,
-            seen,
+            observed,
             is_creation: self.consent.is_none(),
         }
     }
 
-    fn remember_machines(&mut self, desired: &Desired, seen: &Observed) {
+    fn remember_machines(&mut self, desired: &Desired, observed: &Observed) {
         // A node that moves is identified by the machine that it was on.
         let moves = |key: &NodeKey| {
             desired
@@ -128,13 +128,13 @@ impl<'a> Rollout<'a> {
                 .iter()
                 .any(|former| former.key == *key)
         };
-        let seen = seen
+        let observed = observed
             .hosts
             .iter()
             .filter(|(key, fact)| fact.known().is_some() && !moves(key));
         self.machines
             .hosts
-            .extend(seen.map(|(key, fact)| (key.clone(), fact.clone())));
+            .extend(observed.map(|(key, fact)| (key.clone(), fact.clone())));
     }
 }
 
@@ -154,8 +154,8 @@ mod tests {
         }
     }
 
-    fn next(rollout: &mut Rollout<'_>, seen: &Observed) -> String {
-        match rollout.next_task(seen) {
+    fn next(rollout: &mut Rollout<'_>, observed: &Observed) -> String {
+        match rollout.next_task(observed) {
             Some(Ok(Task::Converge(target))) => format!(
                 "converge {} after {:?}",
                 target.desired.version,
@@ -175,8 +175,8 @@ mod tests {
     #[test]
     fn each_version_hop_waits_for_the_one_before() {
         let view = upgrade();
-        let mut rollout = Rollout::new(&view, &view.wanted, Some(Consent::default()));
-        let tasks = [(); 4].map(|()| next(&mut rollout, &view.seen));
+        let mut rollout = Rollout::new(&view, &view.desired, Some(Consent::default()));
+        let tasks = [(); 4].map(|()| next(&mut rollout, &view.observed));
         assert_eq!(
             tasks,
             [
@@ -191,29 +191,29 @@ mod tests {
     #[test]
     fn only_a_failed_step_rolls_the_first_upgraded_member_back() {
         let view = upgrade();
-        let mut seen = view.seen.clone();
-        silence(&mut seen, "2");
-        unit_mut(&mut seen, "2").exec_start = vec!["/opt/bin/etcd-3.6.16".to_owned()];
+        let mut observed = view.observed.clone();
+        silence(&mut observed, "2");
+        unit_mut(&mut observed, "2").exec_start = vec!["/opt/bin/etcd-3.6.16".to_owned()];
         let failed = |failure| {
-            let mut rollout = Rollout::new(&view, &view.wanted, Some(Consent::default()));
-            next(&mut rollout, &view.seen);
-            rollout.fail(failure, &view.seen);
+            let mut rollout = Rollout::new(&view, &view.desired, Some(Consent::default()));
+            next(&mut rollout, &view.observed);
+            rollout.fail(failure, &view.observed);
             rollout
         };
-        assert_eq!(next(&mut failed(Failure::Other), &seen), "None");
+        assert_eq!(next(&mut failed(Failure::Other), &observed), "None");
 
         let mut rollout = failed(Failure::Step);
-        assert_eq!(next(&mut rollout, &seen), "observe");
-        assert_eq!(next(&mut rollout, &seen), "converge 3.5.35 after None");
+        assert_eq!(next(&mut rollout, &observed), "observe");
+        assert_eq!(next(&mut rollout, &observed), "converge 3.5.35 after None");
         assert_eq!(rollout.rollback_version(), Some(Version::new(3, 5, 35)));
         assert_ne!(rollout.guards().announced, Some(Consent::default()));
-        assert_eq!(next(&mut rollout, &seen), "None");
+        assert_eq!(next(&mut rollout, &observed), "None");
 
         // A second member runs the new version, so the first one is no canary.
-        "3.6.16".clone_into(&mut etcd_mut(&mut seen, "3").version);
+        "3.6.16".clone_into(&mut etcd_mut(&mut observed, "3").version);
         let mut rollout = failed(Failure::Step);
         assert_eq!(
-            [(); 2].map(|()| next(&mut rollout, &seen)),
+            [(); 2].map(|()| next(&mut rollout, &observed)),
             ["observe", "None"]
         );
     }
@@ -223,12 +223,12 @@ mod tests {
         let view = view(&desired(3), |next| {
             next.issuer.name = Name::parse("next").expect("a name");
         });
-        let mut rollout = Rollout::new(&view, &view.wanted, Some(Consent::default()));
-        assert_eq!(next(&mut rollout, &view.seen), "install roots");
-        assert_eq!(next(&mut rollout, &view.seen), "observe");
-        assert!(next(&mut rollout, &view.seen).starts_with("converge"));
+        let mut rollout = Rollout::new(&view, &view.desired, Some(Consent::default()));
+        assert_eq!(next(&mut rollout, &view.observed), "install roots");
+        assert_eq!(next(&mut rollout, &view.observed), "observe");
+        assert!(next(&mut rollout, &view.observed).starts_with("converge"));
         assert_eq!(
-            next(&mut rollout, &view.seen),
+            next(&mut rollout, &view.observed),
             "Some(Err(Blocked(BothRootsNotTrusted)))"
         );
     }

@@ -162,24 +162,24 @@ mod tests {
     #[test]
     fn only_disruptive_steps_need_consent() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        stop(&mut seen, "2");
-        assert!(run(Some(&[])).next(&desired, &seen, false).is_ok());
-        lose_data(&desired, &mut seen, "3");
-        let mut seen = observed(&desired);
-        lose_data(&desired, &mut seen, "3");
-        let plan = run(None).next(&desired, &seen, false).expect("a plan");
+        let mut facts = observed(&desired);
+        stop(&mut facts, "2");
+        assert!(run(Some(&[])).next(&desired, &facts, false).is_ok());
+        lose_data(&desired, &mut facts, "3");
+        let mut facts = observed(&desired);
+        lose_data(&desired, &mut facts, "3");
+        let plan = run(None).next(&desired, &facts, false).expect("a plan");
         let step = &plan.steps[0];
-        let refused = run(Some(&[])).next(&desired, &seen, false);
+        let refused = run(Some(&[])).next(&desired, &facts, false);
         let refused = refused.expect_err("the step was not announced");
         assert!(refused.why.contains(&step.to_string()), "{refused:?}");
-        assert!(run(Some(&[step])).next(&desired, &seen, false).is_ok());
+        assert!(run(Some(&[step])).next(&desired, &facts, false).is_ok());
     }
 
     #[test]
     fn consent_survives_the_private_state_and_covers_one_target() {
         let (desired, node) = (desired(3), key("2"));
-        let seen = observed(&desired);
+        let facts = observed(&desired);
         let restart = |version: &str| Step::RestartMember {
             node: node.clone(),
             tolerance: Some(0),
@@ -187,8 +187,8 @@ mod tests {
             version: Some(version.to_owned()),
         };
         let consent: Consent = restart("3.6.16").grant().into_iter().collect();
-        let planned = seen.store_planned(&seen.store(), &consent);
-        assert_eq!(Observed::load(&planned), Ok(Some(seen.clone())));
+        let planned = facts.store_planned(&facts.store(), &consent);
+        assert_eq!(Observed::load(&planned), Ok(Some(facts.clone())));
         let loaded = Observed::load_consent(&planned);
         let covers = |step: Step| {
             loaded
@@ -198,20 +198,20 @@ mod tests {
         assert!(covers(restart("3.6.16")) && !covers(restart("3.7.3")));
         // A failed apply leaves the planned private state behind, and the next plan must not inherit its consent.
         assert_eq!(
-            seen.store_planned(&planned, &Consent::default()),
-            seen.store()
+            facts.store_planned(&planned, &Consent::default()),
+            facts.store()
         );
-        assert_eq!(Observed::load_consent(&seen.store()), Consent::default());
+        assert_eq!(Observed::load_consent(&facts.store()), Consent::default());
     }
 
     #[test]
     fn the_rollback_of_a_join_is_linted() {
         let desired = desired(3);
-        let (mut seen, joining) = (observed(&desired), BTreeSet::from([key("3")]));
-        assert_eq!(roll_back_join(&desired, &seen, &joining), Ok(Vec::new()));
-        silence(&mut seen, "3");
-        relist(&mut seen, |members| members[2].is_learner = true);
-        let steps = roll_back_join(&desired, &seen, &joining).expect("a rollback");
+        let (mut facts, joining) = (observed(&desired), BTreeSet::from([key("3")]));
+        assert_eq!(roll_back_join(&desired, &facts, &joining), Ok(Vec::new()));
+        silence(&mut facts, "3");
+        relist(&mut facts, |members| members[2].is_learner = true);
+        let steps = roll_back_join(&desired, &facts, &joining).expect("a rollback");
         assert!(
             matches!(
                 steps[..],
@@ -220,10 +220,10 @@ mod tests {
             "{steps:?}"
         );
         for node in ["1", "2", "3"] {
-            host_mut(&mut seen, node).owner = None;
+            host_mut(&mut facts, node).owner = None;
         }
         let refusal =
-            roll_back_join(&desired, &seen, &joining).expect_err("no host knows the cluster");
+            roll_back_join(&desired, &facts, &joining).expect_err("no host knows the cluster");
         assert!(
             refusal.why.contains("violates a safety rule"),
             "{refusal:?}"
@@ -233,33 +233,33 @@ mod tests {
     #[test]
     fn refuses_hosts_without_a_record_of_the_cluster() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
+        let mut facts = observed(&desired);
         for node in ["1", "2", "3"] {
-            host_mut(&mut seen, node).owner = None;
-            host_mut(&mut seen, node).files.clear();
+            host_mut(&mut facts, node).owner = None;
+            host_mut(&mut facts, node).files.clear();
         }
-        let refused = run(Some(&[])).next(&desired, &seen, false);
+        let refused = run(Some(&[])).next(&desired, &facts, false);
         let refused = refused.expect_err("it may be another disk");
         assert!(refused.why.starts_with("no reachable host"), "{refused:?}");
-        assert!(run(None).needs_every_host(&seen));
+        assert!(run(None).needs_every_host(&facts));
         assert!(!run(None).needs_every_host(&observed(&desired)));
     }
 
     #[test]
     fn healthy_peer_prefers_the_leader_and_skips_unhealthy_members() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        let leader = seen.hosts.keys().find(|key| seen.leads(key));
+        let mut facts = observed(&desired);
+        let leader = facts.hosts.keys().find(|key| facts.leads(key));
         let leader = leader.expect("one leads").clone();
         let other = desired.nodes.keys().find(|key| **key != leader);
         let other = other.expect("another").clone();
-        assert_eq!(healthy_peer(&desired, &seen, &other), Ok(&leader));
-        assert_ne!(healthy_peer(&desired, &seen, &leader), Ok(&leader));
-        lose(&mut seen, leader.as_str());
+        assert_eq!(healthy_peer(&desired, &facts, &other), Ok(&leader));
+        assert_ne!(healthy_peer(&desired, &facts, &leader), Ok(&leader));
+        lose(&mut facts, leader.as_str());
         for key in desired.nodes.keys().filter(|key| **key != leader) {
-            silence(&mut seen, key.as_str());
+            silence(&mut facts, key.as_str());
         }
-        assert!(healthy_peer(&desired, &seen, &other).is_err());
+        assert!(healthy_peer(&desired, &facts, &other).is_err());
     }
 
     #[test]

@@ -11,7 +11,7 @@ use crate::{
     },
     name::NodeKey,
     observation::facts::{CertificateFact, HostFacts},
-    pki::renewal::{is_late, lives_otherwise},
+    pki::renewal::{has_other_lifetime, is_late},
 };
 
 pub(super) fn certificates(
@@ -67,7 +67,7 @@ pub(super) fn certificates(
             ));
         } else if sorted(&certificate.dns_names) != expected_names.dns_names
             || !has_addresses(role, &ip_addresses, &expected_names.ip_addresses)
-            || lives_otherwise(certificate, desired.certificate_lifetime_s)
+            || has_other_lifetime(certificate, desired.certificate_lifetime_s)
             || desired.change.replaced.contains(&certificate.fingerprint)
         {
             found.push(requested(remedy));

@@ -107,27 +107,27 @@ mod tests {
     /// A cluster in which member 2 raised the alarm. The sizes apply to all databases and are in MiB.
     fn full(file: u64, used: u64) -> (Desired, Observed) {
         let desired = desired(3);
-        let mut seen = observed(&desired);
+        let mut facts = observed(&desired);
         for node in ["1", "2", "3"] {
-            let etcd = etcd_mut(&mut seen, node);
+            let etcd = etcd_mut(&mut facts, node);
             etcd.alarms = vec![(id(&key("2")), "NOSPACE".to_owned())];
             (etcd.database_size_bytes, etcd.database_used_bytes) = (file << 20, used << 20);
         }
-        (desired, seen)
+        (desired, facts)
     }
 
-    fn actions(desired: &Desired, seen: &Observed) -> Vec<String> {
-        let steps = plan(desired, seen).steps.into_iter();
+    fn actions(desired: &Desired, observed: &Observed) -> Vec<String> {
+        let steps = plan(desired, observed).steps.into_iter();
         let actions = steps.filter(|step| !matches!(step, Step::AwaitHealthy { .. }));
         actions.map(|step| step.to_string()).collect()
     }
 
     #[test]
     fn disarms_the_alarm_below_the_quota() {
-        let (desired, seen) = full(100, 100);
-        assert_eq!(actions(&desired, &seen), ["disarm the NOSPACE alarm"]);
+        let (desired, observed) = full(100, 100);
+        assert_eq!(actions(&desired, &observed), ["disarm the NOSPACE alarm"]);
         assert_eq!(
-            drift(&desired, &seen),
+            drift(&desired, &observed),
             [
                 "node 2 (10.0.1.12): etcd-k8s-2 refuses writes: the NOSPACE alarm is still active, although its database is \
              below the quota"
@@ -137,8 +137,8 @@ mod tests {
 
     #[test]
     fn defragments_one_member_at_a_time_before_disarming() {
-        let (desired, mut seen) = full(2040, 100);
-        let defragments = actions(&desired, &seen);
+        let (desired, mut observed) = full(2040, 100);
+        let defragments = actions(&desired, &observed);
         assert_eq!(
             defragments,
             [
@@ -148,10 +148,10 @@ mod tests {
                 "defragment the database of node 1; 0 further failures tolerated meanwhile",
             ]
         );
-        etcd_mut(&mut seen, "2").database_size_bytes = 100 << 20;
+        etcd_mut(&mut observed, "2").database_size_bytes = 100 << 20;
         // The other members would raise the alarm again immediately.
         assert!(
-            !actions(&desired, &seen)
+            !actions(&desired, &observed)
                 .iter()
                 .any(|step| step.starts_with("disarm"))
         );
@@ -159,19 +159,19 @@ mod tests {
 
     #[test]
     fn defragments_before_the_alarm_is_raised() {
-        let (desired, mut seen) = full(2040, 100);
+        let (desired, mut observed) = full(2040, 100);
         for node in ["1", "2", "3"] {
-            etcd_mut(&mut seen, node).alarms.clear();
+            etcd_mut(&mut observed, node).alarms.clear();
         }
         let why = "node 2 (10.0.1.12): the database of etcd-k8s-2 is near its quota and needs defragmentation";
-        assert_eq!(drift(&desired, &seen)[1], why);
-        assert_eq!(actions(&desired, &seen).len(), 4);
+        assert_eq!(drift(&desired, &observed)[1], why);
+        assert_eq!(actions(&desired, &observed).len(), 4);
     }
 
     #[test]
     fn plans_nothing_if_no_space_is_reclaimable() {
-        let (desired, seen) = full(2040, 2040);
-        assert_eq!(actions(&desired, &seen), [""; 0]);
-        assert_eq!(drift(&desired, &seen), [""; 0]);
+        let (desired, observed) = full(2040, 2040);
+        assert_eq!(actions(&desired, &observed), [""; 0]);
+        assert_eq!(drift(&desired, &observed), [""; 0]);
     }
 }

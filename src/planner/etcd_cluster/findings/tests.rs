@@ -36,8 +36,8 @@ fn check(change: impl Fn(&mut Observed), expected: &Expect) {
 }
 
 fn remove(path: &'static str) -> impl Fn(&mut Observed) {
-    move |seen| {
-        let host = host_mut(seen, "2");
+    move |observed| {
+        let host = host_mut(observed, "2");
         assert!(host.files.remove(path).is_some(), "{path}");
     }
 }
@@ -58,10 +58,10 @@ fn drift_sentences_do_not_change_over_time() {
     let desired = desired(3);
     let mut one = observed(&desired);
     let mut other = observed(&desired);
-    for seen in [&mut one, &mut other] {
-        stop(seen, "2");
-        edit(seen, "3", "/etc/etcd/etcd-k8s-3-conf.yaml", "250", "251");
-        host_mut(seen, "1").users.clear();
+    for facts in [&mut one, &mut other] {
+        stop(facts, "2");
+        edit(facts, "3", "/etc/etcd/etcd-k8s-3-conf.yaml", "250", "251");
+        host_mut(facts, "1").users.clear();
     }
     for node in ["1", "2", "3"] {
         let host = host_mut(&mut other, node);
@@ -82,16 +82,16 @@ fn drift_sentences_do_not_change_over_time() {
 fn reports_a_failing_renewal_within_hours() {
     let desired = desired(3);
     let reported = |hours: i64| {
-        let mut seen = observed(&desired);
-        let host = host_mut(&mut seen, "2");
+        let mut facts = observed(&desired);
+        let host = host_mut(&mut facts, "2");
         let certificate = host.certificates.get_mut(PEER).expect("a certificate");
         "https://10.0.1.10:9000: connection refused".clone_into(&mut certificate.renewal_error);
         certificate.renewal_fails_since_ms = NOW_MS;
         host.now_ms = NOW_MS + hours * 3_600_000;
         // An apply cannot open a port.
-        let plan = crate::etcd_cluster::plan(&desired, &seen);
+        let plan = crate::etcd_cluster::plan(&desired, &facts);
         assert_eq!(plan, crate::etcd_cluster::Plan::default());
-        sentences(&desired, &seen)
+        sentences(&desired, &facts)
     };
     assert_eq!(reported(1), Vec::<String>::new());
     expect!["2 (10.0.1.12): the peer certificate could not be renewed since 2026-09-21T15:13:20Z: https://10.0.1.10:9000: connection refused"].assert_eq(&reported(2).join("\n"));
@@ -100,9 +100,9 @@ fn reports_a_failing_renewal_within_hours() {
 #[test]
 fn reissues_all_expired_certificates_in_one_apply() {
     let desired = desired(3);
-    let mut seen = observed(&desired);
+    let mut facts = observed(&desired);
     for node in ["1", "2", "3"] {
-        let host = host_mut(&mut seen, node);
+        let host = host_mut(&mut facts, node);
         host.now_ms = host
             .certificates
             .values()
@@ -111,7 +111,7 @@ fn reissues_all_expired_certificates_in_one_apply() {
             .expect("some")
             + 1;
         // Members reject each other.
-        silence(&mut seen, node);
+        silence(&mut facts, node);
     }
     expect![[r#"
         issue the peer certificate of 1
@@ -125,16 +125,16 @@ fn reissues_all_expired_certificates_in_one_apply() {
         issue the client certificate of 3
         wait until 1, 2, 3 are healthy
     "#]]
-    .assert_eq(&planned(&desired, &seen));
+    .assert_eq(&planned(&desired, &facts));
 }
 
 #[test]
 fn an_unreachable_host_is_not_drift() {
-    check(|seen| lose(seen, "2"), &expect![[""]]);
-    let most = |seen: &mut Observed| {
-        lose(seen, "2");
-        lose(seen, "3");
-        without_quorum(seen);
+    check(|observed| lose(observed, "2"), &expect![[""]]);
+    let most = |observed: &mut Observed| {
+        lose(observed, "2");
+        lose(observed, "3");
+        without_quorum(observed);
     };
     check(most, &expect![[""]]);
 }
@@ -142,16 +142,16 @@ fn an_unreachable_host_is_not_drift() {
 #[test]
 fn finds_the_root_of_another_ca_of_the_same_name() {
     let desired = desired(3);
-    let mut seen = observed(&desired);
+    let mut facts = observed(&desired);
     let path = desired.issuer.root_path();
     // The ledger matches the file, because this provider also wrote the other CA's root.
     for node in ["1", "2", "3"] {
-        let host = host_mut(&mut seen, node);
+        let host = host_mut(&mut facts, node);
         let root = host.certificates.get_mut(&path).expect("a root");
         root.fingerprint = "f".repeat(64);
-        silence(&mut seen, node);
+        silence(&mut facts, node);
     }
-    let drift = sentences(&desired, &seen);
+    let drift = sentences(&desired, &facts);
     expect![[r#"
         1 (10.0.1.11): /etc/etcd/ssl/main-root_ca.crt is the root ffffffffffffffff, and that of the CA main is 4813494d137e1631
         1 (10.0.1.11): etcd-k8s-1 does not answer
@@ -165,12 +165,12 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
         prepare the host of 3
         wait until 1, 2, 3 are healthy
     "#]]
-    .assert_eq(&planned(&desired, &seen));
+    .assert_eq(&planned(&desired, &facts));
     // A root that is not known yet does not count as different.
     let mut unknown = desired.clone();
     unknown.issuer.fingerprint = None;
     assert!(
-        !sentences(&unknown, &seen)
+        !sentences(&unknown, &facts)
             .iter()
             .any(|line| line.contains("root"))
     );
@@ -180,19 +180,19 @@ fn finds_the_root_of_another_ca_of_the_same_name() {
 fn finds_inaccessible_binaries_and_directories() {
     let program = format!("{}/etcd", names::programs(&desired(3).spec.version));
     check(
-        |seen| file_mut(seen, "2", &program).mode = 0,
+        |observed| file_mut(observed, "2", &program).mode = 0,
         &expect![
             "2 (10.0.1.12): /opt/etcd/3.5.35/etcd has mode 0000 and owner root, wanted 0755 and root"
         ],
     );
     check(
-        |seen| file_mut(seen, "2", "/opt/etcd").mode = 0o700,
+        |observed| file_mut(observed, "2", "/opt/etcd").mode = 0o700,
         &expect!["2 (10.0.1.12): /opt/etcd has mode 0700 and owner root, wanted 0755 and root"],
     );
-    let unlinked = |seen: &mut Observed| {
+    let unlinked = |observed: &mut Observed| {
         let (link, _) = names::link(&desired(3).spec.version);
-        "/bin/true".clone_into(&mut file_mut(seen, "2", &link).link_target);
-        assert!(host_mut(seen, "3").files.remove(&link).is_some());
+        "/bin/true".clone_into(&mut file_mut(observed, "2", &link).link_target);
+        assert!(host_mut(observed, "3").files.remove(&link).is_some());
     };
     check(
         unlinked,
@@ -200,14 +200,14 @@ fn finds_inaccessible_binaries_and_directories() {
         2 (10.0.1.12): /opt/bin/etcd-3.5.35 does not lead to /opt/etcd/3.5.35/etcd
         3 (10.0.1.13): /opt/bin/etcd-3.5.35 is missing"#]],
     );
-    let shut = |seen: &mut Observed| {
+    let shut = |observed: &mut Observed| {
         for path in ["/etc/etcd", "/etc/etcd/ssl", "/var/lib/etcd"] {
-            file_mut(seen, "2", path).mode = 0o750;
+            file_mut(observed, "2", path).mode = 0o750;
         }
         // An administrator's directory that members can still traverse.
-        let issuers = file_mut(seen, "2", "/etc/etcd/issuers");
+        let issuers = file_mut(observed, "2", "/etc/etcd/issuers");
         (issuers.made, issuers.mode) = (false, 0o775);
-        let opt = file_mut(seen, "2", "/opt");
+        let opt = file_mut(observed, "2", "/opt");
         (opt.made, opt.mode) = (false, 0o700);
     };
     check(
@@ -219,11 +219,11 @@ fn finds_inaccessible_binaries_and_directories() {
             2 (10.0.1.12): /var/lib/etcd has mode 0750 and owner root, wanted 0711 and root"#]],
     );
     // Facts from older releases do not include directories.
-    let older = |seen: &mut Observed| {
+    let older = |observed: &mut Observed| {
         let directories = names::DIRECTORIES
             .map(|(path, _)| path.to_owned())
             .into_iter();
-        let host = host_mut(seen, "2");
+        let host = host_mut(observed, "2");
         for path in directories.chain(names::program_directories(&desired(3).spec.version)) {
             assert!(host.files.remove(&path).is_some(), "{path}");
         }
@@ -235,20 +235,20 @@ fn finds_inaccessible_binaries_and_directories() {
 fn records_each_cluster_that_uses_a_binary() {
     // The binaries were installed for another cluster. Without a ledger entry, they would be removed with it.
     let desired = desired(3);
-    let mut seen = observed(&desired);
-    for file in host_mut(&mut seen, "2").files.values_mut() {
+    let mut facts = observed(&desired);
+    for file in host_mut(&mut facts, "2").files.values_mut() {
         if file.sha256 == crate::host::rendered_file::sha256(b"etcd") {
             "etcd_cluster/other".clone_into(&mut file.owner);
         }
     }
-    assert_eq!(sentences(&desired, &seen), [""; 0]);
-    expect!["install etcd 3.5.35 on node 2\n"].assert_eq(&planned(&desired, &seen));
+    assert_eq!(sentences(&desired, &facts), [""; 0]);
+    expect!["install etcd 3.5.35 on node 2\n"].assert_eq(&planned(&desired, &facts));
 }
 
 #[test]
 fn finds_missing_host_prerequisites() {
     check(
-        |seen| host_mut(seen, "2").users.clear(),
+        |observed| host_mut(observed, "2").users.clear(),
         &expect!["2 (10.0.1.12): user etcd is missing"],
     );
     check(
@@ -259,15 +259,15 @@ fn finds_missing_host_prerequisites() {
         remove("/etc/etcd/issuers/main.json"),
         &expect!["2 (10.0.1.12): /etc/etcd/issuers/main.json is missing"],
     );
-    let edited = |seen: &mut Observed| {
-        "other".clone_into(&mut file_mut(seen, "2", "/etc/etcd/issuers/main.json").sha256);
+    let edited = |observed: &mut Observed| {
+        "other".clone_into(&mut file_mut(observed, "2", "/etc/etcd/issuers/main.json").sha256);
     };
     check(
         edited,
         &expect!["2 (10.0.1.12): /etc/etcd/issuers/main.json was edited"],
     );
-    let opened = |seen: &mut Observed| {
-        file_mut(seen, "2", "/var/lib/etcd/etcd-k8s-2").mode = 0o755;
+    let opened = |observed: &mut Observed| {
+        file_mut(observed, "2", "/var/lib/etcd/etcd-k8s-2").mode = 0o755;
     };
     check(
         opened,
@@ -275,10 +275,10 @@ fn finds_missing_host_prerequisites() {
             "2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2 has mode 0755 and owner etcd, wanted 0700 and etcd"
         ],
     );
-    let closed = |seen: &mut Observed| {
-        let root = file_mut(seen, "2", "/etc/etcd/ssl/main-root_ca.crt");
+    let closed = |observed: &mut Observed| {
+        let root = file_mut(observed, "2", "/etc/etcd/ssl/main-root_ca.crt");
         (root.mode, root.user) = (0o600, "nobody".to_owned());
-        file_mut(seen, "2", "/etc/etcd/issuers/main.json").mode = 0;
+        file_mut(observed, "2", "/etc/etcd/issuers/main.json").mode = 0;
     };
     check(
         closed,
@@ -287,15 +287,15 @@ fn finds_missing_host_prerequisites() {
         2 (10.0.1.12): /etc/etcd/ssl/main-root_ca.crt has mode 0600 and owner nobody, wanted 0644 and root"#]],
     );
     check(
-        |seen| host_mut(seen, "2").timer_helper = Some(false),
+        |observed| host_mut(observed, "2").timer_helper = Some(false),
         &expect![
             "2 (10.0.1.12): /opt/etcd-node/current/etcd-node, which renews certificates, is missing or does not start"
         ],
     );
-    let directory = |seen: &mut Observed| {
-        remove("/var/lib/etcd/etcd-k8s-2")(seen);
-        remove("/var/lib/etcd/etcd-k8s-2/member/wal")(seen);
-        stop(seen, "2");
+    let directory = |observed: &mut Observed| {
+        remove("/var/lib/etcd/etcd-k8s-2")(observed);
+        remove("/var/lib/etcd/etcd-k8s-2/member/wal")(observed);
+        stop(observed, "2");
     };
     check(
         directory,
@@ -315,15 +315,15 @@ fn finds_missing_or_modified_binaries() {
         remove("/opt/step/0.30.2/step"),
         &expect!["2 (10.0.1.12): /opt/step/0.30.2/step is missing"],
     );
-    let changed = |seen: &mut Observed| {
-        "other".clone_into(&mut file_mut(seen, "2", "/opt/etcd/3.5.35/etcd").sha256);
+    let changed = |observed: &mut Observed| {
+        "other".clone_into(&mut file_mut(observed, "2", "/opt/etcd/3.5.35/etcd").sha256);
     };
     check(
         changed,
         &expect!["2 (10.0.1.12): /opt/etcd/3.5.35/etcd is another program than the one installed"],
     );
-    let other = |seen: &mut Observed| {
-        "other".clone_into(&mut unit_mut(seen, "2").executable_sha256);
+    let other = |observed: &mut Observed| {
+        "other".clone_into(&mut unit_mut(observed, "2").executable_sha256);
     };
     check(
         other,
@@ -335,11 +335,11 @@ fn finds_missing_or_modified_binaries() {
 fn finds_binaries_from_a_different_archive() {
     let mut desired = desired(3);
     desired.archives = Archives::trusting("").expect("no checksums of one's own");
-    let mut seen = observed(&desired);
+    let mut facts = observed(&desired);
     for path in ["/opt/etcd/3.5.35", "/opt/step/0.30.2"] {
-        file_mut(&mut seen, "2", path).recorded_sha256 = "0".repeat(64);
+        file_mut(&mut facts, "2", path).recorded_sha256 = "0".repeat(64);
     }
-    let text = sentences(&desired, &seen).join("\n");
+    let text = sentences(&desired, &facts).join("\n");
     expect![[r#"
         2 (10.0.1.12): /opt/etcd/3.5.35 came out of an archive with the SHA-256 0000000000000000000000000000000000000000000000000000000000000000, wanted ca9f94cdc80be66923ef571d82b128819d0f5f3aa9f01522bafd991618ee29d1
         2 (10.0.1.12): /opt/step/0.30.2 came out of an archive with the SHA-256 0000000000000000000000000000000000000000000000000000000000000000, wanted abf5ffe9a39c01c7b4e777d50a96f30f33f5bd8eeafa2dfeef22b8a4abeee14a"#]].assert_eq(&text);
@@ -348,8 +348,13 @@ fn finds_binaries_from_a_different_archive() {
 #[test]
 fn finds_certificates() {
     let certificate = |change: fn(&mut crate::observation::facts::CertificateFact)| {
-        move |seen: &mut Observed| {
-            change(host_mut(seen, "2").certificates.get_mut(PEER).expect(PEER));
+        move |observed: &mut Observed| {
+            change(
+                host_mut(observed, "2")
+                    .certificates
+                    .get_mut(PEER)
+                    .expect(PEER),
+            );
         }
     };
     check(
@@ -439,17 +444,17 @@ fn finds_certificates() {
 
 #[test]
 fn finds_edits_and_names_the_options() {
-    let options = |seen: &mut Observed| {
+    let options = |observed: &mut Observed| {
         edit(
-            seen,
+            observed,
             "2",
             CONFIGURATION,
             "heartbeat-interval: 250",
             "heartbeat-interval: 500",
         );
-        edit(seen, "2", CONFIGURATION, "pre-vote: true\n", "");
+        edit(observed, "2", CONFIGURATION, "pre-vote: true\n", "");
         edit(
-            seen,
+            observed,
             "2",
             CONFIGURATION,
             "logger: zap",
@@ -462,9 +467,9 @@ fn finds_edits_and_names_the_options() {
             "2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: debug is true, wanted nothing, heartbeat-interval is 500, wanted 250, pre-vote is missing, wanted true"
         ],
     );
-    let block = |seen: &mut Observed| {
+    let block = |observed: &mut Observed| {
         edit(
-            seen,
+            observed,
             "2",
             CONFIGURATION,
             "  client-cert-auth: true",
@@ -477,16 +482,16 @@ fn finds_edits_and_names_the_options() {
             "2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited: client-transport-security.client-cert-auth is false, wanted true, peer-transport-security.client-cert-auth is false, wanted true"
         ],
     );
-    let comment = |seen: &mut Observed| {
-        edit(seen, "2", CONFIGURATION, "# Written", "# Rewritten");
-        edit(seen, "2", CONFIGURATION, "\"etcd-k8s-2\"", "etcd-k8s-2");
+    let comment = |observed: &mut Observed| {
+        edit(observed, "2", CONFIGURATION, "# Written", "# Rewritten");
+        edit(observed, "2", CONFIGURATION, "\"etcd-k8s-2\"", "etcd-k8s-2");
     };
     check(
         comment,
         &expect!["2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml was edited, no option differs"],
     );
-    let binary = |seen: &mut Observed| {
-        let file = file_mut(seen, "2", CONFIGURATION);
+    let binary = |observed: &mut Observed| {
+        let file = file_mut(observed, "2", CONFIGURATION);
         "other".clone_into(&mut file.sha256);
         file.content = None;
     };
@@ -501,17 +506,17 @@ fn finds_edits_and_names_the_options() {
         &expect!["2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml is missing"],
     );
     check(
-        |seen| file_mut(seen, "2", CONFIGURATION).mode = 0o600,
+        |observed| file_mut(observed, "2", CONFIGURATION).mode = 0o600,
         &expect![
             "2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has mode 0600 and owner root, wanted 0640 and root"
         ],
     );
     check(
-        |seen| "root".clone_into(&mut file_mut(seen, "2", CONFIGURATION).group),
+        |observed| "root".clone_into(&mut file_mut(observed, "2", CONFIGURATION).group),
         &expect!["2 (10.0.1.12): /etc/etcd/etcd-k8s-2-conf.yaml has group root, wanted etcd"],
     );
     check(
-        |seen| edit(seen, "2", UNIT, "Nice=-5", "Nice=5"),
+        |observed| edit(observed, "2", UNIT, "Nice=-5", "Nice=5"),
         &expect!["2 (10.0.1.12): /etc/systemd/system/etcd-k8s-2.service was edited"],
     );
     check(
@@ -523,18 +528,18 @@ fn finds_edits_and_names_the_options() {
 #[test]
 fn finds_units() {
     check(
-        |seen| stop(seen, "2"),
+        |observed| stop(observed, "2"),
         &expect!["2 (10.0.1.12): unit etcd-k8s-2.service is stopped"],
     );
-    let disabled = |seen: &mut Observed| {
-        "disabled".clone_into(&mut unit_mut(seen, "2").unit_file_state);
+    let disabled = |observed: &mut Observed| {
+        "disabled".clone_into(&mut unit_mut(observed, "2").unit_file_state);
     };
     check(
         disabled,
         &expect!["2 (10.0.1.12): unit etcd-k8s-2.service is disabled"],
     );
-    let timer = |seen: &mut Observed| {
-        let units = &mut host_mut(seen, "2").units;
+    let timer = |observed: &mut Observed| {
+        let units = &mut host_mut(observed, "2").units;
         let timer = units.get_mut("step-renew-k8s-peer.timer").expect("a timer");
         timer.unit_file_state.clear();
         "inactive".clone_into(&mut timer.active_state);
@@ -550,32 +555,32 @@ fn finds_units() {
 #[test]
 fn finds_members_that_do_not_participate() {
     check(
-        |seen| silence(seen, "2"),
+        |observed| silence(observed, "2"),
         &expect!["2 (10.0.1.12): etcd-k8s-2 does not answer"],
     );
-    let absent = |seen: &mut Observed| {
-        stop(seen, "2");
-        unlist(seen, "2");
+    let absent = |observed: &mut Observed| {
+        stop(observed, "2");
+        unlist(observed, "2");
     };
     check(
         absent,
         &expect!["2 (10.0.1.12): etcd-k8s-2 is not in the member list"],
     );
-    let learner = |seen: &mut Observed| {
-        relist(seen, |members| members[1].is_learner = true);
+    let learner = |observed: &mut Observed| {
+        relist(observed, |members| members[1].is_learner = true);
     };
     check(
         learner,
         &expect!["2 (10.0.1.12): etcd-k8s-2 is a learner and does not vote"],
     );
     check(
-        |seen| lose_data(&desired(3), seen, "2"),
+        |observed| lose_data(&desired(3), observed, "2"),
         &expect![
             "2 (10.0.1.12): /var/lib/etcd/etcd-k8s-2/member/wal is missing: its disk is not mounted, or the data is lost"
         ],
     );
-    let joining = |seen: &mut Observed| {
-        let host = host_mut(seen, "2");
+    let joining = |observed: &mut Observed| {
+        let host = host_mut(observed, "2");
         let file = host.files[CONFIGURATION].clone();
         host.files
             .insert("/etc/etcd/etcd-k8s-2-joins".to_owned(), file);
@@ -590,10 +595,10 @@ fn finds_members_that_do_not_participate() {
 
 #[test]
 fn without_quorum_reports_members_only_if_enough_hosts_were_observed() {
-    let all = |seen: &mut Observed| {
-        silence(seen, "2");
-        silence(seen, "3");
-        without_quorum(seen);
+    let all = |observed: &mut Observed| {
+        silence(observed, "2");
+        silence(observed, "3");
+        without_quorum(observed);
     };
     check(
         all,
@@ -602,10 +607,10 @@ fn without_quorum_reports_members_only_if_enough_hosts_were_observed() {
             2 (10.0.1.12): etcd-k8s-2 does not answer
             3 (10.0.1.13): etcd-k8s-3 does not answer"#]],
     );
-    let enough = |seen: &mut Observed| {
-        silence(seen, "2");
-        lose(seen, "3");
-        without_quorum(seen);
+    let enough = |observed: &mut Observed| {
+        silence(observed, "2");
+        lose(observed, "3");
+        without_quorum(observed);
     };
     check(
         enough,
@@ -617,8 +622,8 @@ fn without_quorum_reports_members_only_if_enough_hosts_were_observed() {
 
 #[test]
 fn facts_missing_from_older_releases_are_not_drift() {
-    let older = |seen: &mut Observed| {
-        let host = host_mut(seen, "2");
+    let older = |observed: &mut Observed| {
+        let host = host_mut(observed, "2");
         host.timer_helper = None;
         for file in host.files.values_mut() {
             file.group.clear();
@@ -637,8 +642,8 @@ fn facts_missing_from_older_releases_are_not_drift() {
 #[test]
 fn a_unit_from_an_older_release_is_not_rewritten() {
     let desired = desired(3);
-    let mut seen = observed(&desired);
-    let unit = file_mut(&mut seen, "2", UNIT);
+    let mut facts = observed(&desired);
+    let unit = file_mut(&mut facts, "2", UNIT);
     let text = unit.content.take().expect("a unit");
     let lines = text
         .lines()
@@ -648,30 +653,30 @@ fn a_unit_from_an_older_release_is_not_rewritten() {
     unit.sha256 = crate::host::rendered_file::sha256(older.as_bytes());
     unit.recorded_sha256.clone_from(&unit.sha256);
     unit.content = Some(older);
-    let plan = crate::etcd_cluster::plan(&desired, &seen);
+    let plan = crate::etcd_cluster::plan(&desired, &facts);
     assert_eq!(plan, crate::etcd_cluster::Plan::default());
 }
 
 #[test]
 fn sandboxes_older_renewal_units_without_a_restart() {
     let desired = desired(3);
-    let mut seen = observed(&desired);
+    let mut facts = observed(&desired);
     let path = "/etc/systemd/system/step-renew-k8s-peer.service";
-    let unit = file_mut(&mut seen, "2", path);
+    let unit = file_mut(&mut facts, "2", path);
     let text = unit.content.take().expect("a unit");
     let end = text.find("TimeoutStartSec=").expect("what came later");
     unit.sha256 = crate::host::rendered_file::sha256(&text.as_bytes()[..end]);
     unit.recorded_sha256.clone_from(&unit.sha256);
     unit.content = Some(text[..end].to_owned());
-    let plan = crate::etcd_cluster::plan(&desired, &seen);
+    let plan = crate::etcd_cluster::plan(&desired, &facts);
     let steps: Vec<String> = plan.steps.iter().map(ToString::to_string).collect();
     expect!["write configuration and units on node 2"].assert_eq(&steps.join("\n"));
 }
 
 #[test]
 fn the_shared_data_directory_must_be_owned_by_root() {
-    let older = |seen: &mut Observed| {
-        let home = file_mut(seen, "2", names::HOME);
+    let older = |observed: &mut Observed| {
+        let home = file_mut(observed, "2", names::HOME);
         (home.mode, home.user, home.group) = (0o700, "etcd".to_owned(), "etcd".to_owned());
     };
     check(
@@ -682,9 +687,9 @@ fn the_shared_data_directory_must_be_owned_by_root() {
 
 #[test]
 fn a_drop_in_causes_neither_drift_nor_a_restart() {
-    let sleeps = |seen: &mut Observed| {
-        silence(seen, "2");
-        let unit = unit_mut(seen, "2");
+    let sleeps = |observed: &mut Observed| {
+        silence(observed, "2");
+        let unit = unit_mut(observed, "2");
         unit.drop_ins = vec!["/etc/systemd/system/etcd-k8s-2.service.d/a.conf".to_owned()];
         unit.exec_start = vec!["/bin/sleep 1000".to_owned()];
         "other".clone_into(&mut unit.executable_sha256);
@@ -694,9 +699,9 @@ fn a_drop_in_causes_neither_drift_nor_a_restart() {
 
 #[test]
 fn a_cluster_that_is_being_created_has_no_drift() {
-    let new = |seen: &mut Observed| {
+    let new = |observed: &mut Observed| {
         for node in ["1", "2", "3"] {
-            let host = host_mut(seen, node);
+            let host = host_mut(observed, node);
             host.owner = None;
             host.files.clear();
             host.etcd = Some(EtcdFact::default());
@@ -708,61 +713,61 @@ fn a_cluster_that_is_being_created_has_no_drift() {
 #[test]
 fn closes_only_its_own_journal() {
     let desired = desired(1);
-    let mut seen = observed(&desired);
-    let claims = |seen: &Observed| {
-        let findings = Findings::all(&ClusterState::new(&desired, seen));
+    let mut facts = observed(&desired);
+    let claims = |facts: &Observed| {
+        let findings = Findings::all(&ClusterState::new(&desired, facts));
         findings.has(&key("1"), Remedy::Claim)
     };
-    assert!(!claims(&seen));
+    assert!(!claims(&facts));
     let journal = |id: &str| JournalFact {
         id: id.to_owned(),
         ..JournalFact::default()
     };
-    host_mut(&mut seen, "1").journal = Some(journal("another"));
-    assert!(!claims(&seen));
-    host_mut(&mut seen, "1").journal = Some(journal(&desired.id));
-    assert!(claims(&seen));
+    host_mut(&mut facts, "1").journal = Some(journal("another"));
+    assert!(!claims(&facts));
+    host_mut(&mut facts, "1").journal = Some(journal(&desired.id));
+    assert!(claims(&facts));
 }
 
 #[test]
 fn reissues_a_peer_certificate_that_lacks_a_source_address() {
     let desired = desired(3);
-    let mut seen = observed(&desired);
-    host_mut(&mut seen, "2").sources = vec!["10.0.1.12".to_owned(), "10.9.9.2".to_owned()];
-    expect!["2 (10.0.1.12): it calls the other members from 10.9.9.2, and they refuse that: its peer certificate is for 10.0.1.12"].assert_eq(&sentences(&desired, &seen).join("\n"));
+    let mut facts = observed(&desired);
+    host_mut(&mut facts, "2").sources = vec!["10.0.1.12".to_owned(), "10.9.9.2".to_owned()];
+    expect!["2 (10.0.1.12): it calls the other members from 10.9.9.2, and they refuse that: its peer certificate is for 10.0.1.12"].assert_eq(&sentences(&desired, &facts).join("\n"));
     expect![[r#"
         issue the peer certificate of 2
     "#]]
-    .assert_eq(&planned(&desired, &seen));
-    let addresses = |seen: &mut Observed, list: &[&str]| {
-        let certificate = host_mut(seen, "2").certificates.get_mut(PEER);
+    .assert_eq(&planned(&desired, &facts));
+    let addresses = |facts: &mut Observed, list: &[&str]| {
+        let certificate = host_mut(facts, "2").certificates.get_mut(PEER);
         let list = list.iter().map(|address| (*address).to_owned());
         certificate.expect("a certificate").ip_addresses = list.collect();
     };
-    addresses(&mut seen, &["10.9.9.2", "10.0.1.12"]);
-    assert_eq!(planned(&desired, &seen), "");
+    addresses(&mut facts, &["10.9.9.2", "10.0.1.12"]);
+    assert_eq!(planned(&desired, &facts), "");
     // Reverting the route needs no new certificate.
-    host_mut(&mut seen, "2").sources.pop();
-    assert_eq!(planned(&desired, &seen), "");
-    addresses(&mut seen, &["10.9.9.2"]);
-    assert_ne!(planned(&desired, &seen), "");
+    host_mut(&mut facts, "2").sources.pop();
+    assert_eq!(planned(&desired, &facts), "");
+    addresses(&mut facts, &["10.9.9.2"]);
+    assert_ne!(planned(&desired, &facts), "");
 }
 
 #[test]
 fn a_missing_tmpfiles_rule_is_repaired_without_a_restart() {
     let desired = desired(3);
-    let mut seen = observed(&desired);
+    let mut facts = observed(&desired);
     let vendor = "/usr/lib/tmpfiles.d".to_owned();
-    let files = &mut host_mut(&mut seen, "2").files;
+    let files = &mut host_mut(&mut facts, "2").files;
     files.insert(vendor, crate::observation::facts::FileFact::default());
     assert_eq!(
-        sentences(&desired, &seen),
+        sentences(&desired, &facts),
         [
             "2 (10.0.1.12): /etc/tmpfiles.d/00-etcd-k8s.conf, which keeps /var/lib/etcd accessible after a reboot, is missing"
         ]
     );
     assert_eq!(
-        planned(&desired, &seen),
+        planned(&desired, &facts),
         "install the tmpfiles.d rule on the host of node 2\n"
     );
 }

@@ -50,9 +50,9 @@ fn a_healthy_cluster_may_be_restarted() {
 fn no_member_is_disrupted_without_quorum() {
     for step in [restart(), remove(id(&key("2")))] {
         let unsafe_now = violations(
-            |seen| {
-                lose(seen, "3");
-                lose(seen, "2");
+            |observed| {
+                lose(observed, "3");
+                lose(observed, "2");
             },
             vec![step],
         );
@@ -62,7 +62,7 @@ fn no_member_is_disrupted_without_quorum() {
         node: key("1"),
         to: key("3"),
     };
-    let lost = violations(|seen| lose(seen, "3"), vec![to]);
+    let lost = violations(|observed| lose(observed, "3"), vec![to]);
     assert_eq!(
         lost,
         ["move leadership from node 1 to node 3: node 3 is not known to be healthy"]
@@ -79,15 +79,18 @@ fn data_of_a_possibly_listed_member_is_not_moved() {
         let listed = violations(|_| {}, vec![step.clone()]);
         assert_eq!(listed, [format!("{step}: its member may be in the list")]);
         assert_eq!(violations(without_quorum, vec![step.clone()]), listed);
-        assert_eq!(violations(|seen| unlist(seen, "2"), vec![step]), [""; 0]);
+        assert_eq!(
+            violations(|observed| unlist(observed, "2"), vec![step]),
+            [""; 0]
+        );
     }
 }
 
 #[test]
 fn one_learner_at_a_time() {
-    let second = |seen: &mut Observed| {
-        unlist(seen, "2");
-        relist(seen, |members| members[1].is_learner = true);
+    let second = |observed: &mut Observed| {
+        unlist(observed, "2");
+        relist(observed, |members| members[1].is_learner = true);
     };
     let add = Step::AddLearner { node: key("2") };
     assert_eq!(
@@ -114,7 +117,7 @@ fn a_voter_without_data_is_not_started() {
     let start = Step::StartMembers {
         nodes: vec![key("1"), key("2")],
     };
-    let lost = |seen: &mut Observed| lose_data(&desired(3), seen, "2");
+    let lost = |observed: &mut Observed| lose_data(&desired(3), observed, "2");
     assert_eq!(
         violations(lost, vec![start]),
         ["start nodes 1, 2: node 2 is a voter and has no data"]
@@ -123,9 +126,9 @@ fn a_voter_without_data_is_not_started() {
 
 #[test]
 fn a_cluster_is_not_disrupted_during_creation() {
-    let new = |seen: &mut Observed| {
+    let new = |observed: &mut Observed| {
         for node in ["1", "2", "3"] {
-            crate::etcd_cluster::fixture::host_mut(seen, node).owner = None;
+            crate::etcd_cluster::fixture::host_mut(observed, node).owner = None;
         }
     };
     let found = violations(new, vec![restart()]);
@@ -166,14 +169,14 @@ fn a_restore_is_requested_once_and_reaches_every_member() {
     let latest = Some(("latest", &[][..]));
     assert_eq!(restore_violation(latest, |_, _| {}, &all), None);
     let third_is_gone = Some(("latest", &["3"][..]));
-    let lose_third = |_: &mut Desired, seen: &mut Observed| lose(seen, "3");
+    let lose_third = |_: &mut Desired, observed: &mut Observed| lose(observed, "3");
     assert_eq!(restore_violation(third_is_gone, lose_third, &two), None);
     let finish = |desired: &mut Desired, _: &mut Observed| {
         desired.change.is_restore_applied = true;
     };
-    let lose_two = |_: &mut Desired, seen: &mut Observed| {
-        lose(seen, "2");
-        lose(seen, "3");
+    let lose_two = |_: &mut Desired, observed: &mut Observed| {
+        lose(observed, "2");
+        lose(observed, "3");
     };
     let two_are_gone = Some(("latest", &["2", "3"][..]));
     let found = [
@@ -200,14 +203,14 @@ fn a_restore_is_requested_once_and_reaches_every_member() {
 #[test]
 fn a_new_cluster_is_forced_only_when_quorum_cannot_return() {
     let step = Step::ForceNewCluster { node: key("1") };
-    let lose_two = |_: &mut Desired, seen: &mut Observed| {
-        without_quorum(seen);
-        lose(seen, "2");
-        lose(seen, "3");
+    let lose_two = |_: &mut Desired, observed: &mut Observed| {
+        without_quorum(observed);
+        lose(observed, "2");
+        lose(observed, "3");
     };
     let first = Some(("member:1", &["2", "3"][..]));
     assert_eq!(restore_violation(first, lose_two, &step), None);
-    let wipe = |desired: &mut Desired, seen: &mut Observed| lose_data(desired, seen, "1");
+    let wipe = |desired: &mut Desired, observed: &mut Observed| lose_data(desired, observed, "1");
     let found = [
         restore_violation(Some(("member:2", &[])), lose_two, &step),
         restore_violation(first, wipe, &step),

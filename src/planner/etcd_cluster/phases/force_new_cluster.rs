@@ -118,8 +118,8 @@ mod tests {
         desired(3).with(|next| next.restore = Some(restore))
     }
 
-    fn why_not(desired: &Desired, seen: &Observed) -> String {
-        let plan = plan(desired, seen);
+    fn why_not(desired: &Desired, observed: &Observed) -> String {
+        let plan = plan(desired, observed);
         assert_eq!(plan.steps, []);
         sentences(&plan.blocked).join("; ")
     }
@@ -127,20 +127,20 @@ mod tests {
     #[test]
     fn forces_a_new_cluster_when_the_other_members_cannot_return() {
         let alone = "force a new cluster from the data of node 1: writes that only other members have are lost";
-        let mut seen = observed(&desired(3));
-        without_quorum(&mut seen);
+        let mut facts = observed(&desired(3));
+        without_quorum(&mut facts);
         for node in ["2", "3"] {
-            lose(&mut seen, node);
+            lose(&mut facts, node);
         }
-        let steps = plan(&wanted("member:1", &["2", "3"]), &seen).steps;
+        let steps = plan(&wanted("member:1", &["2", "3"]), &facts).steps;
         assert_eq!(steps[0].to_string(), alone);
         // Hosts that lost their data can rejoin.
-        let mut seen = observed(&desired(3));
+        let mut facts = observed(&desired(3));
         for node in ["2", "3"] {
-            lose_data(&desired(3), &mut seen, node);
+            lose_data(&desired(3), &mut facts, node);
         }
-        without_quorum(&mut seen);
-        let steps = plan(&wanted("member:1", &[]), &seen).steps;
+        without_quorum(&mut facts);
+        let steps = plan(&wanted("member:1", &[]), &facts).steps;
         let steps: Vec<String> = steps.iter().map(ToString::to_string).collect();
         assert!(steps.contains(&alone.to_owned()), "{steps:?}");
         assert!(
@@ -151,44 +151,44 @@ mod tests {
 
     #[test]
     fn refuses_to_force_a_new_cluster_while_quorum_exists_or_may_return() {
-        let mut seen = observed(&desired(3));
-        let quorum = why_not(&wanted("member:1", &[]), &seen);
+        let mut facts = observed(&desired(3));
+        let quorum = why_not(&wanted("member:1", &[]), &facts);
         assert!(quorum.contains("has quorum"), "{quorum}");
-        without_quorum(&mut seen);
-        lose(&mut seen, "3");
-        let returning = why_not(&wanted("member:1", &["3"]), &seen);
+        without_quorum(&mut facts);
+        lose(&mut facts, "3");
+        let returning = why_not(&wanted("member:1", &["3"]), &facts);
         assert!(
             returning.starts_with("node 2 (10.0.1.12) may come back with data"),
             "{returning}"
         );
         for wrong in ["member:9", "member:3"] {
-            let unseen = why_not(&wanted(wrong, &[]), &seen);
+            let unseen = why_not(&wanted(wrong, &[]), &facts);
             assert!(unseen.contains("is not known to have data"), "{unseen}");
         }
     }
 
     #[test]
     fn removed_nodes_may_return_with_their_data() {
-        let mut wanted = wanted("member:1", &[]);
-        wanted.change.former = former_members(&desired(3), &read(&config(1)));
-        wanted.nodes.retain(|node, _| *node == key("1"));
-        let mut seen = observed(&desired(3));
-        without_quorum(&mut seen);
-        seen.hosts.retain(|node, _| *node == key("1"));
-        let returning = why_not(&wanted, &seen);
+        let mut configured = wanted("member:1", &[]);
+        configured.change.former = former_members(&desired(3), &read(&config(1)));
+        configured.nodes.retain(|node, _| *node == key("1"));
+        let mut facts = observed(&desired(3));
+        without_quorum(&mut facts);
+        facts.hosts.retain(|node, _| *node == key("1"));
+        let returning = why_not(&configured, &facts);
         assert!(
             returning.starts_with("node 2 (10.0.1.12), node 3 (10.0.1.13) may come back"),
             "{returning}"
         );
         let gone = ["2", "3"].map(str::to_owned).to_vec();
-        wanted.restore.as_mut().expect("it").gone = gone;
-        assert_eq!(plan(&wanted, &seen).blocked, []);
+        configured.restore.as_mut().expect("it").gone = gone;
+        assert_eq!(plan(&configured, &facts).blocked, []);
     }
 
     #[test]
     fn an_abandoned_recovery_does_not_force_a_new_cluster_later() {
-        let wanted = wanted("member:1", &[]);
-        let mut seen = observed(&desired(3));
+        let configured = wanted("member:1", &[]);
+        let mut facts = observed(&desired(3));
         let manifest = Manifest {
             restored: Some(Restored {
                 trigger: Some("fire".to_owned()),
@@ -196,15 +196,15 @@ mod tests {
                 revision_bump: 0,
                 is_done: false,
             }),
-            ..seen.manifest(&key("1")).expect("a manifest")
+            ..facts.manifest(&key("1")).expect("a manifest")
         };
-        let owner = host_mut(&mut seen, "1").owner.as_mut().expect("an owner");
+        let owner = host_mut(&mut facts, "1").owner.as_mut().expect("an owner");
         owner.manifest = manifest.to_json();
-        assert!(why_not(&wanted, &seen).contains("has quorum"));
+        assert!(why_not(&configured, &facts).contains("has quorum"));
         // Without the `restore` block, nothing is blocked.
-        assert_eq!(plan(&desired(3), &seen).blocked, []);
+        assert_eq!(plan(&desired(3), &facts).blocked, []);
         // The leftover option is removed, with or without the block.
-        let files = &mut host_mut(&mut seen, "1").files;
+        let files = &mut host_mut(&mut facts, "1").files;
         let file = files
             .get_mut("/etc/etcd/etcd-k8s-1-conf.yaml")
             .expect("a configuration");
@@ -213,9 +213,9 @@ mod tests {
             .expect("its text")
             .push_str(FORGETS_OTHERS);
         (file.sha256, file.recorded_sha256) = (String::new(), String::new());
-        for wanted in [wanted, desired(3)] {
+        for configured in [configured, desired(3)] {
             assert_eq!(
-                plan(&wanted, &seen).steps[0].to_string(),
+                plan(&configured, &facts).steps[0].to_string(),
                 "write configuration and units on node 1"
             );
         }
@@ -223,29 +223,31 @@ mod tests {
 
     #[test]
     fn the_machine_of_the_last_member_is_not_replaced() {
-        let mut seen = observed(&desired(3));
-        without_quorum(&mut seen);
+        let mut facts = observed(&desired(3));
+        without_quorum(&mut facts);
         for node in ["2", "3"] {
-            lose(&mut seen, node);
+            lose(&mut facts, node);
         }
-        let replace = |node: &str| desired(3).dies_without(&[node.to_owned()], &seen);
+        let replace = |node: &str| desired(3).tolerance_exceeded_by(&[node.to_owned()], &facts);
         assert_eq!((replace("1"), replace("2")), (Some(1), None));
     }
 
     #[test]
     fn new_nodes_do_not_turn_returning_members_into_a_minority() {
-        let mut seen = observed(&desired(3));
-        without_quorum(&mut seen);
-        seen.hosts.retain(|node, _| *node == key("1"));
-        let mut wanted = wanted("member:1", &[]).with(|next| next.nodes = desired(6).spec.nodes);
-        wanted
+        let mut facts = observed(&desired(3));
+        without_quorum(&mut facts);
+        facts.hosts.retain(|node, _| *node == key("1"));
+        let mut configured =
+            wanted("member:1", &[]).with(|next| next.nodes = desired(6).spec.nodes);
+        configured
             .nodes
             .retain(|node, _| !["2", "3"].contains(&node.as_str()));
         for node in ["4", "5", "6"] {
-            seen.hosts
+            facts
+                .hosts
                 .insert(key(node), Fact::Known(HostFacts::default()));
         }
-        let returning = why_not(&wanted.succeeding(&desired(3)), &seen);
+        let returning = why_not(&configured.succeeding(&desired(3)), &facts);
         assert!(
             returning.starts_with("node 2 (10.0.1.12), node 3 (10.0.1.13) may come back"),
             "{returning}"
@@ -254,13 +256,16 @@ mod tests {
 
     #[test]
     fn an_interrupted_scale_up_does_not_block_recovery() {
-        let mut seen = observed(&desired(5));
-        without_quorum(&mut seen);
+        let mut facts = observed(&desired(5));
+        without_quorum(&mut facts);
         for node in ["2", "3", "5"] {
-            lose(&mut seen, node);
+            lose(&mut facts, node);
         }
-        let wanted =
+        let configured =
             wanted("member:1", &["2", "3", "5"]).with(|next| next.nodes = desired(5).spec.nodes);
-        assert_eq!(plan(&wanted.succeeding(&desired(3)), &seen).blocked, []);
+        assert_eq!(
+            plan(&configured.succeeding(&desired(3)), &facts).blocked,
+            []
+        );
     }
 }

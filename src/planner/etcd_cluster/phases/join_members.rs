@@ -236,15 +236,16 @@ fn has_stale_initial_cluster(state: &ClusterState<'_>, key: &NodeKey, host: &Hos
     let path = names::configuration(&state.desired.name, key);
     let content = host.files.get(&path).and_then(|file| file.content.clone());
     let initial = |text: &str| parse(text).get("initial-cluster").cloned();
-    let wanted = files_to_join(
+    let desired = files_to_join(
         state.desired,
         &state.observed,
         key,
         &state.desired.nodes[key],
     );
-    let wanted = wanted.iter().find(|file| file.path == path);
+    let desired = desired.iter().find(|file| file.path == path);
     !state.has_data(key)
-        && wanted.and_then(|file| initial(&file.content)) != content.and_then(|text| initial(&text))
+        && desired.and_then(|file| initial(&file.content))
+            != content.and_then(|text| initial(&text))
 }
 
 /// Why a member that is removed now could not rejoin.

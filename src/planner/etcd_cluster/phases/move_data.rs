@@ -150,9 +150,9 @@ mod tests {
 
     #[test]
     fn a_member_that_has_left_is_back_before_the_next_one_leaves() {
-        let mut seen = observed(&desired(3));
-        unlist(&mut seen, "3");
-        let plan = planned(&moved(3), &seen);
+        let mut facts = observed(&desired(3));
+        unlist(&mut facts, "3");
+        let plan = planned(&moved(3), &facts);
         assert!(
             plan.find("promote node 3").expect("it joins")
                 < plan
@@ -164,9 +164,9 @@ mod tests {
 
     #[test]
     fn no_data_moves_while_a_host_is_unreachable() {
-        let mut seen = observed(&desired(5));
-        lose(&mut seen, "5");
-        let plan = planned(&moved(5), &seen);
+        let mut facts = observed(&desired(5));
+        lose(&mut facts, "5");
+        let plan = planned(&moved(5), &facts);
         assert!(
             plan.contains("cannot be moved") && !plan.contains("from the cluster to move"),
             "{plan}"
@@ -177,10 +177,10 @@ mod tests {
     fn a_member_that_lost_either_disk_has_no_data() {
         let cluster = moved(3);
         for path in cluster.paths(&key("2")).contents() {
-            let mut seen = observed(&cluster);
-            host_mut(&mut seen, "2").files.remove(&path);
+            let mut facts = observed(&cluster);
+            host_mut(&mut facts, "2").files.remove(&path);
             assert!(
-                planned(&cluster, &seen).contains("of node 2, whose data is lost"),
+                planned(&cluster, &facts).contains("of node 2, whose data is lost"),
                 "{path}"
             );
         }
@@ -188,12 +188,12 @@ mod tests {
 
     #[test]
     fn a_directory_of_another_user_and_a_single_member_are_refused() {
-        let (mut seen, mut problems) = (observed(&desired(1)), Problems::default());
-        let of_member = data_mut(&mut seen, "1").clone();
-        host_mut(&mut seen, "1")
+        let (mut facts, mut problems) = (observed(&desired(1)), Problems::default());
+        let of_member = data_mut(&mut facts, "1").clone();
+        host_mut(&mut facts, "1")
             .files
             .insert("/srv/wal".to_owned(), of_member);
-        admit(&moved(1), &seen, &mut problems);
+        admit(&moved(1), &facts, &mut problems);
         refuse(&desired(1), &moved(1), false, &mut problems);
         let places: Vec<_> = problems
             .0
@@ -205,18 +205,18 @@ mod tests {
 
     #[test]
     fn the_only_member_that_is_down_moves_first_and_is_not_started_before() {
-        let mut seen = observed(&desired(3));
-        stop(&mut seen, "3");
-        let first = |seen: &Observed| {
-            let plan = planned(&moved(3), seen);
+        let mut facts = observed(&desired(3));
+        stop(&mut facts, "3");
+        let first = |facts: &Observed| {
+            let plan = planned(&moved(3), facts);
             assert!(!plan.contains("blocked"), "{plan}");
             plan.lines()
                 .find(|line| !line.starts_with("prepare"))
                 .expect("a step")
                 .to_owned()
         };
-        assert!(first(&seen).starts_with("remove node 3 from the cluster to move"));
-        stop(&mut seen, "2");
-        assert!(first(&seen).starts_with("start"));
+        assert!(first(&facts).starts_with("remove node 3 from the cluster to move"));
+        stop(&mut facts, "2");
+        assert!(first(&facts).starts_with("start"));
     }
 }

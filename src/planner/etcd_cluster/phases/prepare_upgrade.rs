@@ -38,7 +38,7 @@ pub(crate) fn storage_version(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
 /// The step that enables a downgrade before the first member runs the older version, or cancels a downgrade that is no
 /// longer desired.
 pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<Step> {
-    let wanted = Some(desired.version.minor);
+    let configured = Some(desired.version.minor);
     let minor = |text: &str| version::plain(text).map(|version| version.minor);
     let members: Vec<&EtcdFact> = desired
         .nodes
@@ -47,14 +47,14 @@ pub(crate) fn change_format(desired: &Desired, observed: &Observed) -> Option<St
         .collect();
     let is_too_low = members.iter().any(|etcd| {
         let target = minor(&etcd.downgrade_target);
-        target.is_some() && target < wanted
+        target.is_some() && target < configured
     });
-    let runs_newer = members.iter().any(|etcd| minor(&etcd.version) > wanted);
+    let runs_newer = members.iter().any(|etcd| minor(&etcd.version) > configured);
     let writes_newer = members.iter().any(|etcd| {
         let is_unreported = etcd.cluster_version.is_empty();
         is_unreported
-            || minor(&etcd.cluster_version) > wanted
-            || minor(&etcd.storage_version) > wanted
+            || minor(&etcd.cluster_version) > configured
+            || minor(&etcd.storage_version) > configured
     });
     let mut keys = desired.nodes.keys();
     let node = keys.find(|key| observed.is_healthy(key))?;

@@ -49,9 +49,9 @@ fn joiners<'a>(state: &ClusterState<'a>) -> Vec<&'a NodeKey> {
 }
 
 /// Describes the fault tolerance before a scale-up and after each promotion; `None` if the cluster does not grow.
-pub(crate) fn growth(before: &Desired, wanted: &Desired, observed: &Observed) -> Option<String> {
-    let (from, to) = (before.nodes.len(), wanted.nodes.len());
-    let keys = wanted.nodes.keys();
+pub(crate) fn growth(before: &Desired, desired: &Desired, observed: &Observed) -> Option<String> {
+    let (from, to) = (before.nodes.len(), desired.nodes.len());
+    let keys = desired.nodes.keys();
     let down = keys.filter(|key| is_unreachable(observed, key)).count();
     let tolerated = (from..=to).map(|voters| {
         let failures = Quorum::of(voters).fault_tolerance().saturating_sub(down);
@@ -183,38 +183,40 @@ mod tests {
     /// A cluster after a change of its nodes, and an observation of the remaining hosts.
     fn changed_of(members: usize, change: impl Fn(&mut Desired)) -> (Desired, Observed) {
         let before = desired(members);
-        let mut wanted = before.clone();
-        change(&mut wanted);
-        wanted.change.former = former_members(&before, &wanted);
-        let mut seen = observed(&before);
-        seen.hosts.retain(|key, _| wanted.nodes.contains_key(key));
-        for key in joining(&before, &wanted).nodes.keys() {
+        let mut configured = before.clone();
+        change(&mut configured);
+        configured.change.former = former_members(&before, &configured);
+        let mut facts = observed(&before);
+        facts
+            .hosts
+            .retain(|key, _| configured.nodes.contains_key(key));
+        for key in joining(&before, &configured).nodes.keys() {
             let bare = Fact::Known(HostFacts::default());
-            seen.hosts.insert(key.clone(), bare);
+            facts.hosts.insert(key.clone(), bare);
         }
-        (wanted, seen)
+        (configured, facts)
     }
 
-    fn steps(wanted: &Desired, seen: &Observed) -> Vec<String> {
-        let steps = plan(wanted, seen).steps;
+    fn steps(desired: &Desired, observed: &Observed) -> Vec<String> {
+        let steps = plan(desired, observed).steps;
         let loud = steps.iter().filter(|step| step.ends_wave());
         loud.map(ToString::to_string).collect()
     }
 
-    fn fourth(wanted: &mut Desired) -> crate::config::node::Node {
+    fn fourth(desired: &mut Desired) -> crate::config::node::Node {
         let node = read(&config(4)).nodes[&key("4")].clone();
-        wanted.nodes.remove(&key("4"));
+        desired.nodes.remove(&key("4"));
         node
     }
 
     #[test]
     fn an_added_node_joins_as_a_learner() {
-        let (wanted, seen) = changed(|wanted| {
-            let node = fourth(wanted);
-            wanted.nodes.insert(key("4"), node);
+        let (desired, observed) = changed(|desired| {
+            let node = fourth(desired);
+            desired.nodes.insert(key("4"), node);
         });
         assert_eq!(
-            steps(&wanted, &seen),
+            steps(&desired, &observed),
             [
                 "add node 4 as a learner",
                 "start node 4",
@@ -225,11 +227,11 @@ mod tests {
 
     #[test]
     fn a_node_is_removed_only_while_the_others_are_a_quorum() {
-        let (wanted, mut seen) = changed(|wanted| drop(wanted.nodes.remove(&key("3"))));
+        let (desired, mut observed) = changed(|desired| drop(desired.nodes.remove(&key("3"))));
         let leaves = "remove node 3 (10.0.1.13) from the cluster, which then has 2 members and tolerates no failure";
-        assert_eq!(steps(&wanted, &seen), [leaves]);
-        silence(&mut seen, "2");
-        let blocked = plan(&wanted, &seen).blocked;
+        assert_eq!(steps(&desired, &observed), [leaves]);
+        silence(&mut observed, "2");
+        let blocked = plan(&desired, &observed).blocked;
         assert!(
             blocked[0]
                 .to_string()
@@ -237,25 +239,28 @@ mod tests {
             "{blocked:?}"
         );
         // When shrinking to one member, the other leaving member must be healthy, or quorum is briefly lost.
-        let (wanted, mut seen) = changed(|wanted| {
-            wanted.nodes.remove(&key("2"));
-            wanted.nodes.remove(&key("3"));
+        let (desired, mut observed) = changed(|desired| {
+            desired.nodes.remove(&key("2"));
+            desired.nodes.remove(&key("3"));
         });
-        assert_eq!(steps(&wanted, &seen), [""; 0]);
+        assert_eq!(steps(&desired, &observed), [""; 0]);
         let third = crate::etcd_cluster::fixture::id(&key("3"));
-        host_mut(&mut seen, "1").heard.insert(third);
-        assert_eq!(steps(&wanted, &seen).len(), 2);
+        host_mut(&mut observed, "1").heard.insert(third);
+        assert_eq!(steps(&desired, &observed).len(), 2);
     }
 
     #[test]
     fn no_member_is_removed_while_the_member_list_is_unknown() {
-        let (wanted, mut seen) = changed(|wanted| drop(wanted.nodes.remove(&key("3"))));
+        let (desired, mut observed) = changed(|desired| drop(desired.nodes.remove(&key("3"))));
         for node in ["1", "2"] {
-            let etcd = host_mut(&mut seen, node).etcd.as_mut().expect("a member");
+            let etcd = host_mut(&mut observed, node)
+                .etcd
+                .as_mut()
+                .expect("a member");
             etcd.members.clear();
             etcd.error = "permission denied".to_owned();
         }
-        let blocked = plan(&wanted, &seen).blocked;
+        let blocked = plan(&desired, &observed).blocked;
         let reason =
             "node 3 (10.0.1.13) cannot be removed: no member with quorum returned the member list";
         assert!(blocked[0].to_string().starts_with(reason), "{blocked:?}");
@@ -263,32 +268,33 @@ mod tests {
 
     #[test]
     fn members_without_data_are_removed_first_to_unblock_a_removal() {
-        let (wanted, mut seen) = changed_of(5, |wanted| drop(wanted.nodes.remove(&key("1"))));
+        let (desired, mut observed) =
+            changed_of(5, |desired| drop(desired.nodes.remove(&key("1"))));
         let first = crate::etcd_cluster::fixture::id(&key("1"));
-        host_mut(&mut seen, "2").heard.insert(first);
+        host_mut(&mut observed, "2").heard.insert(first);
         for node in ["3", "4"] {
-            lose_data(&wanted, &mut seen, node);
+            lose_data(&desired, &mut observed, node);
         }
-        assert_eq!(plan(&wanted, &seen).blocked, []);
+        assert_eq!(plan(&desired, &observed).blocked, []);
         assert_eq!(
-            steps(&wanted, &seen),
+            steps(&desired, &observed),
             ["remove member 8e9e0033 of node 3, whose data is lost"]
         );
-        unlist(&mut seen, "3");
+        unlist(&mut observed, "3");
         assert!(
-            steps(&wanted, &seen)[0].starts_with("remove node 1 (10.0.1.11) from the cluster"),
+            steps(&desired, &observed)[0].starts_with("remove node 1 (10.0.1.11) from the cluster"),
             "{:?}",
-            steps(&wanted, &seen)
+            steps(&desired, &observed)
         );
     }
 
     #[test]
     fn a_dead_host_is_replaced_by_another_one() {
-        let (wanted, seen) = changed(|wanted| {
-            let node = fourth(wanted);
-            wanted.nodes.insert(key("2"), node);
+        let (desired, observed) = changed(|desired| {
+            let node = fourth(desired);
+            desired.nodes.insert(key("2"), node);
         });
-        let steps = steps(&wanted, &seen);
+        let steps = steps(&desired, &observed);
         assert!(
             steps[0].starts_with("remove node 2 (10.0.1.12) from the cluster"),
             "{steps:?}"
@@ -307,49 +313,52 @@ mod tests {
     fn refuses_to_replace_more_members_than_the_cluster_tolerates() {
         let check = |change: &dyn Fn(&mut Desired)| {
             let before = desired(3);
-            let mut wanted = before.clone();
-            change(&mut wanted);
+            let mut configured = before.clone();
+            change(&mut configured);
             let mut problems = Problems::default();
-            membership::check(&before, &wanted, &mut problems);
+            membership::check(&before, &configured, &mut problems);
             let mut found = problems.0.into_iter();
             found.next().map(|problem| problem.summary)
         };
-        let exchange = |wanted: &mut Desired, nodes: &[&str]| {
+        let exchange = |configured: &mut Desired, nodes: &[&str]| {
             let others = read(&config(9)).spec.nodes;
             for (node, other) in nodes.iter().zip(["7", "8", "9"]) {
-                wanted.nodes.insert(key(node), others[&key(other)].clone());
+                configured
+                    .nodes
+                    .insert(key(node), others[&key(other)].clone());
             }
         };
-        assert_eq!(check(&|wanted| exchange(wanted, &["2"])), None);
+        assert_eq!(check(&|configured| exchange(configured, &["2"])), None);
         let lone = {
-            let (before, mut wanted, mut problems) = (desired(1), desired(1), Problems::default());
-            exchange(&mut wanted, &["1"]);
-            membership::check(&before, &wanted, &mut problems);
+            let (before, mut configured, mut problems) =
+                (desired(1), desired(1), Problems::default());
+            exchange(&mut configured, &["1"]);
+            membership::check(&before, &configured, &mut problems);
             problems.0.remove(0).summary
         };
         assert_eq!(lone, "No existing member would remain");
-        let two = check(&|wanted| exchange(wanted, &["2", "3"]));
+        let two = check(&|configured| exchange(configured, &["2", "3"]));
         assert_eq!(two.as_deref(), Some("2 members would be replaced at once"));
-        let named = |wanted: &mut Desired| {
-            exchange(wanted, &["1", "2"]);
-            for node in wanted.nodes.values_mut() {
+        let named = |configured: &mut Desired| {
+            exchange(configured, &["1", "2"]);
+            for node in configured.nodes.values_mut() {
                 node.machine = Some(node.host.clone());
             }
         };
         assert_eq!(check(&named), None);
-        let all = check(&|wanted| exchange(wanted, &["1", "2", "3"]));
+        let all = check(&|configured| exchange(configured, &["1", "2", "3"]));
         assert_eq!(all.as_deref(), Some("3 members would be replaced at once"));
-        let and_more = check(&|wanted| {
-            named(wanted);
-            wanted.client_port += 1;
+        let and_more = check(&|configured| {
+            named(configured);
+            configured.client_port += 1;
         });
         assert_eq!(
             and_more.as_deref(),
             Some("Moving several members requires a separate apply")
         );
-        let restored = check(&|wanted| {
-            wanted.nodes.remove(&key("3"));
-            wanted.restore = Some(Restore {
+        let restored = check(&|configured| {
+            configured.nodes.remove(&key("3"));
+            configured.restore = Some(Restore {
                 from: "latest".to_owned(),
                 trigger: Some("now".to_owned()),
                 ..Restore::default()
@@ -359,26 +368,30 @@ mod tests {
             restored.as_deref(),
             Some("Members cannot be removed during a restore")
         );
-        let renamed = check(&|wanted| {
-            let node = wanted.nodes.remove(&key("3")).expect("a node");
-            wanted.nodes.insert(key("4"), node);
+        let renamed = check(&|configured| {
+            let node = configured.nodes.remove(&key("3")).expect("a node");
+            configured.nodes.insert(key("4"), node);
         });
         assert_eq!(renamed.as_deref(), Some("Node \"3\" cannot be renamed"));
-        assert_eq!(check(&|wanted| drop(wanted.nodes.remove(&key("2")))), None);
+        assert_eq!(
+            check(&|configured| drop(configured.nodes.remove(&key("2")))),
+            None
+        );
     }
 
     #[test]
     fn a_mistyped_host_costs_no_member() {
-        let (wanted, mut seen) = changed(|wanted| {
-            let node = fourth(wanted);
-            wanted.nodes.insert(key("2"), node);
+        let (configured, mut observed) = changed(|configured| {
+            let node = fourth(configured);
+            configured.nodes.insert(key("2"), node);
         });
-        seen.hosts
+        observed
+            .hosts
             .insert(key("2"), Fact::Unknown("timed out".to_owned()));
         let view = View {
             before: Some(desired(3)),
             joining: [key("2")].into(),
-            ..View::of(wanted, seen)
+            ..View::of(configured, observed)
         };
         let problems = Desired::check(Stage::Change, &view);
         assert!(problems.has_errors());
@@ -390,10 +403,11 @@ mod tests {
 
     #[test]
     fn a_dead_member_leaves_before_one_that_serves() {
-        let (wanted, mut seen) = changed(|wanted| wanted.nodes.retain(|node, _| *node == key("1")));
+        let (desired, mut observed) =
+            changed(|desired| desired.nodes.retain(|node, _| *node == key("1")));
         let second = crate::etcd_cluster::fixture::id(&key("2"));
-        host_mut(&mut seen, "1").heard.insert(second);
-        let steps = steps(&wanted, &seen);
+        host_mut(&mut observed, "1").heard.insert(second);
+        let steps = steps(&desired, &observed);
         assert!(
             steps[0].starts_with("remove node 3") && steps[1].starts_with("remove node 2"),
             "{steps:?}"
@@ -402,10 +416,10 @@ mod tests {
 
     #[test]
     fn the_lock_of_a_node_that_is_out_of_the_list_is_not_waited_for() {
-        let (cluster, mut seen) = changed(|_| {});
-        assert_eq!(cluster.lost(&cluster, &seen), []);
-        unlist(&mut seen, "3");
-        assert_eq!(cluster.lost(&cluster, &seen), [key("3")]);
+        let (cluster, mut observed) = changed(|_| {});
+        assert_eq!(cluster.lost(&cluster, &observed), []);
+        unlist(&mut observed, "3");
+        assert_eq!(cluster.lost(&cluster, &observed), [key("3")]);
     }
 
     #[test]
@@ -422,13 +436,13 @@ mod tests {
 
     #[test]
     fn a_live_member_leaves_only_after_its_successor_votes() {
-        let (wanted, mut seen) = changed(|wanted| {
-            let node = fourth(wanted);
-            wanted.nodes.insert(key("2"), node);
+        let (configured, mut facts) = changed(|configured| {
+            let node = fourth(configured);
+            configured.nodes.insert(key("2"), node);
         });
-        let wanted = with_former_health(wanted, &observed(&desired(3)));
+        let configured = with_former_health(configured, &observed(&desired(3)));
         assert_eq!(
-            steps(&wanted, &seen),
+            steps(&configured, &facts),
             [
                 "add node 2 as a learner",
                 "start node 2",
@@ -437,9 +451,10 @@ mod tests {
                  tolerates 1 failure"
             ]
         );
-        seen.hosts
+        facts
+            .hosts
             .insert(key("2"), Fact::Unknown("no route".to_owned()));
-        let plan = plan(&wanted, &seen);
+        let plan = plan(&configured, &facts);
         assert_eq!(plan.steps, []);
         assert_eq!(
             sentences(&plan.blocked),
@@ -449,23 +464,23 @@ mod tests {
 
     #[test]
     fn the_only_member_does_not_move() {
-        let (wanted, _) = changed_of(1, |wanted| {
-            let node = fourth(wanted);
-            wanted.nodes.insert(key("1"), node);
+        let (configured, _) = changed_of(1, |configured| {
+            let node = fourth(configured);
+            configured.nodes.insert(key("1"), node);
         });
         let mut problems = Problems::default();
-        membership::check(&desired(1), &wanted, &mut problems);
+        membership::check(&desired(1), &configured, &mut problems);
         assert_eq!(problems.0[0].summary, "No existing member would remain");
     }
 
     #[test]
     fn a_voter_without_data_is_out_before_a_new_node_joins() {
-        let (wanted, mut seen) = changed(|wanted| {
-            let node = fourth(wanted);
-            wanted.nodes.insert(key("4"), node);
+        let (desired, mut observed) = changed(|desired| {
+            let node = fourth(desired);
+            desired.nodes.insert(key("4"), node);
         });
-        lose_data(&wanted, &mut seen, "3");
-        let steps = steps(&wanted, &seen);
+        lose_data(&desired, &mut observed, "3");
+        let steps = steps(&desired, &observed);
         assert!(
             steps[0].ends_with("of node 3, whose data is lost"),
             "{steps:?}"
@@ -474,11 +489,11 @@ mod tests {
 
     #[test]
     fn restarts_are_announced_for_the_cluster_that_is_left() {
-        let mut wanted = desired(3);
-        wanted.options.set("snapshot-count", "20000");
-        let (wanted, seen) = (wanted.succeeding(&desired(5)), observed(&desired(5)));
-        assert_eq!(plan(&wanted, &seen).blocked, []);
-        let steps = steps(&wanted, &seen);
+        let mut configured = desired(3);
+        configured.options.set("snapshot-count", "20000");
+        let (configured, facts) = (configured.succeeding(&desired(5)), observed(&desired(5)));
+        assert_eq!(plan(&configured, &facts).blocked, []);
+        let steps = steps(&configured, &facts);
         let restarts = steps.iter().filter(|step| step.starts_with("restart"));
         assert_eq!(restarts.count(), 3, "{steps:?}");
     }

@@ -34,17 +34,20 @@ mod tests {
     };
 
     fn triggered() -> Desired {
-        let wanted = desired(3).with(|next| next.restart_trigger = Some("2026-12-26".to_owned()));
-        wanted.succeeding(&desired(3))
+        let configured =
+            desired(3).with(|next| next.restart_trigger = Some("2026-12-26".to_owned()));
+        configured.succeeding(&desired(3))
     }
 
     #[test]
     fn restarts_the_members_that_have_not_recorded_the_trigger() {
-        let (wanted, mut seen) = (triggered(), observed(&desired(3)));
+        let (configured, mut facts) = (triggered(), observed(&desired(3)));
         let mut notes = Notes::default();
-        notes.take(&seen);
-        let owner = host_mut(&mut seen, "2").owner.as_mut().expect("an owner");
-        owner.manifest = notes.manifest(&wanted, &key("2"), Note::Started).to_json();
+        notes.take(&facts);
+        let owner = host_mut(&mut facts, "2").owner.as_mut().expect("an owner");
+        owner.manifest = notes
+            .manifest(&configured, &key("2"), Note::Started)
+            .to_json();
         expect![[r#"
             restart 3; 0 further failures tolerated meanwhile
             wait until 3 is healthy
@@ -52,21 +55,21 @@ mod tests {
             restart 1; 0 further failures tolerated meanwhile
             wait until 1 is healthy
         "#]]
-        .assert_eq(&planned(&wanted, &seen));
+        .assert_eq(&planned(&configured, &facts));
     }
 
     #[test]
     fn an_unchanged_or_removed_trigger_restarts_nothing() {
-        let seen = observed(&desired(3));
-        assert_eq!(planned(&triggered().succeeding(&triggered()), &seen), "");
-        assert_eq!(planned(&desired(3).succeeding(&triggered()), &seen), "");
+        let facts = observed(&desired(3));
+        assert_eq!(planned(&triggered().succeeding(&triggered()), &facts), "");
+        assert_eq!(planned(&desired(3).succeeding(&triggered()), &facts), "");
     }
 
     #[test]
     fn no_member_restarts_without_a_quorum_of_the_others() {
-        let mut seen = observed(&desired(3));
-        lose(&mut seen, "3");
-        let plan = planned(&triggered(), &seen);
+        let mut facts = observed(&desired(3));
+        lose(&mut facts, "3");
+        let plan = planned(&triggered(), &facts);
         assert_eq!(plan.lines().count(), 2, "{plan}");
         assert!(
             plan.lines().all(|line| line.starts_with("blocked: ")),

@@ -205,8 +205,8 @@ mod tests {
         desired(3).with(|next| next.restore = Some(restore))
     }
 
-    fn mark(seen: &mut Observed, node: &str, trigger: &str, is_done: bool) {
-        let manifest = seen.manifest(&key(node)).expect("a manifest");
+    fn mark(observed: &mut Observed, node: &str, trigger: &str, is_done: bool) {
+        let manifest = observed.manifest(&key(node)).expect("a manifest");
         let restored = Restored {
             trigger: Some(trigger.to_owned()),
             backup: "a".to_owned(),
@@ -218,23 +218,27 @@ mod tests {
             ..manifest
         };
         let id = manifest.id.clone();
-        host_mut(seen, node).owner = Some(OwnerFact {
+        host_mut(observed, node).owner = Some(OwnerFact {
             id,
             manifest: manifest.to_json(),
         });
     }
 
-    fn unmark(seen: &mut Observed, node: &str) {
-        let manifest = seen.manifest(&key(node)).expect("a manifest");
+    fn unmark(observed: &mut Observed, node: &str) {
+        let manifest = observed.manifest(&key(node)).expect("a manifest");
         let manifest = Manifest {
             restored: None,
             ..manifest
         };
-        host_mut(seen, node).owner.as_mut().expect("it").manifest = manifest.to_json();
+        host_mut(observed, node)
+            .owner
+            .as_mut()
+            .expect("it")
+            .manifest = manifest.to_json();
     }
 
-    fn steps(desired: &Desired, seen: &Observed) -> Vec<String> {
-        plan(desired, seen)
+    fn steps(desired: &Desired, observed: &Observed) -> Vec<String> {
+        plan(desired, observed)
             .steps
             .iter()
             .map(ToString::to_string)
@@ -243,9 +247,9 @@ mod tests {
 
     #[test]
     fn an_existing_cluster_keeps_its_data_until_a_restore_is_triggered() {
-        let seen = observed(&desired(3));
-        assert_eq!(steps(&wanted(None), &seen), [""; 0]);
-        let asked = steps(&wanted(Some("now")), &seen);
+        let facts = observed(&desired(3));
+        assert_eq!(steps(&wanted(None), &facts), [""; 0]);
+        let asked = steps(&wanted(Some("now")), &facts);
         assert_eq!(
             asked,
             [
@@ -269,62 +273,65 @@ mod tests {
     #[test]
     fn no_member_is_stopped_for_a_restore_while_a_port_is_taken() {
         let desired = wanted(Some("now"));
-        let mut seen = observed(&desired);
-        assert!(!plan(&desired, &seen).steps.is_empty());
-        host_mut(&mut seen, "2").port_conflicts = vec![crate::observation::facts::PortConflict {
+        let mut facts = observed(&desired);
+        assert!(!plan(&desired, &facts).steps.is_empty());
+        host_mut(&mut facts, "2").port_conflicts = vec![crate::observation::facts::PortConflict {
             service: "etcd.service".to_owned(),
             held_address: Some("10.0.1.12:2379".to_owned()),
         }];
-        let blocked = plan(&desired, &seen);
+        let blocked = plan(&desired, &facts);
         assert_eq!((blocked.steps.len(), blocked.blocked.len()), (0, 1));
     }
 
     #[test]
     fn an_interrupted_restore_resumes_with_the_same_backup() {
-        let wanted = wanted(Some("now"));
-        let mut seen = observed(&desired(3));
+        let configured = wanted(Some("now"));
+        let mut facts = observed(&desired(3));
         for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
-            mark(&mut seen, node, "now", is_done);
+            mark(&mut facts, node, "now", is_done);
         }
-        assert!(steps(&wanted, &seen)[0].contains("restore backup latest on nodes 2, 3"));
+        assert!(steps(&configured, &facts)[0].contains("restore backup latest on nodes 2, 3"));
         // The apply was interrupted while writing the marks.
-        let mut torn = seen.clone();
+        let mut torn = facts.clone();
         unmark(&mut torn, "3");
-        assert!(steps(&wanted, &torn)[0].contains("restore backup latest on nodes 2, 3"));
-        assert_eq!(backup_in_progress(&wanted, &seen).as_deref(), Some("a"));
+        assert!(steps(&configured, &torn)[0].contains("restore backup latest on nodes 2, 3"));
+        assert_eq!(
+            backup_in_progress(&configured, &facts).as_deref(),
+            Some("a")
+        );
         for node in ["2", "3"] {
-            mark(&mut seen, node, "now", true);
+            mark(&mut facts, node, "now", true);
         }
-        assert_eq!(steps(&wanted, &seen), [""; 0]);
+        assert_eq!(steps(&configured, &facts), [""; 0]);
         // A member that joined later has no mark.
-        unmark(&mut seen, "3");
-        assert_eq!(steps(&wanted, &seen), [""; 0]);
-        mark(&mut seen, "3", "before", true);
-        assert_eq!(steps(&wanted, &seen), [""; 0]);
+        unmark(&mut facts, "3");
+        assert_eq!(steps(&configured, &facts), [""; 0]);
+        mark(&mut facts, "3", "before", true);
+        assert_eq!(steps(&configured, &facts), [""; 0]);
     }
 
     #[test]
     fn a_restore_recorded_in_the_state_is_not_repeated_for_new_members() {
-        let mut wanted = wanted(Some("now"));
-        let restore = wanted.restore.as_mut().expect("it");
+        let mut desired = wanted(Some("now"));
+        let restore = desired.restore.as_mut().expect("it");
         restore.from = "member:3".to_owned();
-        let seen = observed(&wanted);
-        assert!(!plan(&wanted, &seen).blocked.is_empty());
-        let wanted = wanted.clone().succeeding(&wanted);
-        assert_eq!(plan(&wanted, &seen), Plan::default());
+        let facts = observed(&desired);
+        assert!(!plan(&desired, &facts).blocked.is_empty());
+        let desired = desired.clone().succeeding(&desired);
+        assert_eq!(plan(&desired, &facts), Plan::default());
     }
 
     #[test]
     fn an_unfinished_restore_cannot_be_abandoned() {
-        let mut seen = observed(&desired(3));
-        mark(&mut seen, "1", "now", false);
+        let mut facts = observed(&desired(3));
+        mark(&mut facts, "1", "now", false);
         let of_state = wanted(Some("before"));
         for other in [
             desired(3),
             wanted(None),
             of_state.clone().succeeding(&of_state),
         ] {
-            let plan = plan(&other, &seen);
+            let plan = plan(&other, &facts);
             assert_eq!(plan.steps, []);
             assert!(
                 plan.blocked[0].to_string().contains("trigger = \"now\""),
@@ -336,9 +343,9 @@ mod tests {
 
     #[test]
     fn a_reinstalled_host_is_prepared_first() {
-        let mut seen = observed(&desired(3));
-        host_mut(&mut seen, "2").files.clear();
-        let steps = steps(&wanted(Some("now")), &seen);
+        let mut facts = observed(&desired(3));
+        host_mut(&mut facts, "2").files.clear();
+        let steps = steps(&wanted(Some("now")), &facts);
         assert_eq!(steps[0], "prepare the host of node 2");
         assert!(
             steps
@@ -350,9 +357,9 @@ mod tests {
 
     #[test]
     fn nothing_is_restored_while_an_unreachable_member_may_be_running() {
-        let mut seen = observed(&desired(3));
-        lose(&mut seen, "2");
-        let plan = plan(&wanted(Some("now")), &seen);
+        let mut facts = observed(&desired(3));
+        lose(&mut facts, "2");
+        let plan = plan(&wanted(Some("now")), &facts);
         assert_eq!(plan.steps, []);
         assert!(
             plan.blocked[0]
@@ -366,19 +373,19 @@ mod tests {
     #[test]
     fn a_leaving_member_is_removed_before_a_restore() {
         let before = desired(3);
-        let mut wanted = wanted(Some("now"));
-        wanted.nodes.remove(&key("3"));
-        wanted.change.former = former_members(&before, &wanted);
-        let mut seen = observed(&before);
-        seen.hosts.remove(&key("3"));
-        let leaving = steps(&wanted, &seen);
+        let mut configured = wanted(Some("now"));
+        configured.nodes.remove(&key("3"));
+        configured.change.former = former_members(&before, &configured);
+        let mut facts = observed(&before);
+        facts.hosts.remove(&key("3"));
+        let leaving = steps(&configured, &facts);
         assert!(leaving[0].starts_with("remove node 3 (10.0.1.13) from the cluster"));
         assert!(
             !leaving.iter().any(|step| step.contains("restore backup")),
             "{leaving:?}"
         );
-        lose(&mut seen, "2");
-        let plan = plan(&wanted, &seen);
+        lose(&mut facts, "2");
+        let plan = plan(&configured, &facts);
         assert_eq!(plan.steps, []);
         assert!(
             plan.blocked[0]
@@ -390,10 +397,10 @@ mod tests {
                 .to_string()
                 .contains("Revert the change to `nodes`")
         );
-        seen = observed(&before);
-        seen.hosts.remove(&key("3"));
-        unlist(&mut seen, "3");
-        let steps = steps(&wanted, &seen);
+        facts = observed(&before);
+        facts.hosts.remove(&key("3"));
+        unlist(&mut facts, "3");
+        let steps = steps(&configured, &facts);
         assert!(
             steps
                 .iter()
@@ -404,17 +411,17 @@ mod tests {
 
     #[test]
     fn a_restore_does_not_wait_for_a_permanently_lost_host() {
-        let mut wanted = wanted(Some("now"));
-        let mut seen = observed(&desired(3));
-        lose(&mut seen, "2");
-        wanted.restore.as_mut().expect("it").gone = vec!["1".to_owned(), "2".to_owned()];
-        let steps = steps(&wanted, &seen);
+        let mut configured = wanted(Some("now"));
+        let mut facts = observed(&desired(3));
+        lose(&mut facts, "2");
+        configured.restore.as_mut().expect("it").gone = vec!["1".to_owned(), "2".to_owned()];
+        let steps = steps(&configured, &facts);
         assert!(
             steps[0].contains("restore backup latest on nodes 1, 3"),
             "1 answers: {steps:?}"
         );
-        lose(&mut seen, "1");
-        let plan = plan(&wanted, &seen);
+        lose(&mut facts, "1");
+        let plan = plan(&configured, &facts);
         assert_eq!(plan.steps, []);
         assert!(
             plan.blocked[0].to_string().contains("no quorum"),
@@ -425,14 +432,14 @@ mod tests {
 
     #[test]
     fn a_member_that_missed_the_restore_rejoins() {
-        let wanted = wanted(Some("now"));
-        let mut seen = observed(&desired(3));
+        let configured = wanted(Some("now"));
+        let mut facts = observed(&desired(3));
         for node in ["1", "2"] {
-            mark(&mut seen, node, "now", true);
+            mark(&mut facts, node, "now", true);
         }
-        let former = etcd_mut(&mut seen, "3");
+        let former = etcd_mut(&mut facts, "3");
         (former.cluster_id, former.linearizable) = (8, false);
-        let steps = steps(&wanted, &seen);
+        let steps = steps(&configured, &facts);
         assert!(steps[0].starts_with("remove member"), "{steps:?}");
         assert!(steps.contains(&"move the data directory of node 3 aside".to_owned()));
         assert!(steps.contains(&"add node 3 as a learner".to_owned()));
@@ -441,13 +448,13 @@ mod tests {
     #[test]
     fn a_restore_is_refused_at_plan_if_etcdutl_lacks_its_flags() {
         let is_refused = |patch, from: &str, trigger| {
-            let mut wanted = wanted(trigger);
-            wanted.version = Version::new(3, 5, patch);
-            from.clone_into(&mut wanted.restore.as_mut().expect("it").from);
-            let before = wanted.with(|next| next.restore = None);
+            let mut desired = wanted(trigger);
+            desired.version = Version::new(3, 5, patch);
+            from.clone_into(&mut desired.restore.as_mut().expect("it").from);
+            let before = desired.with(|next| next.restore = None);
             let view = View {
                 before: Some(before.clone()),
-                ..View::of(wanted.succeeding(&before), observed(&before))
+                ..View::of(desired.succeeding(&before), observed(&before))
             };
             let mut problems = Desired::check(Stage::PlanChange, &view).0.into_iter();
             problems.any(|problem| problem.is_error && problem.detail.contains("--bump-revision"))
@@ -504,37 +511,37 @@ mod tests {
 
     #[test]
     fn a_new_restore_supersedes_an_unfinished_one() {
-        let mut seen = observed(&desired(3));
+        let mut facts = observed(&desired(3));
         for (node, is_done) in [("1", true), ("2", false), ("3", false)] {
-            mark(&mut seen, node, "now", is_done);
+            mark(&mut facts, node, "now", is_done);
         }
         let later = wanted(Some("later"));
-        assert_eq!(backup_in_progress(&later, &seen), None);
-        assert!(steps(&later, &seen)[0].contains("restore backup latest on nodes 1, 2, 3"));
+        assert_eq!(backup_in_progress(&later, &facts), None);
+        assert!(steps(&later, &facts)[0].contains("restore backup latest on nodes 1, 2, 3"));
         // The restore finished without node 3, which returns with the first mark. Nothing is restored again or blocked.
         for node in ["1", "2"] {
-            mark(&mut seen, node, "later", true);
+            mark(&mut facts, node, "later", true);
         }
         assert_eq!(
-            plan(&later.clone().succeeding(&later), &seen),
+            plan(&later.clone().succeeding(&later), &facts),
             Plan::default()
         );
     }
 
     #[test]
     fn a_second_restore_never_lowers_the_revision() {
-        let (second, mut seen) = (wanted(Some("second")), observed(&desired(3)));
-        mark(&mut seen, "1", "first", true);
+        let (second, mut facts) = (wanted(Some("second")), observed(&desired(3)));
+        mark(&mut facts, "1", "first", true);
         assert_eq!(
-            revision_bump(&second, &seen, None),
+            revision_bump(&second, &facts, None),
             2 * BUMP,
             "no member reports its revision"
         );
-        etcd_mut(&mut seen, "2").revision = BUMP + 70;
-        assert_eq!(revision_bump(&second, &seen, None), 2 * BUMP + 70);
-        mark(&mut seen, "3", "second", false);
+        etcd_mut(&mut facts, "2").revision = BUMP + 70;
+        assert_eq!(revision_bump(&second, &facts, None), 2 * BUMP + 70);
+        mark(&mut facts, "3", "second", false);
         assert_eq!(
-            revision_bump(&second, &seen, None),
+            revision_bump(&second, &facts, None),
             BUMP,
             "all members get what the first one got"
         );

@@ -46,7 +46,7 @@ fn check_ca_rotation(prior: &Desired, desired: &Desired, problems: &mut Problems
         "Apply the CA rotation from {old} to {new} on its own, then apply this change. Nothing \
          was changed."
     );
-    problems.refuse_together("the CA", &hint, others);
+    problems.reject_combined_changes("the CA", &hint, others);
     if desired.trusted_roots.is_set() {
         return;
     }

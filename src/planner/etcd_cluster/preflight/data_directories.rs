@@ -11,7 +11,7 @@ use crate::{
 pub(crate) fn refuse(
     before: &Desired,
     desired: &Desired,
-    is_rerouted: bool,
+    connection_changed: bool,
     problems: &mut Problems,
 ) {
     if before.disks == desired.disks {
@@ -33,12 +33,12 @@ pub(crate) fn refuse(
     }
     let others = [
         ("version", before.version != desired.version),
-        ("nodes", is_rerouted || before.nodes != desired.nodes),
+        ("nodes", connection_changed || before.nodes != desired.nodes),
         ("issuer", before.issuer.name != desired.issuer.name),
         ("take_over", before.trust != desired.trust),
         ("restore", desired.has_new_restore()),
     ];
-    problems.refuse_together(
+    problems.reject_combined_changes(
         "data_dir or wal_dir",
         "Apply the two changes separately. Nothing was changed.",
         others,

@@ -49,16 +49,16 @@ mod tests {
         let node = config.nodes.get_mut("1").expect("a node");
         node.advertise = Some("DB1.example".to_owned());
         let desired = read(&config);
-        let mut seen = observed(&desired);
-        let map = |seen: &mut Observed, to: &str| {
+        let mut facts = observed(&desired);
+        let map = |facts: &mut Observed, to: &str| {
             let names = [("db1.example".to_owned(), to.to_owned())];
-            host_mut(seen, "1").loopback_names = names.into();
+            host_mut(facts, "1").loopback_names = names.into();
         };
-        map(&mut seen, "127.0.1.1");
+        map(&mut facts, "127.0.1.1");
         expect![[r#"
             DB1.example is 127.0.1.1 on 10.0.1.11 itself
             Its /etc/hosts says so, and the member does not listen there: clients on this host are refused at https://DB1.example:2379.
-            Hint: In /etc/hosts on 10.0.1.11, give DB1.example the address 10.0.1.11."#]].assert_eq(&warned(&desired, &seen));
+            Hint: In /etc/hosts on 10.0.1.11, give DB1.example the address 10.0.1.11."#]].assert_eq(&warned(&desired, &facts));
         let mut before = observed(&desired);
         *host_mut(&mut before, "1") = bare(&desired, &key("1"));
         map(&mut before, "127.0.1.1");
@@ -66,7 +66,7 @@ mod tests {
         admit(&desired, &before, None, &mut problems);
         assert_eq!(problems.0.len(), 1, "{problems:?}");
         // The member does listen on this address.
-        map(&mut seen, "127.0.0.1");
-        assert_eq!(warned(&desired, &seen), "");
+        map(&mut facts, "127.0.0.1");
+        assert_eq!(warned(&desired, &facts), "");
     }
 }

@@ -72,28 +72,28 @@ mod tests {
     #[test]
     fn distinguishes_a_lost_ledger_from_an_empty_host() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        assert_eq!(forgotten(&desired, &seen), [] as [&NodeKey; 0]);
-        lose(&mut seen, "1");
-        *host_mut(&mut seen, "2") = bare(&desired, &key("2"));
-        let host = host_mut(&mut seen, "3");
+        let mut facts = observed(&desired);
+        assert_eq!(forgotten(&desired, &facts), [] as [&NodeKey; 0]);
+        lose(&mut facts, "1");
+        *host_mut(&mut facts, "2") = bare(&desired, &key("2"));
+        let host = host_mut(&mut facts, "3");
         host.owner = None;
         assert_eq!(
-            forgotten(&desired, &seen),
+            forgotten(&desired, &facts),
             [] as [&NodeKey; 0],
             "another's file"
         );
-        for file in host_mut(&mut seen, "3").files.values_mut() {
+        for file in host_mut(&mut facts, "3").files.values_mut() {
             file.owner.clear();
         }
-        assert_eq!(forgotten(&desired, &seen), [&key("3")]);
-        assert_eq!(orphaned(&desired, &seen), [] as [&NodeKey; 0]);
+        assert_eq!(forgotten(&desired, &facts), [&key("3")]);
+        assert_eq!(orphaned(&desired, &facts), [] as [&NodeKey; 0]);
         // The host was reinstalled and kept its data disk.
-        let host = host_mut(&mut seen, "3");
+        let host = host_mut(&mut facts, "3");
         let data = desired.paths(&key("3")).data;
         host.files.retain(|path, _| *path == data);
         host.files.get_mut(&data).expect("data").populated = true;
-        assert_eq!(forgotten(&desired, &seen), [] as [&NodeKey; 0]);
-        assert_eq!(orphaned(&desired, &seen), [&key("3")]);
+        assert_eq!(forgotten(&desired, &facts), [] as [&NodeKey; 0]);
+        assert_eq!(orphaned(&desired, &facts), [&key("3")]);
     }
 }

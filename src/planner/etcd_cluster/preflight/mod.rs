@@ -58,9 +58,9 @@ pub type View = on_hosts::View<Desired>;
 
 /// The observed state, with the hosts in `answers` replaced by those newer observations.
 fn with_answers(view: &View, answers: &Observed) -> Observed {
-    let mut seen = view.seen.clone();
-    seen.hosts.extend(answers.hosts.clone());
-    seen
+    let mut observed = view.observed.clone();
+    observed.hosts.extend(answers.hosts.clone());
+    observed
 }
 
 /// Runs the checks of a stage and returns their errors and warnings.
@@ -74,21 +74,21 @@ const CHANGES: &[Stage] = &[Stage::PlanChange, Stage::Change];
 const CHECKS: &[Check<View>] = &[
     // Plan only: a plan that fails these checks is never applied.
     row(PLANS, |view, problems| {
-        check_settings(view.before.as_ref(), &view.wanted, problems);
+        check_settings(view.before.as_ref(), &view.desired, problems);
     }),
     row(PLANS, |view, problems| {
-        check_token_files(&view.wanted, &view.answers.access, problems);
+        check_token_files(&view.desired, &view.answers.access, problems);
     }),
     row(&[Stage::PlanChange], |view, problems| {
         if let Some(before) = &view.before {
-            refuse(before, &view.wanted, problems);
+            refuse(before, &view.desired, problems);
             // Adopted members get their directories when they converge.
             if before
                 .nodes
                 .keys()
-                .any(|key| view.seen.origin(key).is_none())
+                .any(|key| view.observed.origin(key).is_none())
             {
-                data_directories::refuse(before, &view.wanted, view.is_rerouted, problems);
+                data_directories::refuse(before, &view.desired, view.connection_changed, problems);
             }
         }
     }),
@@ -102,7 +102,7 @@ const CHECKS: &[Check<View>] = &[
                 .and_then(|(_, manifest)| manifest.as_ref());
             let previous = backup.and_then(|backup| backup.limits.get("quota-backend-bytes"));
             if let Some(previous) =
-                previous.filter(|previous| **previous > view.wanted.quota_bytes())
+                previous.filter(|previous| **previous > view.desired.quota_bytes())
             {
                 let detail = format!(
                     "This cluster would have a smaller quota.\nHint: Set quota_backend_bytes = \
@@ -114,7 +114,7 @@ const CHECKS: &[Check<View>] = &[
                     detail,
                 );
             }
-            let refusal = too_old(&view.wanted).or_else(|| check_backup(&view.wanted, backup?));
+            let refusal = too_old(&view.desired).or_else(|| check_backup(&view.desired, backup?));
             if let Some(refusal) = refusal {
                 let Refusal { why, hint } = refusal;
                 problems.error(
@@ -131,57 +131,60 @@ const CHECKS: &[Check<View>] = &[
     // loss has no working node to lose.
     row(&[Stage::Change], |view, problems| {
         let before = view.before.as_ref();
-        if before.is_some_and(|before| !forces_new_cluster(before, &view.wanted)) {
-            on_hosts::refuse_unseen_successors(view, problems);
+        if before.is_some_and(|before| !forces_new_cluster(before, &view.desired)) {
+            on_hosts::refuse_unreachable_new_hosts(view, problems);
         }
     }),
     // Hosts that join get the same admission checks as the hosts of a new cluster.
     row(CHANGES, |view, problems| {
         let Some(before) = &view.before else { return };
-        let mut joining = joining(before, &view.wanted);
+        let mut joining = joining(before, &view.desired);
         joining.nodes.retain(|key, _| {
-            let host = view.seen.host(key).filter(|_| view.joining.contains(key));
+            let host = view
+                .observed
+                .host(key)
+                .filter(|_| view.joining.contains(key));
             host.is_some_and(|host| host.owner.is_none())
         });
         if !joining.nodes.is_empty() {
-            admit(&joining, &view.seen, Some(&view.wanted.id), problems);
+            admit(&joining, &view.observed, Some(&view.desired.id), problems);
         }
     }),
     row(CHANGES, |view, problems| {
         if let Some(before) = &view.before {
             let seen = with_answers(view, &view.answers.places);
-            admit_readdressed(before, &view.wanted, &seen, problems);
+            admit_readdressed(before, &view.desired, &seen, problems);
         }
     }),
     row(&[Stage::PlanChange], |view, problems| {
-        readdress::warn(&view.wanted, &view.answers.places, problems);
+        readdress::warn(&view.desired, &view.answers.places, problems);
     }),
     row(&[Stage::Change], |view, problems| {
-        readdress::refuse(&view.wanted, &view.seen, problems);
+        readdress::refuse(&view.desired, &view.observed, problems);
     }),
     // Creation checks run again after the lock is taken, because another run may have created the
     // cluster in the meantime.
     row(CREATIONS, |view, problems| {
         if view.replaced.is_none() {
-            check_unfinished_create(&view.wanted, &view.seen, view.own_id(), problems);
+            check_unfinished_create(&view.desired, &view.observed, view.own_id(), problems);
         }
     }),
     row(CREATIONS, |view, problems| {
-        admit(&view.wanted, &view.seen, view.own_id(), problems);
+        admit(&view.desired, &view.observed, view.own_id(), problems);
     }),
     row(CREATIONS, |view, problems| {
-        takeover::check(&view.wanted, &view.seen, problems);
+        takeover::check(&view.desired, &view.observed, problems);
     }),
     row(CHANGES, |view, problems| {
         if let Some(before) = &view.before {
-            takeover::check_change(before, &view.wanted, &view.seen, problems);
+            takeover::check_change(before, &view.desired, &view.observed, problems);
         }
     }),
     row(CREATIONS, |view, problems| {
         if let Some(registered) = &view.answers.registered {
             check_name(
-                &view.wanted,
-                &view.seen,
+                &view.desired,
+                &view.observed,
                 view.own_id(),
                 registered,
                 problems,
@@ -190,49 +193,49 @@ const CHECKS: &[Check<View>] = &[
     }),
     row(CREATIONS, on_hosts::warn_resumed),
     row(CREATIONS, |view, problems| {
-        let left = leftovers::leftovers(&view.wanted, &view.seen);
-        check_leftovers(&view.wanted, &left, &view.answers.left, problems);
+        let left = leftovers::leftovers(&view.desired, &view.observed);
+        check_leftovers(&view.desired, &left, &view.answers.left, problems);
     }),
     // A missing ledger is reported before any other finding about the hosts.
     row(&[Stage::Read, Stage::Removal], |view, problems| {
-        for key in forgotten(&view.wanted, &view.seen) {
-            report_lost_ledger(&view.wanted, key, problems);
+        for key in forgotten(&view.desired, &view.observed) {
+            report_lost_ledger(&view.desired, key, problems);
         }
     }),
     row(&[Stage::Read], |view, problems| {
-        for key in orphaned(&view.wanted, &view.seen) {
-            if !view.seen.is_gone() {
-                report_unmanaged_data(&view.wanted, key, problems);
+        for key in orphaned(&view.desired, &view.observed) {
+            if !view.observed.is_gone() {
+                report_unmanaged_data(&view.desired, key, problems);
             }
         }
     }),
     row(&[Stage::Read, Stage::Change], |view, problems| {
-        check_other_cluster(&view.wanted, &view.seen, problems);
+        check_other_cluster(&view.desired, &view.observed, problems);
     }),
     // A plan only rechecks machines if the route to a host changed. The refresh has checked the
     // others.
     row(&[Stage::PlanChange], |view, problems| {
-        if view.is_rerouted {
-            check_machines(&view.wanted, &view.seen, &view.known, problems);
+        if view.connection_changed {
+            check_machines(&view.desired, &view.observed, &view.known, problems);
         }
     }),
     row(&[Stage::Change], |view, problems| {
-        check_machines(&view.wanted, &view.seen, &view.known, problems);
+        check_machines(&view.desired, &view.observed, &view.known, problems);
     }),
     // Not an error at plan time, because a destroy plans first.
     row(&[Stage::Change], |view, problems| {
         let before = view.before.as_ref();
-        if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.wanted)) {
+        if let Some((summary, detail)) = before.and_then(|before| reissued(before, &view.desired)) {
             problems.error(&["issuer"], summary, detail);
         }
     }),
     row(&[Stage::PlanChange], |view, problems| {
-        if view.wanted.change.former_issuer.is_some() {
-            warn(&view.wanted, &view.seen, problems);
+        if view.desired.change.former_issuer.is_some() {
+            warn(&view.desired, &view.observed, problems);
         }
     }),
     row(&[Stage::Change], |view, problems| {
-        if is_ahead(&view.wanted, &view.seen) {
+        if is_ahead(&view.desired, &view.observed) {
             problems.error(
                 &["issuer"],
                 "The cluster has an unfinished CA rotation",
@@ -251,7 +254,7 @@ const CHECKS: &[Check<View>] = &[
         ],
         |view, problems| {
             data_directories::admit(
-                &view.wanted,
+                &view.desired,
                 &with_answers(view, &view.answers.disks),
                 problems,
             );
@@ -260,7 +263,7 @@ const CHECKS: &[Check<View>] = &[
     row(
         &[Stage::PlanCreation, Stage::PlanChange, Stage::Change],
         |view, problems| {
-            check_roots(&view.wanted, &view.seen, problems);
+            check_roots(&view.desired, &view.observed, problems);
         },
     ),
     // The database may have grown since the plan.
@@ -268,7 +271,7 @@ const CHECKS: &[Check<View>] = &[
         if let Some(before) = &view.before {
             check_quota(
                 before,
-                &view.wanted,
+                &view.desired,
                 &with_answers(view, &view.answers.sizes),
                 problems,
             );
@@ -276,25 +279,25 @@ const CHECKS: &[Check<View>] = &[
     }),
     row(CHANGES, |view, problems| {
         let before = view.before.as_ref();
-        if before.is_some_and(|before| before.user != view.wanted.user) {
+        if before.is_some_and(|before| before.user != view.desired.user) {
             check_user(
-                &view.wanted,
+                &view.desired,
                 &with_answers(view, &view.answers.access),
                 problems,
             );
         }
     }),
     row(&[Stage::PlanChange], |view, problems| {
-        if !view.is_forgiving {
-            check_any_host_observed(&view.wanted, &view.seen, problems);
+        if !view.stores_settings_only {
+            check_any_host_observed(&view.desired, &view.observed, problems);
         }
     }),
     row(&[Stage::PlanChange], steps::check),
     row(&[Stage::Read], |view, problems| {
-        if !view.seen.is_gone() {
-            warnings::warnings(&view.wanted, &view.seen, problems);
-            takeover::warn(&view.wanted, &view.seen, problems);
-            takeover::report(&view.wanted, &view.seen, problems);
+        if !view.observed.is_gone() {
+            warnings::warnings(&view.desired, &view.observed, problems);
+            takeover::warn(&view.desired, &view.observed, problems);
+            takeover::report(&view.desired, &view.observed, problems);
         }
     }),
 ];
@@ -363,9 +366,9 @@ mod tests {
     use crate::etcd_cluster::fixture::{desired, host_mut, lose, observed};
 
     fn diagnostics(stage: Stage, change: impl Fn(&mut View)) -> Vec<String> {
-        let wanted = desired(3);
-        let seen = observed(&wanted);
-        let mut view = View::of(wanted, seen);
+        let configured = desired(3);
+        let facts = observed(&configured);
+        let mut view = View::of(configured, facts);
         change(&mut view);
         let problems = check(stage, &view).0.into_iter();
         problems.map(|problem| problem.summary).collect()
@@ -390,7 +393,7 @@ mod tests {
     #[test]
     fn host_of_another_cluster_suppresses_other_errors() {
         let other = |view: &mut View| {
-            let host = host_mut(&mut view.seen, "2");
+            let host = host_mut(&mut view.observed, "2");
             host.owner.as_mut().expect("an owner").id = "another".to_owned();
             host.machine_id = "another".to_owned();
         };
@@ -405,10 +408,10 @@ mod tests {
     #[test]
     fn cluster_missing_from_all_hosts_is_not_a_host_error() {
         let forget = |view: &mut View, node: &str| {
-            let host = host_mut(&mut view.seen, node);
+            let host = host_mut(&mut view.observed, node);
             host.owner = None;
             let data = view
-                .wanted
+                .desired
                 .paths(&crate::etcd_cluster::fixture::key(node))
                 .data;
             host.files.retain(|path, _| *path == data);
@@ -421,13 +424,13 @@ mod tests {
         assert_eq!(diagnostics(Stage::Read, all), Vec::<String>::new());
         let away = |view: &mut View| {
             for node in ["1", "2", "3"] {
-                lose(&mut view.seen, node);
+                lose(&mut view.observed, node);
             }
         };
         assert_eq!(diagnostics(Stage::PlanChange, away).len(), 1);
         let forgiving = |view: &mut View| {
             away(view);
-            view.is_forgiving = true;
+            view.stores_settings_only = true;
         };
         assert_eq!(
             diagnostics(Stage::PlanChange, forgiving),

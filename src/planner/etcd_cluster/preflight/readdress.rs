@@ -38,7 +38,7 @@ pub(crate) fn check(before: &Desired, desired: &Desired, problems: &mut Problems
     ];
     let hint = "Members are reached at their old addresses until each one has been updated. Apply the \
          new ports and addresses first, then this change. Nothing was changed.";
-    problems.refuse_together("ports or addresses", hint, others);
+    problems.reject_combined_changes("ports or addresses", hint, others);
     for (key, _, now) in staying(before, desired) {
         let url = desired.peer_url(now);
         let mut others = before.nodes.iter().filter(|(other, _)| *other != key);

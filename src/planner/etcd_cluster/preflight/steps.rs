@@ -27,12 +27,12 @@ use crate::{
 
 /// Runs all checks of the planned steps.
 pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
-    let (wanted, seen) = (&view.wanted, &view.seen);
-    if wanted.change.former_issuer.is_some() || wanted.change.was_kept {
+    let (desired, observed) = (&view.desired, &view.observed);
+    if desired.change.former_issuer.is_some() || desired.change.was_kept {
         // A CA rotation restarts every member, unless they trust the new CA already.
-        let keys = wanted.nodes.keys();
-        let restarts = keys.map(|key| later_restart(wanted, seen, key, None));
-        if !wanted.trusted_roots.is_set() {
+        let keys = desired.nodes.keys();
+        let restarts = keys.map(|key| later_restart(desired, observed, key, None));
+        if !desired.trusted_roots.is_set() {
             warn_no_tolerance(view, &restarts.collect::<Vec<_>>(), problems);
         }
         return;
@@ -43,7 +43,7 @@ pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
     };
     let plan = preview.plan();
     warn_no_tolerance(view, &plan.steps, problems);
-    warn_force_new_cluster(wanted, &plan, problems);
+    warn_force_new_cluster(desired, &plan, problems);
     let mut refusals = Problems::default();
     check_root_role(&preview, &plan, &mut refusals);
     check_joins(&preview, &plan, &mut refusals);
@@ -51,9 +51,9 @@ pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
     let is_unchanged = view
         .before
         .as_ref()
-        .is_some_and(|before| !before.is_other(wanted));
+        .is_some_and(|before| !before.is_other(desired));
     for mut refusal in refusals.0 {
-        if is_unchanged && view.is_forgiving {
+        if is_unchanged && view.stores_settings_only {
             refusal.is_error = false;
         } else if is_unchanged {
             refusal.detail.push_str(
@@ -67,8 +67,8 @@ pub(crate) fn check(view: &View<Desired>, problems: &mut Problems) {
 /// Warns about releases whose `force-new-cluster` can leave members (fixed in 3.5.22 and 3.6.1) or
 /// learners (3.5.25 and 3.6.6) in the member list. It is not an error, because a newer release may
 /// be unavailable during an outage.
-fn warn_force_new_cluster(wanted: &Desired, plan: &Plan, problems: &mut Problems) {
-    let runs = &wanted.version;
+fn warn_force_new_cluster(desired: &Desired, plan: &Plan, problems: &mut Problems) {
+    let runs = &desired.version;
     let is_affected = matches!((runs.minor, runs.patch), (5, ..25) | (6, ..6));
     let forces = |step: &Step| matches!(step, Step::ForceNewCluster { .. });
     if let Some(line) = version::line(runs)
@@ -89,7 +89,7 @@ fn warn_force_new_cluster(wanted: &Desired, plan: &Plan, problems: &mut Problems
 
 /// Refuses a change that etcd's authentication would reject.
 fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
-    let Some([why, hint]) = denied(&preview.wanted, &preview.seen) else {
+    let Some([why, hint]) = denied(&preview.desired, &preview.observed) else {
         return;
     };
     if let Some(action) = needs_root_role(preview, plan) {
@@ -97,7 +97,7 @@ fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
             &[],
             format!(
                 "Cluster {}: this change needs the etcd role root",
-                preview.wanted.name
+                preview.desired.name
             ),
             format!(
                 "The apply cannot {action}: {why}. Nothing was changed.\nHint: As an etcd user with the role root, {hint}. \
@@ -110,13 +110,17 @@ fn check_root_role(preview: &Preview, plan: &Plan, problems: &mut Problems) {
 /// The first action of a change that needs the role. The role cannot be granted without quorum, so a change that may
 /// restore quorum has none.
 fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
-    let Preview { wanted, seen, path } = preview;
-    if seen.members().is_none() {
+    let Preview {
+        desired,
+        observed,
+        path,
+    } = preview;
+    if observed.members().is_none() {
         // Some releases report even their health only to that role, and then every disruptive step is blocked.
-        let mut hosts = wanted
+        let mut hosts = desired
             .nodes
             .keys()
-            .filter_map(|key| seen.host(key)?.etcd.as_ref());
+            .filter_map(|key| observed.host(key)?.etcd.as_ref());
         let is_hidden = hosts.any(|etcd| !etcd.reachable && !etcd.denied.is_empty());
         let starts = |step: &Step| matches!(step, Step::StartMembers { .. });
         let is_stuck = !plan.blocked.is_empty() && !plan.steps.iter().any(starts);
@@ -124,12 +128,12 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
     }
     // The planner leaves out steps that are not permitted, so plan as if they were.
     let mut permitted = preview.clone();
-    for etcd in permitted.seen.answers_mut() {
+    for etcd in permitted.observed.answers_mut() {
         etcd.denied.clear();
     }
     let needs_role = |step: &Step| match step {
         Step::PromoteLearner { node, .. } => {
-            !matches!(standing(wanted, seen, node), Standing::Voter(_))
+            !matches!(standing(desired, observed, node), Standing::Voter(_))
         }
         Step::AddLearner { .. }
         | Step::RemoveMember { .. }
@@ -157,14 +161,18 @@ fn needs_root_role(preview: &Preview, plan: &Plan) -> Option<String> {
 
 /// Refuses to add a member while etcd would answer "unhealthy cluster" (`mayAddMember` in `etcdserver/server.go`).
 fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
-    let Preview { wanted, seen, .. } = preview;
-    if seen.members().is_none() {
+    let Preview {
+        desired, observed, ..
+    } = preview;
+    if observed.members().is_none() {
         return;
     }
-    let healthy = wanted.nodes.keys().filter(|key| seen.is_healthy(key));
-    let newest = healthy.filter_map(|key| running(wanted, seen, key)).max();
+    let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
+    let newest = healthy
+        .filter_map(|key| running(desired, observed, key))
+        .max();
     let strict = newest.filter(needs_all_voters);
-    let mut voters = Voters::observed(wanted, seen);
+    let mut voters = Voters::observed(desired, observed);
     // An apply removes all members that have lost their data before it adds one.
     for step in &plan.steps {
         if matches!(
@@ -197,14 +205,14 @@ fn check_joins(preview: &Preview, plan: &Plan, problems: &mut Problems) {
         );
         let reasons = voters
             .unhealthy()
-            .map(|key| why_not_healthy(wanted, seen, key));
+            .map(|key| why_not_healthy(desired, observed, key));
         let facts: Vec<String> = std::iter::once(rule).chain(reasons).collect();
         return problems.error(
             &["nodes", node.as_str()],
             format!(
                 "Cluster {}: too many members are down to add {}",
-                wanted.name,
-                wanted.called(node)
+                desired.name,
+                desired.called(node)
             ),
             format!(
                 "{healthy} of {total} voting members are known to be healthy, and {}. Nothing was \
@@ -223,16 +231,16 @@ fn needs_all_voters(version: &Version) -> bool {
 
 /// Warns where a step leaves no fault tolerance although a healthy cluster of this size would have some.
 fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], problems: &mut Problems) {
-    let (wanted, seen) = (&view.wanted, &view.seen);
+    let (desired, observed) = (&view.desired, &view.observed);
     let mut outages = steps.iter().filter_map(Step::outage);
-    let is_exposed = outages.any(|(node, left)| left == Some(0) && seen.is_healthy(node));
-    if is_exposed && tolerance(wanted) > Some(0) {
-        let current = view.before.as_ref().unwrap_or(wanted);
+    let is_exposed = outages.any(|(node, left)| left == Some(0) && observed.is_healthy(node));
+    if is_exposed && tolerance(desired) > Some(0) {
+        let current = view.before.as_ref().unwrap_or(desired);
         problems.warning(
             &["nodes"],
             format!(
                 "Cluster {} is degraded and tolerates no further failure during this change",
-                wanted.name
+                desired.name
             ),
             format!(
                 "{}. The apply stops one healthy member at a time. If another member fails meanwhile, the cluster loses \
@@ -247,7 +255,7 @@ fn warn_no_tolerance(view: &View<Desired>, steps: &[Step], problems: &mut Proble
 impl Preview {
     /// The plan for the first version of the path.
     fn plan(&self) -> Plan {
-        plan(&at_version(&self.wanted, &self.path[0]), &self.seen)
+        plan(&at_version(&self.desired, &self.path[0]), &self.observed)
     }
 }
 

@@ -19,24 +19,24 @@ use crate::{
 
 /// One sentence for each unobserved host that has pending changes. Without them, an apply would
 /// appear to have completed work that it never attempted.
-pub(crate) fn not_applied(before: &Desired, wanted: &Desired, observed: &Observed) -> Vec<String> {
+pub(crate) fn not_applied(before: &Desired, desired: &Desired, observed: &Observed) -> Vec<String> {
     // A CA rotation proceeds without these hosts, and every later plan reports what they are
     // missing.
-    if wanted.change.former_issuer.is_some() {
+    if desired.change.former_issuer.is_some() {
         return Vec::new();
     }
     let is_pending = |key: &&NodeKey| {
         observed.host(key).is_none()
-            && (!before.nodes.contains_key(*key) || affects_host(before, wanted, key))
+            && (!before.nodes.contains_key(*key) || affects_host(before, desired, key))
     };
-    wanted
+    desired
         .nodes
         .keys()
         .filter(is_pending)
         .map(|key| {
             format!(
                 "{} could not be observed, so its changes are still pending",
-                wanted.called(key)
+                desired.called(key)
             )
         })
         .collect()
@@ -68,11 +68,11 @@ pub(crate) fn check_any_host_observed(
 }
 
 /// Whether the change affects the host of a node.
-fn affects_host(before: &Desired, wanted: &Desired, key: &NodeKey) -> bool {
+fn affects_host(before: &Desired, configured: &Desired, key: &NodeKey) -> bool {
     let of = |desired: &Desired| {
         // The member list in the configuration file is only read on first start, so changes to it
         // are ignored.
-        let listed = desired.with(|next| next.nodes.clone_from(&wanted.nodes));
+        let listed = desired.with(|next| next.nodes.clone_from(&configured.nodes));
         (
             files(&listed, key, &desired.nodes[key], InitialState::Existing),
             Role::ALL.map(|role| subject(desired, key, role, &[])),
@@ -82,7 +82,7 @@ fn affects_host(before: &Desired, wanted: &Desired, key: &NodeKey) -> bool {
             desired.restart_trigger.clone(),
         )
     };
-    of(before) != of(wanted)
+    of(before) != of(configured)
 }
 
 #[cfg(test)]
@@ -93,18 +93,18 @@ mod tests {
     #[test]
     fn refuses_to_plan_when_no_host_was_observed() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        let check = |seen: &Observed| {
+        let mut facts = observed(&desired);
+        let check = |facts: &Observed| {
             let mut problems = Problems::default();
-            check_any_host_observed(&desired, seen, &mut problems);
+            check_any_host_observed(&desired, facts, &mut problems);
             let mut problems = problems.0.into_iter();
             problems.next().map(|problem| problem.detail)
         };
-        lose(&mut seen, "1");
-        lose(&mut seen, "2");
-        assert_eq!(check(&seen), None);
-        lose(&mut seen, "3");
-        let reported = check(&seen).expect("an error");
+        lose(&mut facts, "1");
+        lose(&mut facts, "2");
+        assert_eq!(check(&facts), None);
+        lose(&mut facts, "3");
+        let reported = check(&facts).expect("an error");
         assert!(reported.starts_with("1 (10.0.1.11) is unreachable: connection timed out. 2 ("));
         // A state without observations, as after an interrupted import.
         assert_eq!(check(&Observed::default()), None);
@@ -113,20 +113,26 @@ mod tests {
     #[test]
     fn reports_only_changes_pending_on_unobserved_hosts() {
         let before = desired(3);
-        let mut seen = observed(&before);
-        let mut wanted = before.clone();
-        let node = wanted.nodes.get_mut(&key("3")).expect("a node");
+        let mut facts = observed(&before);
+        let mut configured = before.clone();
+        let node = configured.nodes.get_mut(&key("3")).expect("a node");
         node.server_sans = vec!["etcd.example".to_owned()];
-        assert_eq!(not_applied(&before, &wanted, &seen), Vec::<String>::new());
-        lose(&mut seen, "2");
-        assert_eq!(not_applied(&before, &wanted, &seen), Vec::<String>::new());
-        lose(&mut seen, "3");
         assert_eq!(
-            not_applied(&before, &wanted, &seen),
+            not_applied(&before, &configured, &facts),
+            Vec::<String>::new()
+        );
+        lose(&mut facts, "2");
+        assert_eq!(
+            not_applied(&before, &configured, &facts),
+            Vec::<String>::new()
+        );
+        lose(&mut facts, "3");
+        assert_eq!(
+            not_applied(&before, &configured, &facts),
             ["3 (10.0.1.13) could not be observed, so its changes are still pending"]
         );
-        assert_eq!(not_applied(&before, &before, &seen), Vec::<String>::new());
-        wanted.certificate_lifetime_s += 3600;
-        assert_eq!(not_applied(&before, &wanted, &seen).len(), 2);
+        assert_eq!(not_applied(&before, &before, &facts), Vec::<String>::new());
+        configured.certificate_lifetime_s += 3600;
+        assert_eq!(not_applied(&before, &configured, &facts).len(), 2);
     }
 }

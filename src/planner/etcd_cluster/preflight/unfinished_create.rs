@@ -84,12 +84,12 @@ mod tests {
     use crate::etcd_cluster::fixture::{bare, desired, host_mut, key, observed};
 
     fn places(change: impl Fn(&mut Desired, &mut Observed)) -> Vec<String> {
-        let mut wanted = desired(3);
-        let mut seen = observed(&wanted);
-        let id = wanted.id.clone();
-        change(&mut wanted, &mut seen);
+        let mut configured = desired(3);
+        let mut facts = observed(&configured);
+        let id = configured.id.clone();
+        change(&mut configured, &mut facts);
         let mut problems = Problems::default();
-        check_unfinished_create(&wanted, &seen, Some(&id), &mut problems);
+        check_unfinished_create(&configured, &facts, Some(&id), &mut problems);
         problems
             .0
             .iter()
@@ -99,53 +99,53 @@ mod tests {
 
     #[test]
     fn resumed_creation_keeps_its_certificate_scope() {
-        let wanted = desired(3);
-        let id = wanted.id.clone();
-        let scope = |seen: &Observed, id: &str| {
-            let identified_cluster = identified(&wanted, seen, id.to_owned());
+        let configured = desired(3);
+        let id = configured.id.clone();
+        let scope = |facts: &Observed, id: &str| {
+            let identified_cluster = identified(&configured, facts, id.to_owned());
             assert_eq!(identified_cluster.id, id);
             identified_cluster.spec.certificate_scope
         };
         assert_eq!(scope(&Observed::default(), &id), Some(id.clone()));
         // A creation started by an older release has no scope.
-        assert_eq!(scope(&observed(&wanted), &id), None);
-        let scoped = identified(&wanted, &Observed::default(), id.clone());
-        let mut seen = observed(&scoped);
-        *host_mut(&mut seen, "1") = bare(&scoped, &key("1"));
-        assert_eq!(scope(&seen, &id), Some(id));
+        assert_eq!(scope(&observed(&configured), &id), None);
+        let scoped = identified(&configured, &Observed::default(), id.clone());
+        let mut facts = observed(&scoped);
+        *host_mut(&mut facts, "1") = bare(&scoped, &key("1"));
+        assert_eq!(scope(&facts, &id), Some(id));
         // Leftovers of another creation are ignored.
         let other = "fedcba9876543210";
-        assert_eq!(scope(&seen, other).as_deref(), Some(other));
+        assert_eq!(scope(&facts, other).as_deref(), Some(other));
     }
 
     #[test]
     fn refuses_another_version_or_issuer_once_a_member_has_started() {
-        let newer = |wanted: &mut Desired| wanted.version.patch += 1;
+        let newer = |desired: &mut Desired| desired.version.patch += 1;
         assert_eq!(places(|_, _| {}), [""; 0]);
-        assert_eq!(places(|wanted, _| newer(wanted)), ["version"]);
-        let other = |wanted: &mut Desired| {
-            wanted.issuer.name = crate::name::Name::parse("other").expect("a name");
+        assert_eq!(places(|desired, _| newer(desired)), ["version"]);
+        let other = |desired: &mut Desired| {
+            desired.issuer.name = crate::name::Name::parse("other").expect("a name");
         };
-        assert_eq!(places(|wanted, _| other(wanted)), ["issuer"]);
+        assert_eq!(places(|desired, _| other(desired)), ["issuer"]);
         // One started host is enough. Before any member has started, everything may change.
-        let only_third = |wanted: &mut Desired, seen: &mut Observed| {
-            newer(wanted);
+        let only_third = |desired: &mut Desired, observed: &mut Observed| {
+            newer(desired);
             for node in ["1", "2"] {
-                *host_mut(seen, node) = bare(wanted, &key(node));
+                *host_mut(observed, node) = bare(desired, &key(node));
             }
         };
         assert_eq!(places(only_third), ["version"]);
-        let unstarted = |wanted: &mut Desired, seen: &mut Observed| {
-            only_third(wanted, seen);
-            *host_mut(seen, "3") = bare(wanted, &key("3"));
+        let unstarted = |desired: &mut Desired, observed: &mut Observed| {
+            only_third(desired, observed);
+            *host_mut(observed, "3") = bare(desired, &key("3"));
         };
         assert_eq!(places(unstarted), [""; 0]);
         // Another cluster with the same name is reported by a different check.
-        let foreign = |wanted: &mut Desired, seen: &mut Observed| {
-            newer(wanted);
+        let foreign = |desired: &mut Desired, observed: &mut Observed| {
+            newer(desired);
             for node in ["1", "2", "3"] {
-                let owner = host_mut(seen, node).owner.as_mut().expect("an owner");
-                owner.manifest = owner.manifest.replace(&wanted.id, "another");
+                let owner = host_mut(observed, node).owner.as_mut().expect("an owner");
+                owner.manifest = owner.manifest.replace(&desired.id, "another");
             }
         };
         assert_eq!(places(foreign), [""; 0]);

@@ -23,7 +23,7 @@ pub(crate) fn check_user(desired: &Desired, observed: &Observed, problems: &mut 
                 format!("{user} is root on {}", node.host),
                 format!(
                     "The user has UID 0. {} Nothing was changed.",
-                    system_user::OWNS_ALL
+                    system_user::ROOT_RISK
                 ),
             );
             return;

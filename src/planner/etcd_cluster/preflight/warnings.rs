@@ -19,7 +19,7 @@ use crate::{
     },
     host::drop_in,
     observation::observed::Observed,
-    pki::renewal::minutes_between_looks,
+    pki::renewal::check_interval_minutes,
     problem::Problems,
 };
 
@@ -105,7 +105,7 @@ pub(crate) fn warnings(desired: &Desired, observed: &Observed, problems: &mut Pr
                     format!(
                         "The timer retries every {} minutes.\nHint: If the failure persists, run \
                          `journalctl -u {stem}` on {}.",
-                        minutes_between_looks(desired.certificate_lifetime_s),
+                        check_interval_minutes(desired.certificate_lifetime_s),
                         node.host
                     ),
                 );
@@ -179,27 +179,27 @@ mod tests {
 
     fn check(change: impl Fn(&mut Observed), expected: &Expect) {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        change(&mut seen);
-        expected.assert_eq(&warned(&desired, &seen));
+        let mut facts = observed(&desired);
+        change(&mut facts);
+        expected.assert_eq(&warned(&desired, &facts));
     }
 
     #[test]
     fn no_warnings_for_a_converged_cluster_or_an_unobserved_host() {
         check(|_| {}, &expect![""]);
-        check(|seen| lose(seen, "2"), &expect![""]);
+        check(|observed| lose(observed, "2"), &expect![""]);
     }
 
     #[test]
     fn warns_about_a_drop_in_that_overrides_the_command() {
-        let limit = |seen: &mut Observed| {
-            let unit = unit_mut(seen, "2");
+        let limit = |observed: &mut Observed| {
+            let unit = unit_mut(observed, "2");
             unit.drop_ins = vec!["/etc/systemd/system/etcd-k8s-2.service.d/limit.conf".to_owned()];
         };
         check(limit, &expect![""]);
-        let sleeps = |seen: &mut Observed| {
-            limit(seen);
-            unit_mut(seen, "2").exec_start = vec!["/bin/sleep 1000".to_owned()];
+        let sleeps = |observed: &mut Observed| {
+            limit(observed);
+            unit_mut(observed, "2").exec_start = vec!["/bin/sleep 1000".to_owned()];
         };
         check(
             sleeps,
@@ -212,8 +212,8 @@ mod tests {
 
     #[test]
     fn warns_about_a_full_database_an_alarm_and_an_unmanaged_member() {
-        let full = |seen: &mut Observed| {
-            etcd_mut(seen, "2").database_size_bytes = 1700 << 20;
+        let full = |observed: &mut Observed| {
+            etcd_mut(observed, "2").database_size_bytes = 1700 << 20;
         };
         check(
             full,
@@ -222,10 +222,10 @@ mod tests {
             At the quota etcd refuses every write, and raises an alarm that stays.
             Hint: Compact and defragment it, or set a larger quota."]],
         );
-        let alarm = |seen: &mut Observed| {
-            let id = etcd_mut(seen, "2").member_id;
+        let alarm = |observed: &mut Observed| {
+            let id = etcd_mut(observed, "2").member_id;
             for key in ["1", "2", "3"] {
-                etcd_mut(seen, key).alarms = vec![(id, "NOSPACE".to_owned())];
+                etcd_mut(observed, key).alarms = vec![(id, "NOSPACE".to_owned())];
             }
         };
         check(
@@ -235,14 +235,14 @@ mod tests {
                 The database has reached its quota: the cluster refuses every write but deletions.
                 Hint: Raise quota_backend_bytes, or make room by `etcdctl compact REVISION`, and apply: that gives free space back and takes the alarm back."]],
         );
-        let stranger = |seen: &mut Observed| {
+        let stranger = |observed: &mut Observed| {
             let other = MemberFact {
                 id: 0xabc,
                 name: "other".to_owned(),
                 ..MemberFact::default()
             };
             for key in ["1", "2", "3"] {
-                etcd_mut(seen, key).members.push(other.clone());
+                etcd_mut(observed, key).members.push(other.clone());
             }
         };
         check(
@@ -256,13 +256,13 @@ mod tests {
 
     #[test]
     fn warns_about_a_failed_renewal() {
-        let failed = |seen: &mut Observed| {
+        let failed = |observed: &mut Observed| {
             let unit = UnitFact {
                 active_state: "failed".to_owned(),
                 ..UnitFact::default()
             };
             let name = "step-renew-k8s-peer.service".to_owned();
-            host_mut(seen, "2").units.insert(name, unit);
+            host_mut(observed, "2").units.insert(name, unit);
         };
         check(
             failed,
@@ -275,9 +275,9 @@ mod tests {
 
     #[test]
     fn warns_once_about_hosts_that_cannot_reach_the_ca() {
-        let closed = |seen: &mut Observed| {
+        let closed = |observed: &mut Observed| {
             for node in ["2", "3"] {
-                host_mut(seen, node).ca_error =
+                host_mut(observed, node).ca_error =
                     "https://10.0.1.10:9000: connection refused".to_owned();
             }
         };

@@ -119,14 +119,14 @@ pub fn borrowed_client(desired: &Desired, key: &NodeKey) -> [Item; 2] {
 /// A member's files, the links that enable its units, and one daemon reload.
 pub fn written(desired: &Desired, key: &NodeKey, phase: InitialState) -> Vec<Item> {
     let files = files(desired, key, &desired.nodes[key], phase).into_iter();
-    let wanted = units(desired, key)
+    let configured = units(desired, key)
         .into_iter()
         .map(|(unit, target)| Item::Link {
             path: format!("/etc/systemd/system/{target}.wants/{unit}"),
             target: format!("/etc/systemd/system/{unit}"),
             is_courtesy: false,
         });
-    let items = files.map(Item::File).chain(wanted);
+    let items = files.map(Item::File).chain(configured);
     let unwanted = defragmentation::unwanted(desired)
         .into_iter()
         .map(Item::Absent);
@@ -139,11 +139,11 @@ pub fn units(desired: &Desired, key: &NodeKey) -> Vec<(String, &'static str)> {
     let timers = timers.into_iter().filter(|_| desired.has_timers);
     let member = (names::unit(&desired.name, key), "multi-user.target");
     let [timer, _] = defragmentation::units(&desired.name);
-    let wanted = desired
+    let configured = desired
         .defragmentation_hour
         .map(|_| (timer, "timers.target"));
     let units = std::iter::once(member).chain(timers);
-    units.chain(wanted).collect()
+    units.chain(configured).collect()
 }
 
 /// Timers that must be stopped and disabled.
@@ -242,11 +242,11 @@ mod tests {
     #[test]
     fn only_a_learner_may_start_without_data() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        assert_eq!(to_start(&desired, &seen, &key("2")), []);
-        relist(&mut seen, |members| members[1].is_learner = true);
-        assert_eq!(to_start(&desired, &seen, &key("1")), []);
-        let items = to_start(&desired, &seen, &key("2"));
+        let mut facts = observed(&desired);
+        assert_eq!(to_start(&desired, &facts, &key("2")), []);
+        relist(&mut facts, |members| members[1].is_learner = true);
+        assert_eq!(to_start(&desired, &facts, &key("1")), []);
+        let items = to_start(&desired, &facts, &key("2"));
         let paths: Vec<&str> = items
             .iter()
             .map(|item| match item {

@@ -219,7 +219,7 @@ fn read_version(text: Option<&str>, problems: &mut Problems) -> Option<Version> 
             format!(
                 "This provider does not support etcd {parsed}. Use a release of one of the \
                  supported minor versions: {}.",
-                version::lines_in_words()
+                version::supported_lines()
             ),
         );
         return None;

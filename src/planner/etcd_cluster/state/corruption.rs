@@ -111,13 +111,13 @@ mod tests {
 
     fn with(hashes: &[&str]) -> String {
         let cluster = desired(hashes.len());
-        let mut seen = observed(&cluster);
+        let mut facts = observed(&cluster);
         for (key, hash) in cluster.nodes.keys().zip(hashes) {
-            let etcd = etcd_mut(&mut seen, key.as_str());
+            let etcd = etcd_mut(&mut facts, key.as_str());
             etcd.alarms = vec![(0, "CORRUPT".to_owned())];
             etcd.data_hash = (*hash).to_owned();
         }
-        planned(&cluster, &seen)
+        planned(&cluster, &facts)
     }
 
     #[test]

@@ -133,28 +133,28 @@ mod tests {
     #[test]
     fn distinguishes_voters_learners_and_absent_nodes() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        assert_eq!(stands(&desired, &seen, "2"), "voter");
-        relist(&mut seen, |members| members[1].is_learner = true);
-        assert_eq!(stands(&desired, &seen, "2"), "learner");
-        stop(&mut seen, "2");
-        unlist(&mut seen, "2");
-        assert_eq!(stands(&desired, &seen, "2"), "absent");
-        without_quorum(&mut seen);
-        assert_eq!(stands(&desired, &seen, "2"), "unknown");
+        let mut facts = observed(&desired);
+        assert_eq!(stands(&desired, &facts, "2"), "voter");
+        relist(&mut facts, |members| members[1].is_learner = true);
+        assert_eq!(stands(&desired, &facts, "2"), "learner");
+        stop(&mut facts, "2");
+        unlist(&mut facts, "2");
+        assert_eq!(stands(&desired, &facts, "2"), "absent");
+        without_quorum(&mut facts);
+        assert_eq!(stands(&desired, &facts, "2"), "unknown");
     }
 
     #[test]
     fn matches_a_member_with_a_changed_url_by_id() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        relist(&mut seen, |members| {
+        let mut facts = observed(&desired);
+        relist(&mut facts, |members| {
             members[0].peer_urls = vec!["https://10.9.9.9:2380".to_owned()];
         });
-        assert_eq!(stands(&desired, &seen, "1"), "voter");
-        stop(&mut seen, "1");
-        assert_eq!(stands(&desired, &seen, "1"), "absent");
-        let unknown_members = unknown_members(&desired, &seen);
+        assert_eq!(stands(&desired, &facts, "1"), "voter");
+        stop(&mut facts, "1");
+        assert_eq!(stands(&desired, &facts, "1"), "absent");
+        let unknown_members = unknown_members(&desired, &facts);
         assert_eq!(unknown_members.len(), 1);
         assert_eq!(unknown_members[0].id, id(&key("1")));
     }
@@ -162,9 +162,9 @@ mod tests {
     #[test]
     fn the_peer_url_takes_precedence_over_the_responding_member_id() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        etcd_mut(&mut seen, "2").member_id = id(&key("3"));
-        let of = |node: &str| match standing(&desired, &seen, &key(node)) {
+        let mut facts = observed(&desired);
+        etcd_mut(&mut facts, "2").member_id = id(&key("3"));
+        let of = |node: &str| match standing(&desired, &facts, &key(node)) {
             Standing::Voter(member) => member.id,
             other => panic!("{node} is {other:?}"),
         };
@@ -174,21 +174,21 @@ mod tests {
     #[test]
     fn matches_by_exact_url_and_never_by_name() {
         let desired = desired(1);
-        let mut seen = observed(&desired);
-        relist(&mut seen, |members| {
+        let mut facts = observed(&desired);
+        relist(&mut facts, |members| {
             members[0].peer_urls = vec!["https://10.0.1.11:23800".to_owned()];
         });
-        etcd_mut(&mut seen, "1").member_id = 1;
-        assert_eq!(stands(&desired, &seen, "1"), "absent");
+        etcd_mut(&mut facts, "1").member_id = 1;
+        assert_eq!(stands(&desired, &facts, "1"), "absent");
     }
 
     #[test]
     fn ignores_an_empty_member_list() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        relist(&mut seen, Vec::clear);
-        assert_eq!(stands(&desired, &seen, "1"), "unknown");
-        etcd_mut(&mut seen, "3").members = observed(&desired).members().expect("a list").to_vec();
-        assert_eq!(stands(&desired, &seen, "1"), "voter");
+        let mut facts = observed(&desired);
+        relist(&mut facts, Vec::clear);
+        assert_eq!(stands(&desired, &facts, "1"), "unknown");
+        etcd_mut(&mut facts, "3").members = observed(&desired).members().expect("a list").to_vec();
+        assert_eq!(stands(&desired, &facts, "1"), "voter");
     }
 }

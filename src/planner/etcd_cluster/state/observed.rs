@@ -182,51 +182,51 @@ mod tests {
     #[test]
     fn unknown_is_never_healthy() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        assert!(seen.is_healthy(&key("2")));
-        etcd_mut(&mut seen, "1").linearizable = false;
-        etcd_mut(&mut seen, "2").leader_id = 0;
-        etcd_mut(&mut seen, "3").is_learner = true;
+        let mut facts = observed(&desired);
+        assert!(facts.is_healthy(&key("2")));
+        etcd_mut(&mut facts, "1").linearizable = false;
+        etcd_mut(&mut facts, "2").leader_id = 0;
+        etcd_mut(&mut facts, "3").is_learner = true;
         for node in ["1", "2", "3", "4"] {
-            assert!(!seen.is_healthy(&key(node)), "{node}");
+            assert!(!facts.is_healthy(&key(node)), "{node}");
         }
-        let mut seen = observed(&desired);
-        silence(&mut seen, "1");
-        host_mut(&mut seen, "2").etcd = None;
-        lose(&mut seen, "3");
+        let mut facts = observed(&desired);
+        silence(&mut facts, "1");
+        host_mut(&mut facts, "2").etcd = None;
+        lose(&mut facts, "3");
         for node in ["1", "2", "3"] {
-            assert!(!seen.is_healthy(&key(node)), "{node}");
+            assert!(!facts.is_healthy(&key(node)), "{node}");
         }
     }
 
     #[test]
     fn one_manifest_is_enough_to_know_that_the_cluster_exists() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
+        let mut facts = observed(&desired);
         for node in ["1", "2"] {
-            host_mut(&mut seen, node).owner = None;
+            host_mut(&mut facts, node).owner = None;
         }
-        assert!(seen.bootstrapped());
-        lose(&mut seen, "3");
-        assert!(!seen.bootstrapped());
+        assert!(facts.bootstrapped());
+        lose(&mut facts, "3");
+        assert!(!facts.bootstrapped());
     }
 
     #[test]
     fn a_manifest_of_a_newer_format_is_not_read() {
         let desired = desired(1);
-        let mut seen = observed(&desired);
-        let owner = host_mut(&mut seen, "1").owner.as_mut().expect("an owner");
+        let mut facts = observed(&desired);
+        let owner = host_mut(&mut facts, "1").owner.as_mut().expect("an owner");
         owner.manifest = owner.manifest.replace("\"format\":1", "\"format\":2");
-        assert_eq!(seen.manifest(&key("1")), None);
+        assert_eq!(facts.manifest(&key("1")), None);
     }
 
     #[test]
     fn private_state_round_trips() {
-        let mut seen = observed(&desired(3));
-        lose(&mut seen, "2");
-        let bytes = seen.store();
-        assert_eq!(bytes, seen.store());
-        assert_eq!(Observed::load(&bytes), Ok(Some(seen)));
+        let mut facts = observed(&desired(3));
+        lose(&mut facts, "2");
+        let bytes = facts.store();
+        assert_eq!(bytes, facts.store());
+        assert_eq!(Observed::load(&bytes), Ok(Some(facts)));
         assert_eq!(Observed::load(b""), Ok(None));
     }
 

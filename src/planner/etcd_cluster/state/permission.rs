@@ -79,9 +79,9 @@ mod tests {
     fn reports_a_missing_user_or_role_with_the_commands_to_fix_it() {
         let desired = desired(3);
         let reported = |why: &str| {
-            let mut seen = observed(&desired);
-            deny(&mut seen, why);
-            warned(&desired, &seen)
+            let mut facts = observed(&desired);
+            deny(&mut facts, why);
+            warned(&desired, &facts)
         };
         assert_eq!(reported(""), "");
         expect![[r#"
@@ -97,12 +97,12 @@ mod tests {
     #[test]
     fn does_not_start_a_replacement_without_permission() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        deny(&mut seen, "etcdserver: user name not found");
-        lose_data(&desired, &mut seen, "3");
+        let mut facts = observed(&desired);
+        deny(&mut facts, "etcdserver: user name not found");
+        lose_data(&desired, &mut facts, "3");
         expect![[r#"
             blocked: 3 (10.0.1.13) cannot join: authentication is on, and etcd has no user k8s.client.etcd.internal, as which this provider calls it; run `etcdctl user add k8s.client.etcd.internal --no-password`, then `etcdctl user grant-role k8s.client.etcd.internal root`
-        "#]].assert_eq(&planned(&desired, &seen));
+        "#]].assert_eq(&planned(&desired, &facts));
         let mut learner = observed(&desired);
         deny(&mut learner, "etcdserver: user name not found");
         relist(&mut learner, |members| members[2].is_learner = true);
@@ -115,10 +115,10 @@ mod tests {
     #[test]
     fn restarts_need_no_user_because_etcd_hands_leadership_over_itself() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        deny(&mut seen, "etcdserver: user name not found");
-        let mut wanted = desired.clone();
-        wanted.options.set("snapshot-count", "20000");
+        let mut facts = observed(&desired);
+        deny(&mut facts, "etcdserver: user name not found");
+        let mut configured = desired.clone();
+        configured.options.set("snapshot-count", "20000");
         expect![[r#"
             write configuration and units on 2
             restart 2; 0 further failures tolerated meanwhile
@@ -130,22 +130,22 @@ mod tests {
             restart 1; 0 further failures tolerated meanwhile
             wait until 1 is healthy
         "#]]
-        .assert_eq(&planned(&wanted, &seen));
+        .assert_eq(&planned(&configured, &facts));
     }
 
     /// etcd 3.5.28 to 3.5.31, and 3.6 before 3.6.12, return even their status only to root.
     #[test]
     fn a_denied_status_request_is_not_drift_and_blocks_restarts() {
         let desired = desired(1);
-        let mut seen = observed(&desired);
-        silence(&mut seen, "1");
-        etcd_mut(&mut seen, "1").denied = "etcdserver: user name not found".to_owned();
-        expect![].assert_eq(&planned(&desired, &seen));
-        expect!["0 of 1 members healthy; 1 (10.0.1.11) does not report its state (etcdserver: user name not found)"].assert_eq(&status(&desired, &seen));
-        let mut wanted = desired.clone();
-        wanted.options.set("snapshot-count", "20000");
+        let mut facts = observed(&desired);
+        silence(&mut facts, "1");
+        etcd_mut(&mut facts, "1").denied = "etcdserver: user name not found".to_owned();
+        expect![].assert_eq(&planned(&desired, &facts));
+        expect!["0 of 1 members healthy; 1 (10.0.1.11) does not report its state (etcdserver: user name not found)"].assert_eq(&status(&desired, &facts));
+        let mut configured = desired.clone();
+        configured.options.set("snapshot-count", "20000");
         expect![[r#"
             blocked: 1 (10.0.1.11) needs a restart, but no member that sees a quorum returned the member list and the alarms (etcdserver: user name not found)
-        "#]].assert_eq(&planned(&wanted, &seen));
+        "#]].assert_eq(&planned(&configured, &facts));
     }
 }

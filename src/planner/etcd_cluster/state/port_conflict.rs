@@ -109,33 +109,33 @@ mod tests {
     #[test]
     fn another_process_on_the_port_is_critical_even_if_it_answers_like_the_member() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        host_mut(&mut seen, "2").port_conflicts = conflict(Some("10.0.1.12:2379"));
+        let mut facts = observed(&desired);
+        host_mut(&mut facts, "2").port_conflicts = conflict(Some("10.0.1.12:2379"));
         assert_eq!(
-            desired.status(&seen),
+            desired.status(&facts),
             "2 of 3 members healthy; 2 (10.0.1.12): etcd.service listens on 10.0.1.12:2379 in place of \
              etcd-k8s-2.service and is not a member of this cluster"
         );
-        assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Critical);
-        assert!(planned(&desired, &seen).starts_with("blocked: node 2 (10.0.1.12): etcd.service"));
+        assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Critical);
+        assert!(planned(&desired, &facts).starts_with("blocked: node 2 (10.0.1.12): etcd.service"));
     }
 
     #[test]
     fn an_enabled_unit_on_the_ports_is_drift_and_refused_at_creation() {
         let desired = desired(1);
-        let mut seen = observed(&desired);
-        host_mut(&mut seen, "1").port_conflicts = conflict(None);
+        let mut facts = observed(&desired);
+        host_mut(&mut facts, "1").port_conflicts = conflict(None);
         assert_eq!(
-            desired.drift(&seen),
+            desired.drift(&facts),
             [
                 "node 1 (10.0.1.11): etcd.service is enabled and uses the ports of etcd-k8s-1.service"
             ]
         );
-        assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Warning);
-        *host_mut(&mut seen, "1") = bare(&desired, &key("1"));
-        host_mut(&mut seen, "1").port_conflicts = conflict(None);
+        assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Warning);
+        *host_mut(&mut facts, "1") = bare(&desired, &key("1"));
+        host_mut(&mut facts, "1").port_conflicts = conflict(None);
         let mut problems = Problems::default();
-        admit(&desired, &seen, None, &mut problems);
+        admit(&desired, &facts, None, &mut problems);
         assert!(problems.has_errors());
     }
 }

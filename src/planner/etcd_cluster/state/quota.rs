@@ -52,13 +52,13 @@ mod tests {
     #[test]
     fn rejects_a_quota_below_the_database_size() {
         let before = desired(3);
-        let mut seen = observed(&before);
-        etcd_mut(&mut seen, "2").database_size_bytes = 16 << 20;
+        let mut facts = observed(&before);
+        etcd_mut(&mut facts, "2").database_size_bytes = 16 << 20;
         let error = |quota: u64| {
             let mut after = before.clone();
             after.options.set("quota-backend-bytes", quota.to_string());
             let mut problems = Problems::default();
-            check_quota(&before, &after, &seen, &mut problems);
+            check_quota(&before, &after, &facts, &mut problems);
             problems.0.into_iter().map(|problem| problem.detail).next()
         };
         assert_eq!(error(64 << 20), None);

@@ -88,7 +88,7 @@ pub fn cut_off(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Ve
 type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
 fn blocked_connections<'a>(desired: &'a Desired, observed: &'a Observed) -> BlockedConnections<'a> {
-    let seen = || {
+    let facts = || {
         desired
             .nodes
             .iter()
@@ -157,32 +157,32 @@ mod tests {
     #[test]
     fn warns_once_about_closed_ports_before_creation() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
+        let mut facts = observed(&desired);
         for node in ["1", "2", "3"] {
-            *host_mut(&mut seen, node) = bare(&desired, &key(node));
+            *host_mut(&mut facts, node) = bare(&desired, &key(node));
         }
         let mut close = |from: &str, to: &str| {
-            let cut_off = &mut host_mut(&mut seen, from).cut_off;
+            let cut_off = &mut host_mut(&mut facts, from).cut_off;
             cut_off.insert(to.to_owned(), "no answer".to_owned());
         };
         close("1", "10.0.1.13:2380");
         close("2", "10.0.1.13:2380");
         close("3", "10.0.1.12:2380");
         let mut problems = Problems::default();
-        admit(&desired, &seen, None, &mut problems);
+        admit(&desired, &facts, None, &mut problems);
         let reported = problems.0.pop().expect("a warning");
         assert!(problems.0.is_empty() && !reported.is_error);
         expect![[r#"
             10.0.1.12:2380 cannot be reached from 10.0.1.13 (no answer); 10.0.1.13:2380 cannot be reached from 10.0.1.11, 10.0.1.12 (no answer). Without this no member starts.
             Hint: Open TCP port 2380 between all hosts of the cluster, in their own firewalls and between them."#]].assert_eq(&reported.detail);
-        let about = |node: &str| cut_off(&desired, &seen, &[&key(node)]);
+        let about = |node: &str| cut_off(&desired, &facts, &[&key(node)]);
         assert_eq!(
             about("1"),
             ["10.0.1.13:2380 cannot be reached from 10.0.1.11 (no answer)"]
         );
         assert_eq!(about("3").len(), 2);
-        lose(&mut seen, "3");
-        assert_eq!(cut_off(&desired, &seen, &[&key("1"), &key("2")]), [""; 0]);
+        lose(&mut facts, "3");
+        assert_eq!(cut_off(&desired, &facts, &[&key("1"), &key("2")]), [""; 0]);
     }
 
     #[test]
@@ -206,14 +206,14 @@ mod tests {
         let mut desired = before.clone();
         desired.peer_port = 2480;
         let desired = desired.succeeding(&before);
-        let mut seen = observed(&before);
+        let mut facts = observed(&before);
         let port = "10.0.1.12:2480".to_owned();
-        host_mut(&mut seen, "1").refused.push(port.clone());
-        assert_eq!(cut_off(&desired, &seen, &[&key("2")]), [""; 0]);
-        assert_eq!(rejected_move(&desired, &seen), None);
-        host_mut(&mut seen, "2").accepted.push(port);
+        host_mut(&mut facts, "1").refused.push(port.clone());
+        assert_eq!(cut_off(&desired, &facts, &[&key("2")]), [""; 0]);
+        assert_eq!(rejected_move(&desired, &facts), None);
+        host_mut(&mut facts, "2").accepted.push(port);
         expect![[r#"
             blocked: 10.0.1.12:2480 cannot be reached from 10.0.1.11 (the member listens, but a firewall rejects the connection); open TCP port 2480 between all hosts of the cluster, in their own firewalls and between them
-        "#]].assert_eq(&planned(&desired, &seen));
+        "#]].assert_eq(&planned(&desired, &facts));
     }
 }

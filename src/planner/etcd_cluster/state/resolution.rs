@@ -30,7 +30,7 @@ impl Desired {
         observed: &Observed,
         about: Option<&NodeKey>,
     ) -> Vec<String> {
-        let seen = || {
+        let facts = || {
             self.nodes
                 .iter()
                 .filter(|(key, _)| observed.host(key).is_some())
@@ -99,20 +99,20 @@ mod tests {
         config.nodes.get_mut("3").expect("a node").advertise = Some("db3.example".to_owned());
         let desired = read(&config);
         assert_eq!(desired.peer_names(&key("1")), ["db3.example"]);
-        let mut seen = observed(&desired);
-        host_mut(&mut seen, "1").unresolved = vec!["db3.example".to_owned()];
+        let mut facts = observed(&desired);
+        host_mut(&mut facts, "1").unresolved = vec!["db3.example".to_owned()];
         let cause =
             "db3.example, the advertised name of node 3 (10.0.1.13), does not resolve on 10.0.1.11";
-        assert!(warned(&desired, &seen).contains(cause));
-        assert_eq!(Cluster::new(&desired, &seen, &[]).health, Health::Warning);
-        assert_eq!(planned(&desired, &seen), "");
-        assert!(desired.unresolved_refusal(&seen, &key("2")).is_none());
-        lose_data(&desired, &mut seen, "3");
+        assert!(warned(&desired, &facts).contains(cause));
+        assert_eq!(Cluster::new(&desired, &facts, &[]).health, Health::Warning);
+        assert_eq!(planned(&desired, &facts), "");
+        assert!(desired.unresolved_refusal(&facts, &key("2")).is_none());
+        lose_data(&desired, &mut facts, "3");
         assert_eq!(
-            planned(&desired, &seen),
+            planned(&desired, &facts),
             format!("blocked: node 3 (10.0.1.13) cannot join: {cause}; {HINT}\n")
         );
-        lose(&mut seen, "3");
-        assert_eq!(obstacle(&desired, &seen), None);
+        lose(&mut facts, "3");
+        assert_eq!(obstacle(&desired, &facts), None);
     }
 }

@@ -166,17 +166,17 @@ mod tests {
     fn a_split_brain_blocks_the_plan_and_is_critical() {
         let cluster = desired(3);
         for node in ["1", "2", "3"] {
-            let mut seen = observed(&cluster);
-            let etcd = etcd_mut(&mut seen, node);
+            let mut facts = observed(&cluster);
+            let etcd = etcd_mut(&mut facts, node);
             let own = etcd.member_id;
             etcd.members.retain(|member| member.id == own);
             (etcd.members[0].id, etcd.member_id, etcd.leader_id) = (7, 7, 7);
-            let sentence = split_brain(&cluster, &seen).expect("a split");
+            let sentence = split_brain(&cluster, &facts).expect("a split");
             assert!(sentence.starts_with(&format!("node {node} ")), "{sentence}");
-            assert_eq!(planned(&cluster, &seen), format!("blocked: {sentence}\n"));
-            assert_eq!(cluster.drift(&seen), [sentence]);
-            assert_ne!(cluster.status(&seen), "ready");
-            assert_eq!(Cluster::new(&cluster, &seen, &[]).health, Health::Critical);
+            assert_eq!(planned(&cluster, &facts), format!("blocked: {sentence}\n"));
+            assert_eq!(cluster.drift(&facts), [sentence]);
+            assert_ne!(cluster.status(&facts), "ready");
+            assert_eq!(Cluster::new(&cluster, &facts, &[]).health, Health::Critical);
         }
     }
 
@@ -186,34 +186,34 @@ mod tests {
         etcd_mut(&mut election, "2").leader_id += 1;
         etcd_mut(&mut lag, "2").members.pop();
         assert_eq!(
-            [election, lag].map(|seen| split_brain(&desired(3), &seen)),
+            [election, lag].map(|facts| split_brain(&desired(3), &facts)),
             [None, None]
         );
     }
 
     #[test]
     fn a_voter_that_never_started_is_not_waited_for() {
-        let mut seen = observed(&desired(1));
-        without_quorum(&mut seen);
-        assert_eq!(crate::etcd_cluster::plan(&desired(1), &seen).blocked, []);
-        let members = &mut etcd_mut(&mut seen, "1").members;
+        let mut facts = observed(&desired(1));
+        without_quorum(&mut facts);
+        assert_eq!(crate::etcd_cluster::plan(&desired(1), &facts).blocked, []);
+        let members = &mut etcd_mut(&mut facts, "1").members;
         members.push(MemberFact {
             name: String::new(),
             peer_urls: Vec::new(),
             ..members[0].clone()
         });
-        assert!(planned(&desired(1), &seen).contains("\"member:1\""));
+        assert!(planned(&desired(1), &facts).contains("\"member:1\""));
     }
 
     #[test]
     fn one_member_does_not_take_over_from_a_majority_that_is_down() {
-        let mut seen = observed(&desired(3));
-        let alone = etcd_mut(&mut seen, "1");
+        let mut facts = observed(&desired(3));
+        let alone = etcd_mut(&mut facts, "1");
         alone.members.truncate(1);
         alone.cluster_id += 1;
-        etcd_mut(&mut seen, "2").linearizable = false;
-        lose(&mut seen, "3");
-        let plan = planned(&desired(3), &seen);
+        etcd_mut(&mut facts, "2").linearizable = false;
+        lose(&mut facts, "3");
+        let plan = planned(&desired(3), &facts);
         assert!(
             plan.starts_with("blocked: ") && plan.contains("may have newer writes"),
             "{plan}"
@@ -222,28 +222,31 @@ mod tests {
 
     /// Member 1 was started with `force-new-cluster`, and the others are stopped.
     fn forced() -> Observed {
-        let mut seen = observed(&desired(3));
-        etcd_mut(&mut seen, "1").members.truncate(1);
+        let mut facts = observed(&desired(3));
+        etcd_mut(&mut facts, "1").members.truncate(1);
         for node in ["2", "3"] {
-            stop(&mut seen, node);
+            stop(&mut facts, node);
         }
-        seen
+        facts
     }
 
     #[test]
     fn data_of_a_stopped_majority_is_not_moved_aside() {
-        let (cluster, mut seen) = (desired(3), forced());
-        let diagnosis = excluded_majority(&cluster, &seen).expect("a split brain");
+        let (cluster, mut observed) = (desired(3), forced());
+        let diagnosis = excluded_majority(&cluster, &observed).expect("a split brain");
         assert!(
             diagnosis.contains("mv /var/lib/etcd/etcd-k8s-2 "),
             "{diagnosis}"
         );
-        assert_eq!(planned(&cluster, &seen), format!("blocked: {diagnosis}\n"));
+        assert_eq!(
+            planned(&cluster, &observed),
+            format!("blocked: {diagnosis}\n")
+        );
         // One remaining copy can have the newer writes too.
-        lose_data(&cluster, &mut seen, "3");
-        assert!(excluded_majority(&cluster, &seen).is_some());
-        lose_data(&cluster, &mut seen, "2");
-        let plan = crate::etcd_cluster::plan(&cluster, &seen);
+        lose_data(&cluster, &mut observed, "3");
+        assert!(excluded_majority(&cluster, &observed).is_some());
+        lose_data(&cluster, &mut observed, "2");
+        let plan = crate::etcd_cluster::plan(&cluster, &observed);
         assert_eq!(plan.blocked, []);
         assert!(
             plan.steps.contains(&Step::AddLearner { node: key("2") }),
@@ -253,43 +256,43 @@ mod tests {
 
     #[test]
     fn unreachable_hosts_count_towards_the_excluded_majority() {
-        let (cluster, mut seen) = (desired(5), observed(&desired(5)));
+        let (cluster, mut facts) = (desired(5), observed(&desired(5)));
         for node in ["4", "5"] {
-            stop(&mut seen, node);
-            unlist(&mut seen, node);
+            stop(&mut facts, node);
+            unlist(&mut facts, node);
         }
         assert_eq!(
-            excluded_majority(&cluster, &seen),
+            excluded_majority(&cluster, &facts),
             None,
             "a majority serves"
         );
-        lose(&mut seen, "3");
-        unlist(&mut seen, "3");
-        assert!(excluded_majority(&cluster, &seen).is_some());
+        lose(&mut facts, "3");
+        unlist(&mut facts, "3");
+        assert!(excluded_majority(&cluster, &facts).is_some());
     }
 
     #[test]
     fn hosts_that_a_restore_block_gave_up_rejoin() {
-        let (cluster, mut seen) = (desired(3), forced());
-        let mark = |seen: &mut Observed, node: &str| {
-            let mut manifest = seen.manifest(&key(node)).expect("a manifest");
+        let (cluster, mut observed) = (desired(3), forced());
+        let mark = |observed: &mut Observed, node: &str| {
+            let mut manifest = observed.manifest(&key(node)).expect("a manifest");
             manifest.restored = Some(Restored {
                 trigger: Some("fire".to_owned()),
                 backup: "member:1".to_owned(),
                 revision_bump: 0,
                 is_done: true,
             });
-            host_mut(seen, node)
+            host_mut(observed, node)
                 .owner
                 .as_mut()
                 .expect("an owner")
                 .manifest = manifest.to_json();
         };
-        mark(&mut seen, "1");
-        assert_eq!(excluded_majority(&cluster, &seen), None);
+        mark(&mut observed, "1");
+        assert_eq!(excluded_majority(&cluster, &observed), None);
         // A member that joined after that restore is protected again.
-        mark(&mut seen, "2");
-        assert!(excluded_majority(&cluster, &seen).is_some());
+        mark(&mut observed, "2");
+        assert!(excluded_majority(&cluster, &observed).is_some());
     }
 
     #[test]

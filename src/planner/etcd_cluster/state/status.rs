@@ -116,22 +116,22 @@ mod tests {
     #[test]
     fn is_ready_only_when_every_member_is_healthy() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
-        assert_eq!(status(&desired, &seen), "ready");
-        lose(&mut seen, "1");
-        silence(&mut seen, "2");
-        etcd_mut(&mut seen, "3").linearizable = false;
+        let mut facts = observed(&desired);
+        assert_eq!(status(&desired, &facts), "ready");
+        lose(&mut facts, "1");
+        silence(&mut facts, "2");
+        etcd_mut(&mut facts, "3").linearizable = false;
         assert_eq!(
-            status(&desired, &seen),
+            status(&desired, &facts),
             "0 of 3 members healthy; 1 (10.0.1.11) is unreachable; \
              2 (10.0.1.12) does not answer; 3 (10.0.1.13) sees no quorum"
         );
-        let mut seen = observed(&desired);
-        without_quorum(&mut seen);
-        etcd_mut(&mut seen, "2").is_learner = true;
-        seen.hosts.remove(&key("3"));
+        let mut facts = observed(&desired);
+        without_quorum(&mut facts);
+        etcd_mut(&mut facts, "2").is_learner = true;
+        facts.hosts.remove(&key("3"));
         assert_eq!(
-            status(&desired, &seen),
+            status(&desired, &facts),
             "0 of 3 members healthy; 1 (10.0.1.11) has no leader; 2 (10.0.1.12) is a learner; \
              3 (10.0.1.13) was not looked at"
         );
@@ -140,13 +140,13 @@ mod tests {
     #[test]
     fn names_the_drop_in_of_an_unhealthy_member() {
         let desired = desired(1);
-        let mut seen = observed(&desired);
+        let mut facts = observed(&desired);
         let drop_in = "/etc/systemd/system/etcd-k8s-1.service.d/a.conf";
-        unit_mut(&mut seen, "1").drop_ins = vec![drop_in.to_owned()];
-        assert_eq!(status(&desired, &seen), "ready");
-        silence(&mut seen, "1");
+        unit_mut(&mut facts, "1").drop_ins = vec![drop_in.to_owned()];
+        assert_eq!(status(&desired, &facts), "ready");
+        silence(&mut facts, "1");
         assert_eq!(
-            status(&desired, &seen),
+            status(&desired, &facts),
             format!(
                 "0 of 1 members healthy; 1 (10.0.1.11) does not answer ({drop_in} changes its unit)"
             )
@@ -156,24 +156,24 @@ mod tests {
     #[test]
     fn is_not_ready_with_alarms_or_unmanaged_members() {
         let desired = desired(3);
-        let mut seen = observed(&desired);
+        let mut facts = observed(&desired);
         for node in ["1", "2", "3"] {
-            let alarms = &mut etcd_mut(&mut seen, node).alarms;
+            let alarms = &mut etcd_mut(&mut facts, node).alarms;
             alarms.push((id(&key("2")), "NOSPACE".to_owned()));
         }
         assert_eq!(
-            status(&desired, &seen),
+            status(&desired, &facts),
             "3 of 3 members healthy; 2 (10.0.1.12) raises the alarm NOSPACE"
         );
-        let mut seen = observed(&desired);
-        relist(&mut seen, |members| {
+        let mut facts = observed(&desired);
+        relist(&mut facts, |members| {
             let mut unmanaged = members[0].clone();
             unmanaged.id = 0xabc;
             unmanaged.peer_urls = vec!["https://10.0.1.99:2380".to_owned()];
             members.push(unmanaged);
         });
         assert_eq!(
-            status(&desired, &seen),
+            status(&desired, &facts),
             "3 of 3 members healthy; member abc (https://10.0.1.99:2380) is no node"
         );
     }

@@ -298,7 +298,7 @@ fn version_mismatch(desired: &Desired, etcd: &EtcdFact) -> Option<(String, Strin
         let why = format!(
             "the member runs etcd {}, but this provider supports only {}",
             etcd.version,
-            version::lines_in_words()
+            version::supported_lines()
         );
         let hint = "Upgrade all members to 3.5 with the previous tool, one minor version at a time. \
              Alternatively, migrate the data: etcd 3.5 can restore a snapshot of 3.4.";
@@ -479,7 +479,7 @@ pub(crate) fn refuse(prior: &Desired, desired: &Desired, problems: &mut Problems
     ];
     let hint = "First apply the removal of take_over on its own, then make this change. Nothing was \
          changed.";
-    problems.refuse_together("take_over", hint, others);
+    problems.reject_combined_changes("take_over", hint, others);
     if prior.adoption.keeps_gateway {
         problems.warning(
             &place,

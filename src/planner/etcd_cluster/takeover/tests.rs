@@ -79,37 +79,37 @@ fn previous_tool(desired: &Desired) -> Observed {
     Observed::of(desired.nodes.keys().map(of).collect())
 }
 
-fn record_manifest(desired: &Desired, seen: &mut Observed, place: &str, note: Note) {
+fn record_manifest(desired: &Desired, observed: &mut Observed, place: &str, note: Note) {
     let mut notes = Notes::default();
-    notes.take(seen);
+    notes.take(observed);
     let manifest = notes.manifest(desired, &key(place), note);
-    host_mut(seen, place).owner = Some(OwnerFact {
+    host_mut(observed, place).owner = Some(OwnerFact {
         id: desired.id.clone(),
         manifest: manifest.to_json(),
     });
 }
 
 /// Simulates a host with copied certificates and installed binaries.
-fn prepare(desired: &Desired, seen: &mut Observed, node: &str) {
-    let origin = Origin::find(desired, &key(node), host_mut(seen, node)).expect("a member");
-    record_manifest(desired, seen, node, Note::Found(origin));
+fn prepare(desired: &Desired, observed: &mut Observed, node: &str) {
+    let origin = Origin::find(desired, &key(node), host_mut(observed, node)).expect("a member");
+    record_manifest(desired, observed, node, Note::Found(origin));
     let mut files = host(desired, &key(node)).files;
     files.retain(|path, _| path.starts_with("/opt"));
-    host_mut(seen, node).files = files;
+    host_mut(observed, node).files = files;
 }
 
 /// The member was taken over.
-fn take(desired: &Desired, seen: &mut Observed, node: &str) {
-    let owner = host_mut(seen, node).owner.clone();
-    *host_mut(seen, node) = host(desired, &key(node));
-    host_mut(seen, node).owner = owner;
-    record_manifest(desired, seen, node, Note::TakenOver);
-    record_manifest(desired, seen, node, Note::Started);
+fn take(desired: &Desired, observed: &mut Observed, node: &str) {
+    let owner = host_mut(observed, node).owner.clone();
+    *host_mut(observed, node) = host(desired, &key(node));
+    host_mut(observed, node).owner = owner;
+    record_manifest(desired, observed, node, Note::TakenOver);
+    record_manifest(desired, observed, node, Note::Started);
 }
 
-fn diagnostics(desired: &Desired, seen: &Observed) -> String {
+fn diagnostics(desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
-    check(desired, seen, &mut problems);
+    check(desired, observed, &mut problems);
     let diagnostics = problems.0.iter();
     let diagnostics =
         diagnostics.map(|problem| format!("{}\n{}\n", problem.summary, problem.detail));
@@ -119,7 +119,7 @@ fn diagnostics(desired: &Desired, seen: &Observed) -> String {
 #[test]
 fn members_are_prepared_and_then_taken_over_one_at_a_time() {
     let desired = wanted(3);
-    let mut seen = previous_tool(&desired);
+    let mut observed = previous_tool(&desired);
     expect![[r#"
         copy the certificates of etcd-k8s-1.service on 1
         install etcd 3.5.35 on 1
@@ -128,9 +128,9 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         copy the certificates of etcd-k8s-3.service on 3
         install etcd 3.5.35 on 3
     "#]]
-    .assert_eq(&planned(&desired, &seen));
+    .assert_eq(&planned(&desired, &observed));
     for node in ["1", "2", "3"] {
-        prepare(&desired, &mut seen, node);
+        prepare(&desired, &mut observed, node);
     }
     expect![[r#"
         take 2 over from etcd-k8s-2.service with one restart; 0 further failures tolerated meanwhile
@@ -141,11 +141,11 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
         wait until 1 is healthy
     "#]]
-    .assert_eq(&planned(&desired, &seen));
-    take(&desired, &mut seen, "2");
+    .assert_eq(&planned(&desired, &observed));
+    take(&desired, &mut observed, "2");
     // The apply was interrupted after it stopped the member.
-    host_mut(&mut seen, "3").processes.clear();
-    silence(&mut seen, "3");
+    host_mut(&mut observed, "3").processes.clear();
+    silence(&mut observed, "3");
     expect![[r#"
         take 3 over from etcd-k8s-3.service with one restart; 0 further failures tolerated meanwhile
         wait until 3 is healthy
@@ -153,9 +153,9 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
         wait until 1 is healthy
     "#]]
-    .assert_eq(&planned(&desired, &seen));
-    take(&desired, &mut seen, "3");
-    stop(&mut seen, "3");
+    .assert_eq(&planned(&desired, &observed));
+    take(&desired, &mut observed, "3");
+    stop(&mut observed, "3");
     expect![[r#"
         start 3
         wait until 3 is healthy
@@ -163,28 +163,28 @@ fn members_are_prepared_and_then_taken_over_one_at_a_time() {
         take 1 over from etcd-k8s-1.service with one restart; 0 further failures tolerated meanwhile
         wait until 1 is healthy
     "#]]
-    .assert_eq(&planned(&desired, &seen));
-    take(&desired, &mut seen, "3");
-    take(&desired, &mut seen, "1");
-    assert_eq!(planned(&desired, &seen), "");
-    assert_eq!(drift(&desired, &seen), [""; 0]);
+    .assert_eq(&planned(&desired, &observed));
+    take(&desired, &mut observed, "3");
+    take(&desired, &mut observed, "1");
+    assert_eq!(planned(&desired, &observed), "");
+    assert_eq!(drift(&desired, &observed), [""; 0]);
 }
 
 #[test]
 fn member_left_to_the_previous_tool_is_only_drift() {
     let desired = wanted(3);
-    let mut seen = previous_tool(&desired);
+    let mut observed = previous_tool(&desired);
     for node in ["1", "2", "3"] {
-        prepare(&desired, &mut seen, node);
+        prepare(&desired, &mut observed, node);
     }
-    take(&desired, &mut seen, "2");
-    take(&desired, &mut seen, "3");
+    take(&desired, &mut observed, "2");
+    take(&desired, &mut observed, "3");
     assert_eq!(
-        drift(&desired, &seen),
+        drift(&desired, &observed),
         ["node 1 (10.0.1.11): etcd-k8s-1.service still runs its member"]
     );
     assert_eq!(
-        status(&desired, &seen),
+        status(&desired, &observed),
         "3 of 3 members healthy; etcd-k8s-1.service still runs 1 (10.0.1.11)"
     );
 }
@@ -192,8 +192,8 @@ fn member_left_to_the_previous_tool_is_only_drift() {
 #[test]
 fn plan_reports_what_a_takeover_changes() {
     let desired = wanted(3);
-    let mut seen = previous_tool(&desired);
-    host_mut(&mut seen, "2").jobs = vec!["etcd-backup.timer".to_owned()];
+    let mut observed = previous_tool(&desired);
+    host_mut(&mut observed, "2").jobs = vec!["etcd-backup.timer".to_owned()];
     expect![[r#"
         Cluster k8s takes over members of another tool
         1 (10.0.1.11): etcd-k8s-1.service stays, /var/lib/etcd/etcd-k8s-1 stays, it stops using /opt/bin/etcd.
@@ -205,7 +205,7 @@ fn plan_reports_what_a_takeover_changes() {
         They go on, and may serve other clusters too:
           "2: etcd-backup.timer",
         Hint: Copy each that you no longer need into retire = [...]. Keep a backup job until an etcd_backup_schedule has taken its place.
-    "#]].assert_eq(&diagnostics(&desired, &seen));
+    "#]].assert_eq(&diagnostics(&desired, &observed));
 }
 
 #[test]
@@ -213,27 +213,27 @@ fn refuses_a_partial_takeover_and_lists_the_missing_members() {
     let whole = wanted(3);
     let mut half = whole.clone();
     half.nodes.remove(&key("3"));
-    let mut seen = previous_tool(&whole);
-    seen.hosts.remove(&key("3"));
+    let mut observed = previous_tool(&whole);
+    observed.hosts.remove(&key("3"));
     expect![[r#"
         The cluster has more members
         It is taken over whole, and no node has member 8e9e0033 (https://10.0.1.13:2380). Nothing was changed.
         Hint: Add a node for each, or remove those that you do not need with `etcdctl member remove`.
-    "#]].assert_eq(&diagnostics(&half, &seen));
-    let mut seen = previous_tool(&whole);
-    relist(&mut seen, |members| members[2].is_learner = true);
-    let message = diagnostics(&whole, &seen);
+    "#]].assert_eq(&diagnostics(&half, &observed));
+    let mut observed = previous_tool(&whole);
+    relist(&mut observed, |members| members[2].is_learner = true);
+    let message = diagnostics(&whole, &observed);
     assert!(message.contains("It is a learner"), "{message}");
 }
 
 fn refused(change: impl Fn(&mut Process, &mut HostFacts), expected: &Expect) {
     let desired = wanted(1);
-    let mut seen = previous_tool(&desired);
-    let host = host_mut(&mut seen, "1");
+    let mut observed = previous_tool(&desired);
+    let host = host_mut(&mut observed, "1");
     let mut process = host.processes.remove(0);
     change(&mut process, host);
     host.processes.push(process);
-    expected.assert_eq(&diagnostics(&desired, &seen));
+    expected.assert_eq(&diagnostics(&desired, &observed));
 }
 
 fn replaced(from: &str, to: &str, expected: &Expect) {
@@ -354,7 +354,7 @@ fn refuses_unsupported_members_with_a_hint() {
 #[test]
 fn reads_kubespray_environment_variables() {
     let desired = wanted(1);
-    let mut seen = previous_tool(&desired);
+    let mut observed = previous_tool(&desired);
     let variables = [
         ("ETCD_DATA_DIR", "/var/lib/etcd"),
         ("ETCD_ADVERTISE_CLIENT_URLS", "https://10.0.1.11:2379"),
@@ -380,8 +380,8 @@ fn reads_kubespray_environment_variables() {
         ..Process::default()
     };
     assert_eq!(options_of(&process).len(), variables.len());
-    host_mut(&mut seen, "1").processes = vec![process];
-    let origin = Origin::find(&desired, &key("1"), host_mut(&mut seen, "1")).expect("a member");
+    host_mut(&mut observed, "1").processes = vec![process];
+    let origin = Origin::find(&desired, &key("1"), host_mut(&mut observed, "1")).expect("a member");
     assert_eq!(
         (&*origin.unit, &*origin.data),
         ("etcd.service", "/var/lib/etcd")
@@ -404,9 +404,9 @@ fn reads_kubespray_environment_variables() {
 
 #[test]
 fn nothing_else_changes_while_certificates_are_kept() {
-    let message = |prior: &Desired, wanted: &Desired| {
+    let message = |prior: &Desired, configured: &Desired| {
         let mut problems = Problems::default();
-        refuse(prior, wanted, &mut problems);
+        refuse(prior, configured, &mut problems);
         let diagnostics = problems.0.into_iter().map(|problem| problem.summary);
         diagnostics.collect::<Vec<_>>().join("; ")
     };
@@ -433,13 +433,13 @@ fn nothing_else_changes_while_certificates_are_kept() {
 #[test]
 fn members_present_new_certificates_before_old_ones_are_rejected() {
     let kept = wanted(3);
-    let mut seen = Observed::of(
+    let mut observed = Observed::of(
         kept.nodes
             .keys()
             .map(|key| (key.clone(), Fact::Known(host(&kept, key))))
             .collect(),
     );
-    assert_eq!(planned(&kept, &seen), "");
+    assert_eq!(planned(&kept, &observed), "");
     let own = desired(3).with(|next| next.change.was_kept = true);
     expect![[r#"
         let all members show certificates of main
@@ -459,22 +459,22 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
         restart 2; 0 further failures tolerated meanwhile
         restart 3; 0 further failures tolerated meanwhile"#]]
     .assert_eq(
-        &forecast(migrate_certificates::announce, &own, &seen)
+        &forecast(migrate_certificates::announce, &own, &observed)
             .steps
             .join("\n"),
     );
-    let trusts = |seen: &Observed| {
-        let stages = stages_to_issuer(&own, seen);
+    let trusts = |observed: &Observed| {
+        let stages = stages_to_issuer(&own, observed);
         stages.iter().map(|stage| stage.trust).collect::<Vec<_>>()
     };
-    assert_eq!(trusts(&seen), [Trust::Both, Trust::Issuer]);
+    assert_eq!(trusts(&observed), [Trust::Both, Trust::Issuer]);
     let both = desired(3).with(|next| next.trust = Trust::Both);
     for node in ["1", "2", "3"] {
-        *host_mut(&mut seen, node) = host(&both, &key(node));
+        *host_mut(&mut observed, node) = host(&both, &key(node));
     }
-    assert_eq!(trusts(&seen), [Trust::Issuer]);
+    assert_eq!(trusts(&observed), [Trust::Issuer]);
     // Only certificates of the CA have the name.
-    let file = &host_mut(&mut seen, "1").files["/etc/etcd/etcd-k8s-1-conf.yaml"];
+    let file = &host_mut(&mut observed, "1").files["/etc/etcd/etcd-k8s-1-conf.yaml"];
     let text = file.content.as_deref().expect("a text");
     assert!(!text.contains("allowed-hostname"), "{text}");
 }
@@ -482,9 +482,9 @@ fn members_present_new_certificates_before_old_ones_are_rejected() {
 #[test]
 fn warns_about_a_kept_certificate_that_expires_soon() {
     let kept = wanted(1);
-    let mut seen = Observed::of([(key("1"), Fact::Known(host(&kept, &key("1"))))].into());
+    let mut observed = Observed::of([(key("1"), Fact::Known(host(&kept, &key("1"))))].into());
     let mut diagnostics = |days: i64| {
-        let host = host_mut(&mut seen, "1");
+        let host = host_mut(&mut observed, "1");
         let fact = CertificateFact {
             present: true,
             not_after_ms: host.now_ms + days * 24 * 3_600_000,
@@ -493,7 +493,7 @@ fn warns_about_a_kept_certificate_that_expires_soon() {
         let path = "/etc/etcd/ssl/etcd-k8s-1-kept-server.crt".to_owned();
         host.certificates.insert(path, fact);
         let mut problems = Problems::default();
-        warn(&kept, &seen, &mut problems);
+        warn(&kept, &observed, &mut problems);
         let diagnostics = problems.0.into_iter().map(|problem| problem.summary);
         diagnostics.collect::<Vec<_>>().join("; ")
     };
@@ -507,21 +507,21 @@ fn warns_about_a_kept_certificate_that_expires_soon() {
 #[test]
 fn reports_dropped_listeners_and_limits_and_refuses_a_port_in_use() {
     let desired = wanted(1).with(|next| next.metrics_port = Some(9100));
-    let mut seen = previous_tool(&desired);
-    host_mut(&mut seen, "1").processes[0].configuration +=
+    let mut observed = previous_tool(&desired);
+    host_mut(&mut observed, "1").processes[0].configuration +=
         "  allowed-cn: member\nlisten-client-urls: https://0.0.0.0:2379\n";
-    let message = diagnostics(&desired, &seen);
+    let message = diagnostics(&desired, &observed);
     assert!(
         message.contains("listen-client-urls from https://0.0.0.0:2379 to https://10.0.1.11")
             && message.contains("allowed-cn from member"),
         "{message}"
     );
-    host_mut(&mut seen, "1")
+    host_mut(&mut observed, "1")
         .ports
         .entry(9100)
         .or_default()
         .listening = true;
-    assert!(diagnostics(&desired, &seen).contains("port 9100 is already in use"));
+    assert!(diagnostics(&desired, &observed).contains("port 9100 is already in use"));
 }
 
 #[test]
@@ -536,36 +536,38 @@ fn kept_certificates_keep_their_user_and_names() {
 /// A cluster after the apply that adopts it.
 fn adopted() -> (Desired, Observed) {
     let desired = wanted(3).with(|next| next.adoption = Adoption::default());
-    let mut seen = previous_tool(&desired);
+    let mut observed = previous_tool(&desired);
     for node in ["1", "2", "3"] {
-        prepare(&desired, &mut seen, node);
+        prepare(&desired, &mut observed, node);
     }
     assert_eq!(
-        planned(&desired, &seen),
+        planned(&desired, &observed),
         "adopt the running member of node 1\nadopt the running member of node 2\nadopt the running \
          member of node 3\n"
     );
     for node in ["1", "2", "3"] {
-        record_manifest(&desired, &mut seen, node, Note::Bootstrapped);
+        record_manifest(&desired, &mut observed, node, Note::Bootstrapped);
     }
-    (desired, seen)
+    (desired, observed)
 }
 
 #[test]
 fn adopted_members_stay_until_they_are_asked_to_converge() {
-    let (desired, mut seen) = adopted();
-    assert_eq!(planned(&desired, &seen), "");
+    let (desired, mut observed) = adopted();
+    assert_eq!(planned(&desired, &observed), "");
     assert_eq!(
-        (desired.drift(&seen).len(), &*desired.status(&seen)),
+        (desired.drift(&observed).len(), &*desired.status(&observed)),
         (0, "ready")
     );
-    let stored = Observed::load(&seen.store()).expect("read").expect("facts");
+    let stored = Observed::load(&observed.store())
+        .expect("read")
+        .expect("facts");
     assert!(
-        desired.is_same(&seen, &stored),
+        desired.is_same(&observed, &stored),
         "a refresh sees nothing new"
     );
-    let restarts = |next: &Desired, seen: &Observed| {
-        planned(&next.clone().succeeding(&desired), seen)
+    let restarts = |next: &Desired, observed: &Observed| {
+        planned(&next.clone().succeeding(&desired), observed)
             .matches("with one restart")
             .count()
     };
@@ -576,16 +578,16 @@ fn adopted_members_stay_until_they_are_asked_to_converge() {
     next.version.patch += 1;
     assert_eq!(restarts(&next, &stored), 3);
     // An apply was interrupted, possibly with this member stopped.
-    record_manifest(&desired, &mut seen, "2", Note::TakenOver);
-    assert_eq!(restarts(&desired, &seen), 3);
+    record_manifest(&desired, &mut observed, "2", Note::TakenOver);
+    assert_eq!(restarts(&desired, &observed), 3);
 }
 
 #[test]
 fn other_changes_wait_until_members_have_converged() {
-    let (before, seen) = adopted();
+    let (before, observed) = adopted();
     let message = |next: &Desired| {
         let mut problems = Problems::default();
-        check_change(&before, next, &seen, &mut problems);
+        check_change(&before, next, &observed, &mut problems);
         problems
             .0
             .into_iter()
@@ -602,33 +604,33 @@ fn other_changes_wait_until_members_have_converged() {
 
 #[test]
 fn only_the_job_that_is_named_is_retired() {
-    let (mut desired, mut seen) = adopted();
+    let (mut desired, mut observed) = adopted();
     for node in ["1", "2"] {
-        host_mut(&mut seen, node).jobs = vec!["a.timer".to_owned(), "b.timer".to_owned()];
+        host_mut(&mut observed, node).jobs = vec!["a.timer".to_owned(), "b.timer".to_owned()];
     }
     desired.adoption.retired = vec![(key("2"), "a.timer".to_owned())];
-    assert_eq!(planned(&desired, &seen), "retire a.timer on node 2\n");
+    assert_eq!(planned(&desired, &observed), "retire a.timer on node 2\n");
 }
 
 #[test]
 fn a_lost_copy_is_drift_also_after_converging() {
-    let (desired, mut seen) = adopted();
+    let (desired, mut observed) = adopted();
     for node in ["1", "2", "3"] {
-        take(&desired, &mut seen, node);
+        take(&desired, &mut observed, node);
     }
     let path = "/etc/etcd/ssl/etcd-k8s-2-kept-peer.crt";
-    host_mut(&mut seen, "2")
+    host_mut(&mut observed, "2")
         .certificates
         .insert(path.to_owned(), CertificateFact::default());
     assert_eq!(
-        desired.drift(&seen),
+        desired.drift(&observed),
         [format!("node 2 (10.0.1.12): {path} is missing")]
     );
     assert_eq!(
-        planned(&desired, &seen),
+        planned(&desired, &observed),
         "copy the certificates of etcd-k8s-2.service on node 2\n"
     );
-    assert!(diagnostics(&desired, &seen).contains("accept every certificate from main"));
+    assert!(diagnostics(&desired, &observed).contains("accept every certificate from main"));
 }
 
 #[test]
@@ -636,14 +638,16 @@ fn two_members_and_files_under_our_names_are_refused_at_plan() {
     assert!(
         diagnostics(&wanted(2), &previous_tool(&wanted(2))).starts_with("A cluster of two members")
     );
-    let mut seen = previous_tool(&wanted(3));
+    let mut observed = previous_tool(&wanted(3));
     let path = "/etc/etcd/ssl/etcd-k8s-1-peer.crt".to_owned();
-    host_mut(&mut seen, "1")
+    host_mut(&mut observed, "1")
         .certificates
         .entry(path)
         .or_default()
         .present = true;
-    assert!(diagnostics(&wanted(3), &seen).contains("etcd-k8s-1-peer.crt belongs to another tool"));
+    assert!(
+        diagnostics(&wanted(3), &observed).contains("etcd-k8s-1-peer.crt belongs to another tool")
+    );
 }
 
 #[test]
@@ -659,49 +663,50 @@ fn a_version_that_no_new_cluster_gets_is_a_warning() {
 }
 
 /// The errors of a plan that converges adopted members.
-fn converge_errors(before: &Desired, wanted: &Desired, seen: &Observed) -> String {
+fn converge_errors(before: &Desired, desired: &Desired, observed: &Observed) -> String {
     let mut problems = Problems::default();
-    check_change(before, wanted, seen, &mut problems);
+    check_change(before, desired, observed, &mut problems);
     let errors = problems.0.into_iter().filter(|problem| problem.is_error);
     errors.map(|problem| problem.detail).collect()
 }
 
 #[test]
 fn dependent_units_block_converging_unless_they_are_retired_or_replaced() {
-    let (before, mut seen) = adopted();
+    let (before, mut observed) = adopted();
     let dependents = [
         ("patroni.service", "BindsTo"),
         ("backup.service", "Requires"),
         ("step-renew-k8s-peer.service", "Requires"),
     ];
     let dependents = dependents.map(|(unit, directive)| (unit.to_owned(), directive.to_owned()));
-    host_mut(&mut seen, "2").processes[0].dependents = dependents.clone().into();
+    host_mut(&mut observed, "2").processes[0].dependents = dependents.clone().into();
     let mut next = wanted(3);
     next.adoption.retired = vec![(key("2"), "backup.timer".to_owned())];
-    let errors = converge_errors(&before, &next, &seen);
+    let errors = converge_errors(&before, &next, &observed);
     assert!(
         errors.starts_with("patroni.service has BindsTo=etcd-k8s-2.service. systemd stops"),
         "{errors}"
     );
-    assert_eq!(converge_errors(&before, &before, &seen), "");
-    assert!(diagnostics(&before, &seen).contains("which blocks converging"));
+    assert_eq!(converge_errors(&before, &before, &observed), "");
+    assert!(diagnostics(&before, &observed).contains("which blocks converging"));
 
-    let mut seen = previous_tool(&next);
-    host_mut(&mut seen, "2").processes[0].dependents = dependents.into();
+    let mut observed = previous_tool(&next);
+    host_mut(&mut observed, "2").processes[0].dependents = dependents.into();
     assert!(
-        diagnostics(&next, &seen).starts_with("Converging would stop other services on 10.0.1.12")
+        diagnostics(&next, &observed)
+            .starts_with("Converging would stop other services on 10.0.1.12")
     );
 }
 
 #[test]
 fn what_clients_lose_blocks_converging_until_it_is_accepted() {
-    let (before, mut seen) = adopted();
-    let host = host_mut(&mut seen, "1");
+    let (before, mut observed) = adopted();
+    let host = host_mut(&mut observed, "1");
     host.addresses.push("10.0.9.9".to_owned());
     host.processes[0].configuration += "enable-v2: true\nmax-txn-ops: 1024\n\
         listen-client-urls: https://0.0.0.0:2379,https://localhost:2379,http://127.0.0.1:4001\n";
     // Without a second address, a wildcard serves nothing more.
-    host_mut(&mut seen, "2").processes[0].configuration +=
+    host_mut(&mut observed, "2").processes[0].configuration +=
         "listen-client-urls: https://[::]:2379\n";
     let mut next = wanted(3);
     expect![[r#"
@@ -713,11 +718,11 @@ fn what_clients_lose_blocks_converging_until_it_is_accepted() {
         Nothing was changed.
         Hint: When no client depends on these any more, set
           accept_losses = ["enable-v2", "http://127.0.0.1:4001", "https://0.0.0.0:2379", "max-txn-ops"]"#]]
-    .assert_eq(&converge_errors(&before, &next, &seen));
+    .assert_eq(&converge_errors(&before, &next, &observed));
     next.options.set("max-txn-ops", "1024");
     let accepted = ["enable-v2", "http://127.0.0.1:4001", "https://0.0.0.0:2379"];
     next.adoption.accepted_losses = accepted.map(str::to_owned).into();
-    assert_eq!(converge_errors(&before, &next, &seen), "");
+    assert_eq!(converge_errors(&before, &next, &observed), "");
 }
 
 #[test]
@@ -750,23 +755,23 @@ fn missing_certificate_copy_is_renewed_before_members_converge() {
 
     use crate::etcd_cluster::{blocker::Blocker, plan, spec::trust::stem, step::Step};
 
-    let (before, mut seen) = adopted();
+    let (before, mut observed) = adopted();
     let next = wanted(3);
-    silence(&mut seen, "2");
-    assert_ne!(converge_errors(&before, &next, &seen), "");
+    silence(&mut observed, "2");
+    assert_ne!(converge_errors(&before, &next, &observed), "");
     // With its copies in place, a member that does not answer blocks the apply.
-    let blocked = plan(&next, &seen).blocked;
+    let blocked = plan(&next, &observed).blocked;
     assert!(
         matches!(blocked[..], [Blocker::CannotAdopt { .. }]),
         "{blocked:?}"
     );
 
     let copy = format!("{}.crt", stem(&next.name, &key("2"), Role::Server));
-    host_mut(&mut seen, "2")
+    host_mut(&mut observed, "2")
         .certificates
         .insert(copy, CertificateFact::default());
-    assert_eq!(converge_errors(&before, &next, &seen), "");
-    let plan = plan(&next, &seen);
+    assert_eq!(converge_errors(&before, &next, &observed), "");
+    let plan = plan(&next, &observed);
     let wave = plan.wave();
     assert!(
         matches!(wave[..], [Step::KeepCertificates { .. }]),

@@ -280,8 +280,8 @@ impl Resource for WithSsh {
         outcome
     }
 
-    async fn import(&self, wanted: Import) -> Outcome {
-        self.inner.import(wanted).await
+    async fn import(&self, desired: Import) -> Outcome {
+        self.inner.import(desired).await
     }
 }
 

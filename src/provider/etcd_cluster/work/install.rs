@@ -102,17 +102,16 @@ impl ClusterWork<'_> {
     }
 
     pub(super) async fn enable(&self, key: &NodeKey) -> Result<Ensure, HostError> {
-        let wanted =
-            cluster::units(self.desired, key)
-                .into_iter()
-                .map(|(unit, target)| match target {
-                    "timers.target" => (unit, &[Verb::Enable, Verb::Start][..]),
-                    _ => (unit, &[Verb::Enable][..]),
-                });
+        let desired = cluster::units(self.desired, key)
+            .into_iter()
+            .map(|(unit, target)| match target {
+                "timers.target" => (unit, &[Verb::Enable, Verb::Start][..]),
+                _ => (unit, &[Verb::Enable][..]),
+            });
         let idle = cluster::idle_timers(self.desired)
             .into_iter()
             .map(|timer| (timer, &[Verb::Disable, Verb::Stop][..]));
-        let all: Vec<_> = wanted.chain(idle).collect();
+        let all: Vec<_> = desired.chain(idle).collect();
         let orders = all.iter().map(|(unit, verbs)| self.order(key, unit, verbs));
         let mut done = join_all(orders).await.into_iter();
         done.try_fold(Ensure::NotNeeded, |all, one| Ok(all.or(one?)))

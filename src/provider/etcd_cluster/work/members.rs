@@ -368,8 +368,8 @@ impl ClusterWork<'_> {
         let via = self.healthy_peer(key)?;
         let (successor, leader) = {
             let last = held(&self.last);
-            let seen = last.member(&via);
-            seen.map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id))
+            let observed = last.member(&via);
+            observed.map_or((0, 0), |etcd| (etcd.member_id, etcd.leader_id))
         };
         // A node that has moved twice has two departing members, and only the leader accepts the request.
         let leads = |former: &&cluster::Former| former.key == *key && leader == member_id;

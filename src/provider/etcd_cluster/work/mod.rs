@@ -92,7 +92,7 @@ struct ClusterWork<'a> {
 }
 
 impl<'a> ClusterWork<'a> {
-    fn new(job: &'a Job<'_, Desired>, desired: &'a Desired, run: Run, seen: &Observed) -> Self {
+    fn new(job: &'a Job<'_, Desired>, desired: &'a Desired, run: Run, observed: &Observed) -> Self {
         let work = Self {
             config: job.config,
             hosts: &job.target.hosts,
@@ -110,18 +110,18 @@ impl<'a> ClusterWork<'a> {
             signs_last: Mutex::default(),
             root: OnceCell::new(),
         };
-        work.take(seen.clone());
+        work.take(observed.clone());
         work
     }
 
     /// Whether the cluster may already hold data.
     fn exists(&self) -> bool {
-        let seen = held(&self.last);
+        let observed = held(&self.last);
         // Adopted members are healthy before the first step.
         let is_own = self.desired.trust != Trust::Kept;
-        seen.bootstrapped()
+        observed.bootstrapped()
             || held(&self.notes).is_bootstrapped()
-            || (is_own && seen.hosts.keys().any(|key| seen.is_healthy(key)))
+            || (is_own && observed.hosts.keys().any(|key| observed.is_healthy(key)))
     }
 
     fn take(&self, observed: Observed) {

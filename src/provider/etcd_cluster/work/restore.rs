@@ -23,12 +23,12 @@ impl ClusterWork<'_> {
         stops: bool,
     ) -> Result<Ensure, HostError> {
         let begun = cluster::backup_in_progress(self.desired, &held(&self.last));
-        let wanted = self
+        let desired = self
             .desired
             .restore
             .as_ref()
             .map(|restore| restore.from.clone());
-        let from = begun.or(wanted).unwrap_or_default();
+        let from = begun.or(desired).unwrap_or_default();
         let Spec { name, id, .. } = &self.desired.spec;
         let backup = restore::find(self.config, name, id, &from).await;
         let backup = backup.map_err(|error| HostError::Refused {
@@ -50,8 +50,8 @@ impl ClusterWork<'_> {
             try_join_all(nodes.iter().map(|key| self.mark(key, &begun, false))).await?;
             // The plan waits for all hosts except those that are permanently lost.
             let last = held(&self.last).clone();
-            let seen = self.desired.nodes.keys();
-            let all: Vec<&NodeKey> = seen.filter(|key| last.host(key).is_some()).collect();
+            let observed = self.desired.nodes.keys();
+            let all: Vec<&NodeKey> = observed.filter(|key| last.host(key).is_some()).collect();
             let (leaders, others): (Vec<&NodeKey>, Vec<&NodeKey>) =
                 all.iter().partition(|key| last.leads(key));
             // A member that a reboot restarted would serve the old data.

@@ -26,14 +26,14 @@ pub(crate) async fn run(job: Job<'_, Desired>, limits: Limits) -> Ran {
     let mut rollout = Rollout::new(&job.view, job.desired, job.announced.clone());
     let mut apply = Apply::new(&job, limits);
     let mut result = Ok(());
-    while let Some(task) = rollout.next_task(&apply.seen) {
+    while let Some(task) = rollout.next_task(&apply.observed) {
         let outcome = match task {
             Ok(task) => Box::pin(apply.perform(task, rollout.guards())).await,
             Err(Halt::Refused(refusal)) => Err(Error::Observe(refusal.into())),
             Err(Halt::Blocked(blocker)) => Err(Error::Blocked(vec![blocker.to_string()])),
         };
         if let Err(error) = &outcome {
-            rollout.fail(failure(error), &apply.seen);
+            rollout.fail(failure(error), &apply.observed);
         }
         match (&mut result, rollout.rollback_version()) {
             (Ok(()), _) => result = outcome,
@@ -64,7 +64,7 @@ struct Apply<'a, 'b> {
     limits: Limits,
     started: Instant,
     /// The latest observation.
-    seen: Observed,
+    observed: Observed,
     /// What the latest steps were based on. The state stores it.
     converged: Observed,
     exists: bool,
@@ -78,8 +78,8 @@ impl<'a, 'b> Apply<'a, 'b> {
             job,
             limits,
             started: Instant::now(),
-            seen: job.view.seen.clone(),
-            converged: job.view.seen.clone(),
+            observed: job.view.observed.clone(),
+            converged: job.view.observed.clone(),
             exists: job.announced.is_some(),
             archives: BTreeMap::new(),
         }
@@ -90,7 +90,7 @@ impl<'a, 'b> Apply<'a, 'b> {
         let result = match task {
             Task::Converge(target) => return Box::pin(self.converge(&target, guards)).await,
             Task::Observe(desired) => {
-                self.seen = Observed::of(
+                self.observed = Observed::of(
                     observe::all(hosts, &desired, OBSERVE_TIMEOUT, false)
                         .await
                         .0,
@@ -99,7 +99,7 @@ impl<'a, 'b> Apply<'a, 'b> {
             }
             Task::Run(desired, steps) => {
                 job.locked.keep().await.map_err(Error::Observe)?;
-                let work = ClusterWork::new(job, &desired, guards, &self.seen);
+                let work = ClusterWork::new(job, &desired, guards, &self.observed);
                 for step in &steps {
                     Box::pin(work.carry_out(step))
                         .await
@@ -107,9 +107,9 @@ impl<'a, 'b> Apply<'a, 'b> {
                 }
                 Ok(())
             }
-            Task::InstallRoots(overlap) => roots::install_both(job, &self.seen, &overlap).await,
+            Task::InstallRoots(overlap) => roots::install_both(job, &self.observed, &overlap).await,
             Task::VerifyCertificates(desired) => {
-                signing::verify_served(hosts, &desired, &self.seen).await
+                signing::verify_served(hosts, &desired, &self.observed).await
             }
             Task::CleanUp(items) => {
                 let calls = items
@@ -122,7 +122,7 @@ impl<'a, 'b> Apply<'a, 'b> {
     }
 
     async fn converge(&mut self, target: &Target, guards: Run) -> Result<(), Error> {
-        let work = ClusterWork::new(self.job, &target.desired, guards, &self.seen);
+        let work = ClusterWork::new(self.job, &target.desired, guards, &self.observed);
         held(&work.awaits).clone_from(&target.awaits);
         let limits = Limits {
             timeout: self.limits.timeout.saturating_sub(self.started.elapsed()),
@@ -135,8 +135,8 @@ impl<'a, 'b> Apply<'a, 'b> {
             .entry(target.desired.version.clone())
             .or_default();
         archives.append(&mut held(&work.archives));
-        self.seen = work.last.into_inner().unwrap_or_default();
-        self.converged.clone_from(&self.seen);
+        self.observed = work.last.into_inner().unwrap_or_default();
+        self.converged.clone_from(&self.observed);
         result
     }
 
@@ -147,7 +147,7 @@ impl<'a, 'b> Apply<'a, 'b> {
         };
         let mut keys = self.job.desired.nodes.keys();
         let state = match rollback {
-            _ if keys.all(|key| self.seen.is_healthy(key)) => {
+            _ if keys.all(|key| self.observed.is_healthy(key)) => {
                 format!("all members were rolled back to etcd {version} and are healthy")
             }
             Err(error) => format!("the rollback to etcd {version} failed: {}", chain(error)),
@@ -168,7 +168,7 @@ impl<'a, 'b> Apply<'a, 'b> {
         let archives = archives.map(|(architecture, sha256)| (architecture, Value::string(sha256)));
         Ran {
             result,
-            seen: self.converged,
+            observed: self.converged,
             exists: self.exists,
             found: vec![("release_sha256", Value::Map(archives.collect()))],
         }

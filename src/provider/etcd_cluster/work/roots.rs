@@ -12,22 +12,22 @@ use crate::{common, lifecycle::diagnostics::HostError, on_hosts::Job, pki::issua
 /// The nodes whose hosts are reachable.
 fn answering<'a>(
     job: &'a Job<'_, Desired>,
-    seen: &'a Observed,
+    observed: &'a Observed,
 ) -> impl Iterator<Item = &'a NodeKey> {
     let keys = job.target.hosts.keys();
-    keys.filter(|key| seen.host(key).is_some())
+    keys.filter(|key| observed.host(key).is_some())
 }
 
 /// Writes the roots of both CAs to all reachable hosts. The old root is read from the members' hosts, because its CA
 /// may be lost.
 pub(super) async fn install_both(
     job: &Job<'_, Desired>,
-    seen: &Observed,
+    observed: &Observed,
     overlap: &Overlap,
 ) -> Result<(), HostError> {
     let hosts = &job.target.hosts;
     let mut former = None;
-    for key in answering(job, seen) {
+    for key in answering(job, observed) {
         former = issuance::known_root(hosts, &overlap.former, key).await;
         if former.is_some() {
             break;
@@ -45,7 +45,7 @@ pub(super) async fn install_both(
     })?;
     let next = issuance::root(hosts, &job.target.ca, &overlap.next).await?;
     let items = [overlap.file(&former, &next)];
-    let written = answering(job, seen).map(|key| ensure(job, key, items.to_vec()));
+    let written = answering(job, observed).map(|key| ensure(job, key, items.to_vec()));
     try_join_all(written).await.map(|_| ())
 }
 

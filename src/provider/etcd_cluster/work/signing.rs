@@ -23,9 +23,12 @@ use crate::{
 pub(super) async fn verify_served(
     hosts: &Hosts,
     desired: &Desired,
-    seen: &Observed,
+    observed: &Observed,
 ) -> Result<(), HostError> {
-    let keys = desired.nodes.keys().filter(|key| seen.host(key).is_some());
+    let keys = desired
+        .nodes
+        .keys()
+        .filter(|key| observed.host(key).is_some());
     let shown = keys.map(|key| async move {
         let request = ObserveRequest {
             shown: cluster::tls_ports(desired, key).to_vec(),
@@ -35,7 +38,7 @@ pub(super) async fn verify_served(
     });
     for (key, shown) in try_join_all(shown).await? {
         let shown = shown.into_iter().collect();
-        if let Some(port) = cluster::stale_port(desired, seen, key, &shown) {
+        if let Some(port) = cluster::stale_port(desired, observed, key, &shown) {
             let unit = names::unit(&desired.name, key);
             return Err(HostError::Refused {
                 why: format!(

@@ -221,7 +221,7 @@ fn bytes(fetched: &Fetched) -> Bytes {
 }
 
 fn listener(progress: Progress) -> registry::Progress {
-    registry::Progress::to(move |seen| progress.at(seen.done, Some(seen.total)))
+    registry::Progress::to(move |observed| progress.at(observed.done, Some(observed.total)))
 }
 
 /// The removal steps that are still pending.
@@ -254,16 +254,21 @@ impl Work for ArtifactWork<'_> {
         if let Some(steps) = &self.removal {
             return Ok(left_of(steps, &before.recorded));
         }
-        let mut seen = observe::all(self.context, self.desired, &before, Depth::Apply).await;
+        let mut observed = observe::all(self.context, self.desired, &before, Depth::Apply).await;
         // A file that another resource of this run wrote is adopted like one from an interrupted
         // run.
         let content = self.desired.content();
-        seen.unfinished_uploads
+        observed
+            .unfinished_uploads
             .extend(self.context.claims.written(&self.id, &content));
-        let plan = planner_artifact::plan(self.desired, &seen);
+        let plan = planner_artifact::plan(self.desired, &observed);
         if let Some(approved) = &self.approved
-            && let Some(step) =
-                planner_artifact::first_unapproved_step(self.desired, &seen, approved, &plan.steps)
+            && let Some(step) = planner_artifact::first_unapproved_step(
+                self.desired,
+                &observed,
+                approved,
+                &plan.steps,
+            )
         {
             return Err(ArtifactError::Refused {
                 reason: format!(
@@ -273,7 +278,7 @@ impl Work for ArtifactWork<'_> {
                 place: None,
             });
         }
-        *self.last() = seen;
+        *self.last() = observed;
         for problem in &plan.warnings {
             self.warn(Diagnostic::warning(&*problem.summary, &*problem.detail));
         }

@@ -31,7 +31,7 @@ fn learner(observed: &mut Observed, node: &str, started: bool) {
 fn a_member_without_data_rejoins_with_a_new_id() {
     check(
         3,
-        |desired, seen| lose_data(desired, seen, "2"),
+        |desired, observed| lose_data(desired, observed, "2"),
         &expect![[r#"
             remove member 8e9e0032 of 2, whose data is lost
             add 2 as a learner
@@ -40,9 +40,9 @@ fn a_member_without_data_rejoins_with_a_new_id() {
         "#]],
     );
     // The process still runs on deleted files, and is the leader.
-    let running = |desired: &Desired, seen: &mut Observed| {
+    let running = |desired: &Desired, observed: &mut Observed| {
         let wal = desired.paths(&key("1")).wal();
-        host_mut(seen, "1").files.remove(&wal);
+        host_mut(observed, "1").files.remove(&wal);
     };
     check(
         3,
@@ -61,10 +61,10 @@ fn a_member_without_data_rejoins_with_a_new_id() {
 
 #[test]
 fn a_member_is_not_replaced_without_the_others() {
-    let two = |desired: &Desired, seen: &mut Observed| {
-        lose_data(desired, seen, "2");
-        lose(seen, "3");
-        etcd_mut(seen, "1").linearizable = false;
+    let two = |desired: &Desired, observed: &mut Observed| {
+        lose_data(desired, observed, "2");
+        lose(observed, "3");
+        etcd_mut(observed, "1").linearizable = false;
     };
     check(
         3,
@@ -76,14 +76,14 @@ fn a_member_is_not_replaced_without_the_others() {
     );
     check(
         1,
-        |desired, seen| lose_data(desired, seen, "1"),
+        |desired, observed| lose_data(desired, observed, "1"),
         &expect![[r#"
             blocked: 1 (10.0.1.11) has no data, and no member that sees a quorum can say whether it may join anew; if most of the others are lost for good, see "A majority is lost" in the guide "When hosts die"
         "#]],
     );
-    let running = |desired: &Desired, seen: &mut Observed| {
+    let running = |desired: &Desired, observed: &mut Observed| {
         let wal = desired.paths(&key("1")).wal();
-        host_mut(seen, "1").files.remove(&wal);
+        host_mut(observed, "1").files.remove(&wal);
     };
     check(
         1,
@@ -96,11 +96,11 @@ fn a_member_is_not_replaced_without_the_others() {
 
 #[test]
 fn nothing_is_installed_after_an_interrupted_destroy() {
-    let half = |desired: &Desired, seen: &mut Observed| {
+    let half = |desired: &Desired, observed: &mut Observed| {
         for node in ["1", "2"] {
-            *host_mut(seen, node) = bare(desired, &key(node));
+            *host_mut(observed, node) = bare(desired, &key(node));
         }
-        etcd_mut(seen, "3").linearizable = false;
+        etcd_mut(observed, "3").linearizable = false;
     };
     check(
         3,
@@ -115,7 +115,7 @@ fn nothing_is_installed_after_an_interrupted_destroy() {
 
 #[test]
 fn an_unlisted_node_rejoins_with_an_empty_data_directory() {
-    let removed = |_: &Desired, seen: &mut Observed| unlist(seen, "2");
+    let removed = |_: &Desired, observed: &mut Observed| unlist(observed, "2");
     check(
         3,
         removed,
@@ -127,9 +127,9 @@ fn an_unlisted_node_rejoins_with_an_empty_data_directory() {
         promote 2 when it has caught up
     "#]],
     );
-    let stopped = |desired: &Desired, seen: &mut Observed| {
-        unlist(seen, "2");
-        lose_data(desired, seen, "2");
+    let stopped = |desired: &Desired, observed: &mut Observed| {
+        unlist(observed, "2");
+        lose_data(desired, observed, "2");
     };
     check(
         3,
@@ -144,9 +144,9 @@ fn an_unlisted_node_rejoins_with_an_empty_data_directory() {
 
 #[test]
 fn a_learner_is_started_and_promoted() {
-    let fresh = |desired: &Desired, seen: &mut Observed| {
-        learner(seen, "2", false);
-        lose_data(desired, seen, "2");
+    let fresh = |desired: &Desired, observed: &mut Observed| {
+        learner(observed, "2", false);
+        lose_data(desired, observed, "2");
     };
     check(
         3,
@@ -156,7 +156,7 @@ fn a_learner_is_started_and_promoted() {
         promote 2 when it has caught up
     "#]],
     );
-    let running = |_: &Desired, seen: &mut Observed| learner(seen, "2", true);
+    let running = |_: &Desired, observed: &mut Observed| learner(observed, "2", true);
     check(
         3,
         running,
@@ -168,13 +168,13 @@ fn a_learner_is_started_and_promoted() {
 
 #[test]
 fn a_learner_that_runs_with_other_options_is_restarted_first() {
-    let edited = |_: &Desired, seen: &mut Observed| {
-        learner(seen, "2", true);
+    let edited = |_: &Desired, observed: &mut Observed| {
+        learner(observed, "2", true);
         let path = "/etc/etcd/etcd-k8s-2-conf.yaml";
-        edit(seen, "2", path, "10000", "10001");
-        unit_mut(seen, "2").active_since_ms += 7_200_000;
+        edit(observed, "2", path, "10000", "10001");
+        unit_mut(observed, "2").active_since_ms += 7_200_000;
         // One voter is down, which is safe because a learner has no vote.
-        lose(seen, "3");
+        lose(observed, "3");
     };
     check(
         5,
@@ -189,10 +189,10 @@ fn a_learner_that_runs_with_other_options_is_restarted_first() {
 
 #[test]
 fn a_learner_with_a_stale_initial_cluster_is_reconfigured() {
-    let misled = |desired: &Desired, seen: &mut Observed| {
-        learner(seen, "2", false);
-        lose_data(desired, seen, "2");
-        "activating".clone_into(&mut unit_mut(seen, "2").active_state);
+    let misled = |desired: &Desired, observed: &mut Observed| {
+        learner(observed, "2", false);
+        lose_data(desired, observed, "2");
+        "activating".clone_into(&mut unit_mut(observed, "2").active_state);
     };
     check(
         3,
@@ -201,10 +201,10 @@ fn a_learner_with_a_stale_initial_cluster_is_reconfigured() {
         promote 2 when it has caught up
     "#]],
     );
-    let removed = |desired: &Desired, seen: &mut Observed| {
-        misled(desired, seen);
-        unlist(seen, "3");
-        lose(seen, "3");
+    let removed = |desired: &Desired, observed: &mut Observed| {
+        misled(desired, observed);
+        unlist(observed, "3");
+        lose(observed, "3");
     };
     check(
         3,
@@ -218,9 +218,9 @@ fn a_learner_with_a_stale_initial_cluster_is_reconfigured() {
 
 #[test]
 fn a_learner_that_lost_its_data_is_replaced_too() {
-    let wiped = |desired: &Desired, seen: &mut Observed| {
-        learner(seen, "2", true);
-        lose_data(desired, seen, "2");
+    let wiped = |desired: &Desired, observed: &mut Observed| {
+        learner(observed, "2", true);
+        lose_data(desired, observed, "2");
     };
     check(
         3,
@@ -237,24 +237,24 @@ fn a_learner_that_lost_its_data_is_replaced_too() {
 #[test]
 fn a_node_without_data_is_observed_a_second_time() {
     let desired = desired(3);
-    let mut seen = observed(&desired);
-    assert!(without_data(&desired, &seen).is_empty());
+    let mut facts = observed(&desired);
+    assert!(without_data(&desired, &facts).is_empty());
     // The member is listed by name but has no files, so it may have started between two observations.
-    lose_data(&desired, &mut seen, "2");
-    learner(&mut seen, "2", true);
-    assert_eq!(without_data(&desired, &seen), [&key("2")]);
-    learner(&mut seen, "2", false);
-    assert!(without_data(&desired, &seen).is_empty());
-    lose(&mut seen, "2");
-    assert!(without_data(&desired, &seen).is_empty());
+    lose_data(&desired, &mut facts, "2");
+    learner(&mut facts, "2", true);
+    assert_eq!(without_data(&desired, &facts), [&key("2")]);
+    learner(&mut facts, "2", false);
+    assert!(without_data(&desired, &facts).is_empty());
+    lose(&mut facts, "2");
+    assert!(without_data(&desired, &facts).is_empty());
 }
 
 #[test]
 fn a_lost_learner_is_out_before_another_joins() {
-    let both = |desired: &Desired, seen: &mut Observed| {
-        lose_data(desired, seen, "1");
-        lose_data(desired, seen, "4");
-        learner(seen, "4", true);
+    let both = |desired: &Desired, observed: &mut Observed| {
+        lose_data(desired, observed, "1");
+        lose_data(desired, observed, "4");
+        learner(observed, "4", true);
     };
     check(
         7,
@@ -274,12 +274,12 @@ fn a_lost_learner_is_out_before_another_joins() {
 
 #[test]
 fn an_unfinished_join_completes_before_the_next_starts() {
-    let mixed = |desired: &Desired, seen: &mut Observed| {
-        lose_data(desired, seen, "2");
-        unlist(seen, "3");
-        stop(seen, "3");
-        learner(seen, "5", true);
-        etcd_mut(seen, "5").is_learner = true;
+    let mixed = |desired: &Desired, observed: &mut Observed| {
+        lose_data(desired, observed, "2");
+        unlist(observed, "3");
+        stop(observed, "3");
+        learner(observed, "5", true);
+        etcd_mut(observed, "5").is_learner = true;
     };
     check(
         7,
@@ -300,11 +300,11 @@ fn an_unfinished_join_completes_before_the_next_starts() {
 
 #[test]
 fn one_learner_at_a_time_even_if_its_host_is_unreachable() {
-    let away = |_: &Desired, seen: &mut Observed| {
-        learner(seen, "5", true);
-        lose(seen, "5");
-        unlist(seen, "3");
-        stop(seen, "3");
+    let away = |_: &Desired, observed: &mut Observed| {
+        learner(observed, "5", true);
+        lose(observed, "5");
+        unlist(observed, "3");
+        stop(observed, "3");
     };
     check(
         5,
@@ -317,9 +317,9 @@ fn one_learner_at_a_time_even_if_its_host_is_unreachable() {
 
 #[test]
 fn an_unmanaged_member_is_reported_and_blocks_joins() {
-    let moved = |desired: &Desired, seen: &mut Observed| {
-        lose_data(desired, seen, "2");
-        relist(seen, |members| {
+    let moved = |desired: &Desired, observed: &mut Observed| {
+        lose_data(desired, observed, "2");
+        relist(observed, |members| {
             members[1].peer_urls = vec!["https://10.0.1.99:2380".to_owned()];
         });
     };
@@ -334,8 +334,8 @@ fn an_unmanaged_member_is_reported_and_blocks_joins() {
 
 #[test]
 fn a_wrong_peer_url_is_corrected_without_losing_data() {
-    let moved = |_: &Desired, seen: &mut Observed| {
-        relist(seen, |members| {
+    let moved = |_: &Desired, observed: &mut Observed| {
+        relist(observed, |members| {
             members[1].peer_urls = vec!["https://10.0.1.99:2380".to_owned()];
         });
     };
@@ -350,8 +350,8 @@ fn a_wrong_peer_url_is_corrected_without_losing_data() {
 
 #[test]
 fn the_join_marker_is_removed_after_promotion() {
-    let left = |_: &Desired, seen: &mut Observed| {
-        let host = host_mut(seen, "2");
+    let left = |_: &Desired, observed: &mut Observed| {
+        let host = host_mut(observed, "2");
         let file = host.files["/etc/etcd/etcd-k8s-2-conf.yaml"].clone();
         let path = "/etc/etcd/etcd-k8s-2-joins".to_owned();
         host.files.insert(path, file);
@@ -367,9 +367,9 @@ fn the_join_marker_is_removed_after_promotion() {
 
 #[test]
 fn a_wiped_host_is_prepared_first() {
-    let wiped = |desired: &Desired, seen: &mut Observed| {
+    let wiped = |desired: &Desired, observed: &mut Observed| {
         let bare = bare(desired, &key("3"));
-        *host_mut(seen, "3") = bare;
+        *host_mut(observed, "3") = bare;
     };
     check(
         3,

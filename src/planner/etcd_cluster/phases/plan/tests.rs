@@ -60,7 +60,7 @@ fn plans_nothing_when_nothing_differs() {
 fn creates_all_members_concurrently() {
     let desired = desired(3);
     let host = |key: &NodeKey| (key.clone(), Fact::Known(bare(&desired, key)));
-    let seen = Observed::of(desired.nodes.keys().map(host).collect());
+    let observed = Observed::of(desired.nodes.keys().map(host).collect());
     expect![[r#"
         prepare the host of 1
         install etcd 3.5.35 on 1
@@ -89,13 +89,13 @@ fn creates_all_members_concurrently() {
         record on 2 that the cluster exists
         record on 3 that the cluster exists
     "#]]
-    .assert_eq(&planned(&desired, &seen));
+    .assert_eq(&planned(&desired, &observed));
     expect![[r#"
         install etcd 3.5.35 on 1 (10.0.1.11), 2 (10.0.1.12), 3 (10.0.1.13)
         issue peer, server and client certificates from main for each
         start 3 members side by side and wait until all vote"#]]
     .assert_eq(&announce_creation(&desired).join("\n"));
-    let plan = plan(&desired, &seen);
+    let plan = plan(&desired, &observed);
     assert!(plan.wave().iter().all(|step| !step.ends_wave()));
     assert_eq!(plan.wave().len(), 3 * 7);
     assert_eq!(plan.sentences().len(), plan.steps.len());
@@ -104,26 +104,27 @@ fn creates_all_members_concurrently() {
 #[test]
 fn a_creation_waits_for_every_host() {
     let desired = desired(3);
-    let mut seen = Observed::default();
+    let mut observed = Observed::default();
     for node in ["1", "2"] {
         let key = key(node);
-        seen.hosts
+        observed
+            .hosts
             .insert(key.clone(), Fact::Known(bare(&desired, &key)));
     }
-    lose(&mut seen, "2");
+    lose(&mut observed, "2");
     expect![[r#"
         blocked: 2 (10.0.1.12) is unreachable: connection timed out
         blocked: 3 (10.0.1.13) was not looked at
     "#]]
-    .assert_eq(&planned(&desired, &seen));
+    .assert_eq(&planned(&desired, &observed));
 }
 
 #[test]
 fn an_interrupted_creation_resumes() {
-    let unfinished = |seen: &mut Observed| {
+    let unfinished = |observed: &mut Observed| {
         let desired = desired(3);
         for node in ["1", "2", "3"] {
-            *host_mut(seen, node) = begun(&desired, &key(node));
+            *host_mut(observed, node) = begun(&desired, &key(node));
         }
     };
     // All members are voters already, so only the record that the cluster exists is missing.
@@ -135,9 +136,9 @@ fn an_interrupted_creation_resumes() {
             record on 3 that the cluster exists
         "#]],
     );
-    let one_down = |seen: &mut Observed| {
-        unfinished(seen);
-        stop(seen, "3");
+    let one_down = |observed: &mut Observed| {
+        unfinished(observed);
+        stop(observed, "3");
     };
     check(
         one_down,
@@ -149,10 +150,10 @@ fn an_interrupted_creation_resumes() {
             record on 3 that the cluster exists
         "#]],
     );
-    let one_knows = |seen: &mut Observed| {
-        let finished = host_mut(seen, "1").clone();
-        unfinished(seen);
-        *host_mut(seen, "1") = finished;
+    let one_knows = |observed: &mut Observed| {
+        let finished = host_mut(observed, "1").clone();
+        unfinished(observed);
+        *host_mut(observed, "1") = finished;
     };
     check(
         one_knows,
@@ -187,7 +188,7 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
     check_of(
         5,
         tuned,
-        |seen| leads(seen, "3"),
+        |observed| leads(observed, "3"),
         &expect![[r#"
             write configuration and units on 1
             restart 1; 1 further failure tolerated meanwhile
@@ -222,15 +223,15 @@ fn settings_roll_one_at_a_time_and_the_leader_last() {
 #[test]
 fn what_is_announced_does_not_depend_on_who_leads() {
     let mut desired = desired(3);
-    let seen = observed(&desired);
+    let facts = observed(&desired);
     tuned(&mut desired);
     let announced = |leader: &str| {
-        let mut seen = seen.clone();
-        leads(&mut seen, leader);
-        let plan = plan(&desired, &seen.without_leader());
+        let mut facts = facts.clone();
+        leads(&mut facts, leader);
+        let plan = plan(&desired, &facts.without_leader());
         // The plan announced every step of the apply, except those that are part of another step.
         let sentences = plan.sentences();
-        for step in super::plan(&desired, &seen).steps {
+        for step in super::plan(&desired, &facts).steps {
             let is_said = sentences.contains(&step.to_string());
             assert!(is_said || matches!(step, Step::MoveLeader { .. }), "{step}");
         }
@@ -281,7 +282,7 @@ fn a_restart_waits_for_a_quorum() {
     check_of(
         3,
         tuned,
-        |seen| lose(seen, "3"),
+        |observed| lose(observed, "3"),
         &expect![[r#"
             blocked: 2 (10.0.1.12) needs a restart, but 1 of the other 2 members are known to be healthy, and 2 must be, or the cluster stops while 2 (10.0.1.12) is away (3 (10.0.1.13) is unreachable: connection timed out)
             blocked: 1 (10.0.1.11) needs a restart, but 1 of the other 2 members are known to be healthy, and 2 must be, or the cluster stops while 1 (10.0.1.11) is away (3 (10.0.1.13) is unreachable: connection timed out)
@@ -290,7 +291,7 @@ fn a_restart_waits_for_a_quorum() {
     check_of(
         3,
         tuned,
-        |seen| silence(seen, "3"),
+        |observed| silence(observed, "3"),
         &expect![[r#"
             write configuration and units on 3
             restart 3; 0 further failures tolerated meanwhile
@@ -307,7 +308,7 @@ fn a_restart_waits_for_a_quorum() {
     check_of(
         5,
         tuned,
-        |seen| lose(seen, "3"),
+        |observed| lose(observed, "3"),
         &expect![[r#"
             write configuration and units on 2
             restart 2; 0 further failures tolerated meanwhile
@@ -331,7 +332,7 @@ fn a_stopped_member_starts_with_the_new_settings_and_is_not_restarted() {
     check_of(
         3,
         tuned,
-        |seen| stop(seen, "2"),
+        |observed| stop(observed, "2"),
         &expect![[r#"
             write configuration and units on 2
             start 2
@@ -349,22 +350,22 @@ fn a_stopped_member_starts_with_the_new_settings_and_is_not_restarted() {
 
 #[test]
 fn an_unhealthy_member_is_not_awaited_before_its_pending_restart() {
-    let edited = |seen: &mut Observed| {
+    let edited = |observed: &mut Observed| {
         edit(
-            seen,
+            observed,
             "2",
             CONFIGURATION,
             "https://10.0.1.12:2380\"\nh",
             "https://10.0.1.99:2380\"\nh",
         );
-        unit_mut(seen, "2").active_since_ms = 0;
-        "activating".clone_into(&mut unit_mut(seen, "2").active_state);
-        silence(seen, "2");
+        unit_mut(observed, "2").active_since_ms = 0;
+        "activating".clone_into(&mut unit_mut(observed, "2").active_state);
+        silence(observed, "2");
     };
-    let with_another_down = |seen: &mut Observed| {
-        edited(seen);
-        stop(seen, "3");
-        without_quorum(seen);
+    let with_another_down = |observed: &mut Observed| {
+        edited(observed);
+        stop(observed, "3");
+        without_quorum(observed);
     };
     check(
         with_another_down,
@@ -388,16 +389,16 @@ fn an_unhealthy_member_is_not_awaited_before_its_pending_restart() {
 
 #[test]
 fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
-    let edited = |seen: &mut Observed| edit(seen, "2", CONFIGURATION, "10000", "10001");
+    let edited = |observed: &mut Observed| edit(observed, "2", CONFIGURATION, "10000", "10001");
     check(
         edited,
         &expect![[r#"
         write configuration and units on 2
     "#]],
     );
-    let read = |seen: &mut Observed| {
-        edited(seen);
-        unit_mut(seen, "2").active_since_ms += 7_200_000;
+    let read = |observed: &mut Observed| {
+        edited(observed);
+        unit_mut(observed, "2").active_since_ms += 7_200_000;
     };
     check(
         read,
@@ -408,11 +409,11 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
     "#]],
     );
     // The edit falls within the one-second resolution of systemd's start time.
-    let at_once = |seen: &mut Observed| {
-        edited(seen);
-        let file = host_mut(seen, "2").files.get_mut(CONFIGURATION);
+    let at_once = |observed: &mut Observed| {
+        edited(observed);
+        let file = host_mut(observed, "2").files.get_mut(CONFIGURATION);
         file.expect("a file").modified_ms += 999;
-        unit_mut(seen, "2").active_since_ms = crate::etcd_cluster::fixture::NOW_MS;
+        unit_mut(observed, "2").active_since_ms = crate::etcd_cluster::fixture::NOW_MS;
     };
     check(
         at_once,
@@ -423,8 +424,8 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
     "#]],
     );
     // A deleted file may have had any content when the member read it.
-    let gone = |seen: &mut Observed| {
-        host_mut(seen, "2").files.remove(CONFIGURATION);
+    let gone = |observed: &mut Observed| {
+        host_mut(observed, "2").files.remove(CONFIGURATION);
     };
     check(
         gone,
@@ -456,10 +457,10 @@ fn an_edited_file_is_overwritten_and_causes_a_restart_only_if_it_was_read() {
 
 #[test]
 fn announces_steps_that_become_safe_after_repairs() {
-    let two = |seen: &mut Observed| {
-        stop(seen, "1");
-        stop(seen, "3");
-        without_quorum(seen);
+    let two = |observed: &mut Observed| {
+        stop(observed, "1");
+        stop(observed, "3");
+        without_quorum(observed);
     };
     check_of(
         3,
@@ -475,8 +476,8 @@ fn announces_steps_that_become_safe_after_repairs() {
             wait until 2 is healthy
         "#]],
     );
-    let lost = |seen: &mut Observed| {
-        crate::etcd_cluster::fixture::lose_data(&desired(3), seen, "2");
+    let lost = |observed: &mut Observed| {
+        crate::etcd_cluster::fixture::lose_data(&desired(3), observed, "2");
     };
     check_of(
         3,
@@ -501,10 +502,10 @@ fn announces_steps_that_become_safe_after_repairs() {
 
 #[test]
 fn starts_stopped_members_together_and_waits() {
-    let two = |seen: &mut Observed| {
-        stop(seen, "1");
-        stop(seen, "3");
-        without_quorum(seen);
+    let two = |observed: &mut Observed| {
+        stop(observed, "1");
+        stop(observed, "3");
+        without_quorum(observed);
     };
     check(
         two,
@@ -517,10 +518,10 @@ fn starts_stopped_members_together_and_waits() {
 
 #[test]
 fn waits_for_a_quorum_that_is_possible_without_an_unreachable_host() {
-    let stopped = |seen: &mut Observed| {
-        lose(seen, "1");
-        stop(seen, "2");
-        without_quorum(seen);
+    let stopped = |observed: &mut Observed| {
+        lose(observed, "1");
+        stop(observed, "2");
+        without_quorum(observed);
     };
     check(
         stopped,
@@ -530,9 +531,9 @@ fn waits_for_a_quorum_that_is_possible_without_an_unreachable_host() {
         "#]],
     );
     // The member has just started and has no leader yet.
-    let started = |seen: &mut Observed| {
-        lose(seen, "1");
-        without_quorum(seen);
+    let started = |observed: &mut Observed| {
+        lose(observed, "1");
+        without_quorum(observed);
     };
     check(
         started,
@@ -545,31 +546,31 @@ fn waits_for_a_quorum_that_is_possible_without_an_unreachable_host() {
 #[test]
 fn an_unavailable_ca_delays_only_steps_that_need_a_certificate() {
     let mut desired = desired(3);
-    let mut seen = observed(&desired);
+    let mut facts = observed(&desired);
     desired.server_sans.push("etcd.example".to_owned());
-    lose(&mut seen, "1");
-    stop(&mut seen, "2");
-    without_quorum(&mut seen);
-    let planned = |seen: &Observed| lines(&desired, seen, &plan_without_ca(&desired, seen));
+    lose(&mut facts, "1");
+    stop(&mut facts, "2");
+    without_quorum(&mut facts);
+    let planned = |facts: &Observed| lines(&desired, facts, &plan_without_ca(&desired, facts));
     expect![[r#"
         start 2
         wait until 2, 3 are healthy
     "#]]
-    .assert_eq(&planned(&seen));
+    .assert_eq(&planned(&facts));
     // A member without a certificate cannot run.
-    host_mut(&mut seen, "2").certificates.clear();
+    host_mut(&mut facts, "2").certificates.clear();
     expect![[r#"
         blocked: 3 (10.0.1.13) cannot answer yet: 1 of 3 members were seen with their data, and a quorum is 2
     "#]]
-    .assert_eq(&planned(&seen));
+    .assert_eq(&planned(&facts));
 }
 
 #[test]
 fn does_not_wait_for_an_impossible_quorum() {
-    let one = |seen: &mut Observed| {
-        stop(seen, "1");
-        lose(seen, "2");
-        lose(seen, "3");
+    let one = |observed: &mut Observed| {
+        stop(observed, "1");
+        lose(observed, "2");
+        lose(observed, "3");
     };
     check(
         one,
@@ -583,12 +584,17 @@ fn does_not_wait_for_an_impossible_quorum() {
 #[test]
 fn an_unreachable_host_alone_is_left_alone() {
     for members in [3, 5] {
-        check_of(members, |_| {}, |seen| lose(seen, "1"), &expect![[""]]);
+        check_of(
+            members,
+            |_| {},
+            |observed| lose(observed, "1"),
+            &expect![[""]],
+        );
     }
     check_of(
         1,
         |_| {},
-        |seen| lose(seen, "1"),
+        |observed| lose(observed, "1"),
         &expect![[r#"
         blocked: 1 (10.0.1.11) is unreachable: connection timed out
     "#]],
@@ -597,10 +603,10 @@ fn an_unreachable_host_alone_is_left_alone() {
 
 #[test]
 fn no_member_is_disrupted_while_the_member_list_is_unknown() {
-    let mute = |seen: &mut Observed| {
+    let mute = |observed: &mut Observed| {
         for node in ["1", "2", "3"] {
-            etcd_mut(seen, node).members.clear();
-            "member list: permission denied".clone_into(&mut etcd_mut(seen, node).error);
+            etcd_mut(observed, node).members.clear();
+            "member list: permission denied".clone_into(&mut etcd_mut(observed, node).error);
         }
     };
     check(mute, &expect![[""]]);
@@ -618,8 +624,8 @@ fn no_member_is_disrupted_while_the_member_list_is_unknown() {
 
 #[test]
 fn certificate_and_file_repairs_disrupt_no_member() {
-    let quiet = |seen: &mut Observed| {
-        let host = host_mut(seen, "2");
+    let quiet = |observed: &mut Observed| {
+        let host = host_mut(observed, "2");
         host.certificates.clear();
         host.users.clear();
         host.files.remove("/opt/etcd/3.5.35/etcdutl");
@@ -661,8 +667,8 @@ fn certificate_and_file_repairs_disrupt_no_member() {
         "#]],
     );
     // A CA backdates certificates.
-    let dated_back = |seen: &mut Observed| {
-        for certificate in host_mut(seen, "1").certificates.values_mut() {
+    let dated_back = |observed: &mut Observed| {
+        for certificate in host_mut(observed, "1").certificates.values_mut() {
             certificate.not_before_ms -= 60_000;
         }
     };
@@ -672,22 +678,22 @@ fn certificate_and_file_repairs_disrupt_no_member() {
 #[test]
 fn only_the_member_that_got_a_bad_option_is_repaired() {
     // The first member of a rolling restart got an option that makes etcd exit. The option has since been reverted.
-    let bad = |seen: &mut Observed| {
+    let bad = |observed: &mut Observed| {
         let path = "/etc/etcd/etcd-k8s-2-conf.yaml";
         edit(
-            seen,
+            observed,
             "2",
             path,
             "snapshot-count: 10000",
             "snapshot-count: 1",
         );
-        let file = file_mut(seen, "2", path);
+        let file = file_mut(observed, "2", path);
         file.recorded_sha256.clone_from(&file.sha256);
-        let unit = unit_mut(seen, "2");
+        let unit = unit_mut(observed, "2");
         "activating".clone_into(&mut unit.active_state);
         unit.active_since_ms = 0;
         unit.executable_sha256.clear();
-        silence(seen, "2");
+        silence(observed, "2");
     };
     check_of(
         3,
@@ -706,9 +712,9 @@ fn binaries_from_a_tampered_mirror_are_replaced_one_member_at_a_time() {
     let known = |desired: &mut Desired| {
         desired.archives = Archives::trusting("").expect("no checksums of one's own");
     };
-    let poisoned = |seen: &mut Observed| {
+    let poisoned = |observed: &mut Observed| {
         for node in ["1", "2", "3"] {
-            let directory = file_mut(seen, node, "/opt/etcd/3.5.35");
+            let directory = file_mut(observed, node, "/opt/etcd/3.5.35");
             directory.recorded_sha256 = "0".repeat(64);
         }
     };
@@ -735,8 +741,8 @@ fn binaries_from_a_tampered_mirror_are_replaced_one_member_at_a_time() {
 
 #[test]
 fn units_wait_with_the_files_of_a_restart() {
-    let unwritten = |seen: &mut Observed| {
-        let host = host_mut(seen, "2");
+    let unwritten = |observed: &mut Observed| {
+        let host = host_mut(observed, "2");
         host.files.remove("/etc/systemd/system/etcd-k8s-2.service");
         host.units.remove("step-renew-k8s-peer.timer");
     };
@@ -763,9 +769,9 @@ fn units_wait_with_the_files_of_a_restart() {
 #[test]
 fn a_wave_ends_before_what_needs_new_facts() {
     let mut desired = desired(3);
-    let seen = observed(&desired);
+    let facts = observed(&desired);
     tuned(&mut desired);
-    let mut plan = plan(&desired, &seen);
+    let mut plan = plan(&desired, &facts);
     let write = plan.wave();
     assert_eq!(write.len(), 1);
     assert!(!write.iter().any(Step::disrupts));
@@ -786,19 +792,19 @@ fn a_wave_ends_before_what_needs_new_facts() {
 fn creation_is_blocked_if_a_host_cannot_reach_the_ca() {
     let desired = desired(3);
     let laid_down = |key: &NodeKey| (key.clone(), Fact::Known(begun(&desired, key)));
-    let mut seen = Observed::of(desired.nodes.keys().map(laid_down).collect());
+    let mut observed = Observed::of(desired.nodes.keys().map(laid_down).collect());
     for node in ["1", "2", "3"] {
-        stop(&mut seen, node);
+        stop(&mut observed, node);
     }
-    assert!(planned(&desired, &seen).contains("start"));
-    host_mut(&mut seen, "2").ca_error =
+    assert!(planned(&desired, &observed).contains("start"));
+    host_mut(&mut observed, "2").ca_error =
         "https://10.0.1.10:9000 did not answer within 4 s".to_owned();
     expect![[r#"
         blocked: 2 (10.0.1.12) cannot reach the CA main, and could never renew a certificate: https://10.0.1.10:9000 did not answer within 4 s. Open that port to it, and apply again
-    "#]].assert_eq(&planned(&desired, &seen));
+    "#]].assert_eq(&planned(&desired, &observed));
     // An existing cluster is not blocked, and can still be changed.
     check(
-        |seen| host_mut(seen, "2").ca_error = "connection refused".to_owned(),
+        |observed| host_mut(observed, "2").ca_error = "connection refused".to_owned(),
         &expect![[""]],
     );
 }

@@ -26,7 +26,7 @@ pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<S
     let path = if progress.is_creation {
         vec![desired.version.clone()]
     } else {
-        version_path(desired, progress.seen).map_err(Halt::Refused)?
+        version_path(desired, progress.observed).map_err(Halt::Refused)?
     };
     let converge = |version: &Version, awaits: Option<&Version>, hop_of: Option<&Desired>| {
         Stage::Perform(Task::Converge(Box::new(Target {
@@ -42,7 +42,8 @@ pub(crate) fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<S
         .zip(previous)
         .map(|(version, previous)| converge(version, previous, Some(desired)));
     let last = &desired.version;
-    let settle = changes_minor(desired, progress.seen).then(|| converge(last, Some(last), None));
+    let settle =
+        changes_minor(desired, progress.observed).then(|| converge(last, Some(last), None));
     Ok(hops.chain(settle).collect())
 }
 
@@ -72,7 +73,7 @@ const LAST_MINOR_READING_V2_LOG: u64 = 6;
 /// # Errors
 /// The desired version cannot be reached, or not now.
 pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Version>, Refusal> {
-    let wanted = &desired.version;
+    let configured = &desired.version;
     // The previous tool controls the version of adopted members.
     let keys = desired
         .nodes
@@ -82,10 +83,10 @@ pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Versio
         .filter_map(|key| running(desired, observed, key))
         .collect();
     let (Some(lowest), Some(highest)) = (running.first(), running.last()) else {
-        return Ok(vec![wanted.clone()]);
+        return Ok(vec![configured.clone()]);
     };
-    let path = if highest.minor > wanted.minor {
-        let mut path = down(highest, wanted);
+    let path = if highest.minor > configured.minor {
+        let mut path = down(highest, configured);
         // A downgrade can be enabled only when all members are present. Until then, a joining member must run the same
         // version as the others.
         if !is_whole(desired, observed) && !has_format_of(desired, observed, &path[0]) {
@@ -93,7 +94,7 @@ pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Versio
         }
         path
     } else {
-        let mut path = up(lowest, highest, wanted);
+        let mut path = up(lowest, highest, configured);
         // Only a serving member can provide the snapshot that a rollback needs.
         if path[0].minor > highest.minor
             && is_unavailable(desired, observed)
@@ -103,7 +104,7 @@ pub fn version_path(desired: &Desired, observed: &Observed) -> Result<Vec<Versio
         }
         path
     };
-    if highest.minor != wanted.minor || lowest.minor != wanted.minor {
+    if highest.minor != configured.minor || lowest.minor != configured.minor {
         let mut keys = desired.nodes.keys();
         if let Some(why) = keys.find_map(|key| why_unobserved(desired, observed, key)) {
             return Err(Refusal {
@@ -140,16 +141,19 @@ fn has_format_of(desired: &Desired, observed: &Observed, next: &Version) -> bool
 
 /// The downgrade path through each minor version, newest first. A patch release that cannot run beside the next minor
 /// version is reached through the newest patch of its own minor version.
-fn down(highest: &Version, wanted: &Version) -> Vec<Version> {
-    let is_early = version::line(wanted).is_some_and(|line| wanted.patch < line.leaves);
-    let between = (wanted.minor + u64::from(!is_early)..highest.minor).rev();
+fn down(highest: &Version, desired: &Version) -> Vec<Version> {
+    let is_early = version::line(desired).is_some_and(|line| desired.patch < line.leaves);
+    let between = (desired.minor + u64::from(!is_early)..highest.minor).rev();
     let newest = |minor| version::line(&Version::new(3, minor, 0)).map(Line::newest_version);
-    between.filter_map(newest).chain([wanted.clone()]).collect()
+    between
+        .filter_map(newest)
+        .chain([desired.clone()])
+        .collect()
 }
 
-fn up(lowest: &Version, highest: &Version, wanted: &Version) -> Vec<Version> {
+fn up(lowest: &Version, highest: &Version, desired: &Version) -> Vec<Version> {
     let (mut path, mut at) = (Vec::new(), lowest.clone());
-    while at.minor < wanted.minor {
+    while at.minor < desired.minor {
         let Some(line) = version::line(&at) else {
             break;
         };
@@ -163,13 +167,13 @@ fn up(lowest: &Version, highest: &Version, wanted: &Version) -> Vec<Version> {
         }
         let next = Version::new(3, at.minor + 1, 0);
         at = match version::line(&next) {
-            Some(line) if next.minor < wanted.minor => line.newest_version(),
-            _ => wanted.clone(),
+            Some(line) if next.minor < desired.minor => line.newest_version(),
+            _ => desired.clone(),
         };
         path.push(at.clone());
     }
     if path.is_empty() {
-        path.push(wanted.clone());
+        path.push(desired.clone());
     }
     path
 }
@@ -218,19 +222,19 @@ mod tests {
     }
 
     /// The version path for three members that run these versions.
-    fn path_of(running: [&str; 3], wanted: &str) -> Result<Vec<String>, Refusal> {
-        let wanted = at_version(&desired(3), &version(wanted));
-        let mut seen = observed(&wanted);
+    fn path_of(running: [&str; 3], configured: &str) -> Result<Vec<String>, Refusal> {
+        let configured = at_version(&desired(3), &version(configured));
+        let mut facts = observed(&configured);
         for (node, running) in ["1", "2", "3"].into_iter().zip(running) {
-            running.clone_into(&mut etcd_mut(&mut seen, node).version);
+            running.clone_into(&mut etcd_mut(&mut facts, node).version);
         }
-        let path = version_path(&wanted, &seen)?.into_iter();
+        let path = version_path(&configured, &facts)?.into_iter();
         Ok(path.map(|version| version.to_string()).collect())
     }
 
     #[test]
     fn each_minor_line_is_left_from_a_patch_that_the_next_one_accepts() {
-        let of = |running, wanted| path_of([running; 3], wanted).expect("a version path");
+        let of = |running, desired| path_of([running; 3], desired).expect("a version path");
         assert_eq!(of("3.5.35", "3.5.35"), ["3.5.35"]);
         assert_eq!(of("3.5.21", "3.5.35"), ["3.5.35"]);
         assert_eq!(of("3.5.35", "3.5.33"), ["3.5.33"]);
@@ -257,7 +261,7 @@ mod tests {
 
     #[test]
     fn a_downgrade_passes_through_each_minor_version() {
-        let of = |running, wanted| path_of(running, wanted).expect("a version path");
+        let of = |running, desired| path_of(running, desired).expect("a version path");
         assert_eq!(of(["3.7.3"; 3], "3.6.14"), ["3.6.14"]);
         assert_eq!(of(["3.7.3"; 3], "3.6.5"), ["3.6.16", "3.6.5"]);
         assert_eq!(of(["3.6.16"; 3], "3.5.21"), ["3.5.35", "3.5.21"]);
@@ -271,103 +275,106 @@ mod tests {
 
     #[test]
     fn a_missing_member_rejoins_before_a_downgrade() {
-        let wanted = at_version(&desired(3), &version("3.6.16"));
-        let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
-        silence(&mut seen, "3");
+        let configured = at_version(&desired(3), &version("3.6.16"));
+        let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
+        silence(&mut facts, "3");
         let both = vec![version("3.7.3"), version("3.6.16")];
-        assert_eq!(version_path(&wanted, &seen), Ok(both));
+        assert_eq!(version_path(&configured, &facts), Ok(both));
     }
 
     #[test]
     fn the_downgrade_is_enabled_before_the_first_restart() {
-        let wanted = at_version(&desired(3), &version("3.6.16"));
-        let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
-        let tell = |seen: &mut Observed, cluster: &str, target: &str| {
+        let configured = at_version(&desired(3), &version("3.6.16"));
+        let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
+        let tell = |facts: &mut Observed, cluster: &str, target: &str| {
             for node in ["1", "2", "3"] {
-                let etcd = etcd_mut(seen, node);
+                let etcd = etcd_mut(facts, node);
                 cluster.clone_into(&mut etcd.cluster_version);
                 cluster.clone_into(&mut etcd.storage_version);
                 target.clone_into(&mut etcd.downgrade_target);
             }
         };
-        let said = |wanted: &Desired, seen: &Observed| {
-            let steps = plan(wanted, seen).steps;
+        let said = |configured: &Desired, facts: &Observed| {
+            let steps = plan(configured, facts).steps;
             let loud = steps
                 .iter()
                 .find(|step| matches!(step, Step::ChangeFormat { .. }));
             loud.map(ToString::to_string)
         };
-        tell(&mut seen, "3.7.0", "");
+        tell(&mut facts, "3.7.0", "");
         let older = "enable the downgrade to etcd 3.6";
-        assert_eq!(said(&wanted, &seen).as_deref(), Some(older));
-        tell(&mut seen, "3.6.0", "3.6.0");
-        assert_eq!(said(&wanted, &seen), None);
+        assert_eq!(said(&configured, &facts).as_deref(), Some(older));
+        tell(&mut facts, "3.6.0", "3.6.0");
+        assert_eq!(said(&configured, &facts), None);
         // The configuration returns to the newer version partway through.
         let again = "cancel the downgrade and return to the storage version of etcd 3.7";
         let former = at_version(&desired(3), &version("3.7.3"));
-        assert_eq!(said(&former, &seen).as_deref(), Some(again));
+        assert_eq!(said(&former, &facts).as_deref(), Some(again));
     }
 
     #[test]
     fn a_first_member_that_fails_to_start_is_rolled_back() {
-        let wanted = at_version(&desired(3), &version("3.6.16"));
-        let mut seen = observed(&at_version(&desired(3), &version("3.5.35")));
-        assert_eq!(rollback_version(&wanted, &seen), None);
-        let first = host(&wanted, &key("1"));
-        *host_mut(&mut seen, "1") = first;
-        silence(&mut seen, "1");
-        assert_eq!(rollback_version(&wanted, &seen), Some(version("3.5.35")));
+        let configured = at_version(&desired(3), &version("3.6.16"));
+        let mut facts = observed(&at_version(&desired(3), &version("3.5.35")));
+        assert_eq!(rollback_version(&configured, &facts), None);
+        let first = host(&configured, &key("1"));
+        *host_mut(&mut facts, "1") = first;
+        silence(&mut facts, "1");
+        assert_eq!(
+            rollback_version(&configured, &facts),
+            Some(version("3.5.35"))
+        );
         // If a second member already runs the new version, the version is not the cause.
-        etcd_mut(&mut seen, "2").version = "3.6.16".to_owned();
-        assert_eq!(rollback_version(&wanted, &seen), None);
+        etcd_mut(&mut facts, "2").version = "3.6.16".to_owned();
+        assert_eq!(rollback_version(&configured, &facts), None);
     }
 
     #[test]
     fn members_compact_their_log_before_they_run_3_7() {
-        let count = |wanted: &str, between: &str| {
-            let wanted = at_version(&desired(3), &version(wanted));
-            at_version(&wanted, &version(between))
+        let count = |configured: &str, between: &str| {
+            let configured = at_version(&desired(3), &version(configured));
+            at_version(&configured, &version(between))
                 .options
                 .number("snapshot-count")
         };
         assert_eq!(count("3.7.3", "3.6.16"), 1);
-        for (wanted, between) in [
+        for (configured, between) in [
             ("3.7.3", "3.7.3"),
             ("3.7.3", "3.5.35"),
             ("3.6.16", "3.6.16"),
         ] {
             assert_eq!(
-                count(wanted, between),
+                count(configured, between),
                 10_000,
-                "{between} on the way to {wanted}"
+                "{between} on the way to {configured}"
             );
         }
     }
 
     #[test]
     fn the_minor_version_does_not_change_while_a_host_is_unreachable() {
-        let wanted = at_version(&desired(3), &version("3.6.16"));
-        let mut seen = observed(&desired(3));
-        assert!(version_path(&wanted, &seen).is_ok());
-        lose(&mut seen, "2");
-        let away = version_path(&wanted, &seen).expect_err("it may run anything");
+        let configured = at_version(&desired(3), &version("3.6.16"));
+        let mut facts = observed(&desired(3));
+        assert!(version_path(&configured, &facts).is_ok());
+        lose(&mut facts, "2");
+        let away = version_path(&configured, &facts).expect_err("it may run anything");
         assert!(
             away.why.starts_with("node 2 (10.0.1.12) is unreachable"),
             "{away:?}"
         );
-        assert!(version_path(&desired(3), &seen).is_ok(), "the same line");
+        assert!(version_path(&desired(3), &facts).is_ok(), "the same line");
     }
 
     #[test]
     fn members_are_restarted_one_at_a_time_after_a_snapshot() {
         let former = at_version(&desired(3), &version("3.5.33"));
-        let wanted = at_version(&desired(3), &version("3.5.35"));
-        let steps = |seen: &Observed| {
-            let steps = plan(&wanted, seen).steps;
+        let configured = at_version(&desired(3), &version("3.5.35"));
+        let steps = |facts: &Observed| {
+            let steps = plan(&configured, facts).steps;
             steps.iter().map(ToString::to_string).collect::<Vec<_>>()
         };
-        let mut seen = observed(&former);
-        let all = steps(&seen);
+        let mut facts = observed(&former);
+        let all = steps(&facts);
         let (installs, rest) = all.split_at(3);
         assert_eq!(installs[0], "install etcd 3.5.35 on node 1");
         assert_eq!(
@@ -388,17 +395,18 @@ mod tests {
             "{rest:?}"
         );
         // An unresponsive member counts with the version that its unit starts.
-        silence(&mut seen, "3");
-        assert!(runs_another(&wanted, &seen, &key("3")));
+        silence(&mut facts, "3");
+        assert!(runs_another(&configured, &facts, &key("3")));
         // Nothing is left to do when all run it.
-        assert_eq!(steps(&observed(&wanted)), Vec::<String>::new());
+        assert_eq!(steps(&observed(&configured)), Vec::<String>::new());
     }
 
     #[test]
     fn a_cluster_that_is_down_starts_as_it_was_for_its_snapshot() {
-        let mut seen = observed(&at_version(&desired(1), &version("3.5.33")));
-        stop(&mut seen, "1");
-        let path_of = |wanted| version_path(&at_version(&desired(1), &version(wanted)), &seen);
+        let mut facts = observed(&at_version(&desired(1), &version("3.5.33")));
+        stop(&mut facts, "1");
+        let path_of =
+            |configured| version_path(&at_version(&desired(1), &version(configured)), &facts);
         assert_eq!(
             path_of("3.6.16"),
             Ok(["3.5.33", "3.6.16"].map(version).to_vec())
@@ -409,12 +417,12 @@ mod tests {
 
     #[test]
     fn a_unit_without_data_does_not_determine_the_storage_version() {
-        let wanted = at_version(&desired(3), &version("3.6.16"));
-        let mut seen = observed(&at_version(&desired(3), &version("3.7.3")));
-        *host_mut(&mut seen, "3") = host(&wanted, &key("3"));
-        lose_data(&wanted, &mut seen, "3");
+        let configured = at_version(&desired(3), &version("3.6.16"));
+        let mut facts = observed(&at_version(&desired(3), &version("3.7.3")));
+        *host_mut(&mut facts, "3") = host(&configured, &key("3"));
+        lose_data(&configured, &mut facts, "3");
         assert_eq!(
-            version_path(&wanted, &seen),
+            version_path(&configured, &facts),
             Ok(["3.7.3", "3.6.16"].map(version).to_vec())
         );
     }

@@ -32,7 +32,7 @@ pub(crate) const TRANSITION: Transition = Transition {
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
     let mut stages = Vec::new();
-    for next in stages_to_issuer(desired, progress.seen) {
+    for next in stages_to_issuer(desired, progress.observed) {
         if next.trust == desired.trust {
             stages.push(Stage::decide(require_new_certificates, desired));
         }
@@ -51,14 +51,14 @@ fn require_new_certificates(
     progress: &Progress<'_>,
     desired: &Desired,
 ) -> Result<Vec<Stage>, Halt> {
-    if stages_to_issuer(desired, progress.seen).len() > 1 {
+    if stages_to_issuer(desired, progress.observed).len() > 1 {
         return Err(Halt::Blocked(Box::new(Blocker::CertificatesNotMigrated)));
     }
     Ok(Vec::new())
 }
 
 fn preview(view: &View<Desired>, forecast: &mut Forecast) {
-    announce(&view.wanted, &view.seen.without_leader(), forecast);
+    announce(&view.desired, &view.observed.without_leader(), forecast);
 }
 
 pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
@@ -82,17 +82,17 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
 /// The configuration of each stage. First, all members present certificates from their CA and accept both kinds. Then
 /// they accept only those from their CA.
 pub(crate) fn stages_to_issuer(desired: &Desired, observed: &Observed) -> Vec<Desired> {
-    let wanted = desired.with(|next| next.change.was_kept = false);
-    let both = wanted.with(|next| next.trust = Trust::Both);
+    let configured = desired.with(|next| next.change.was_kept = false);
+    let both = configured.with(|next| next.trust = Trust::Both);
     let shows_own = |key: &NodeKey| {
         let stem = names::certificate_stem(&desired.name, key, Role::Peer.as_str());
         let text = observed.configuration(&desired.name, key);
         text.is_some_and(|text| text.contains(&stem))
     };
     if desired.nodes.keys().all(shows_own) {
-        vec![wanted]
+        vec![configured]
     } else {
-        vec![both, wanted]
+        vec![both, configured]
     }
 }
 

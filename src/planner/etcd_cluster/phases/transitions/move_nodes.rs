@@ -27,15 +27,15 @@ pub(crate) const SPLIT: Split = Split {
 /// The nodes that move, in order, and how many of them an interrupted apply has moved already.
 fn order(
     before: &Desired,
-    wanted: &Desired,
-    seen: &Observed,
+    desired: &Desired,
+    observed: &Observed,
     known: &Observed,
 ) -> (Vec<NodeKey>, usize) {
     let has_arrived = |key: &NodeKey| {
-        let owner = seen.host(key).and_then(|host| host.owner.as_ref());
+        let owner = observed.host(key).and_then(|host| host.owner.as_ref());
         owner.is_some_and(|owner| owner.id == before.id)
     };
-    let mut keys = before.moves(wanted);
+    let mut keys = before.moves(desired);
     // Dead members come next, because no member can be added while they are listed.
     keys.sort_by_key(|key| (!has_arrived(key), known.is_healthy(key)));
     let arrived = keys.iter().filter(|key| has_arrived(key)).count();
@@ -44,13 +44,13 @@ fn order(
 
 fn intermediate(
     before: &Desired,
-    wanted: &Desired,
-    seen: &Observed,
+    desired: &Desired,
+    observed: &Observed,
     known: &Observed,
 ) -> Vec<Desired> {
-    let (keys, arrived) = order(before, wanted, seen, known);
+    let (keys, arrived) = order(before, desired, observed, known);
     (arrived.max(1)..keys.len())
-        .map(|count| moved(before, wanted, &keys[..count]))
+        .map(|count| moved(before, desired, &keys[..count]))
         .collect()
 }
 
@@ -59,20 +59,20 @@ fn views(view: &View<Desired>) -> Vec<View<Desired>> {
     let Some(before) = view
         .before
         .as_ref()
-        .filter(|before| before.moves(&view.wanted).len() > 1)
+        .filter(|before| before.moves(&view.desired).len() > 1)
     else {
         return vec![view.clone()];
     };
-    let (keys, arrived) = order(before, &view.wanted, &view.seen, &view.known);
+    let (keys, arrived) = order(before, &view.desired, &view.observed, &view.known);
     let (arrived, rest) = keys.split_at(arrived);
-    let fact = |key: &NodeKey| Some((key.clone(), view.seen.hosts.get(key)?.clone()));
+    let fact = |key: &NodeKey| Some((key.clone(), view.observed.hosts.get(key)?.clone()));
     let of_move = |next: &[NodeKey]| {
         let keys = [arrived, next].concat();
-        let mut seen = view.known.clone();
-        seen.hosts.extend(keys.iter().filter_map(fact));
+        let mut observed = view.known.clone();
+        observed.hosts.extend(keys.iter().filter_map(fact));
         View {
-            wanted: moved(before, &view.wanted, &keys).succeeding(before),
-            seen,
+            desired: moved(before, &view.desired, &keys).succeeding(before),
+            observed,
             ..view.clone()
         }
     };
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn of_several_moves_that_of_a_dead_member_comes_first() {
         let before = desired(3);
-        let wanted = before.with(|next| {
+        let configured = before.with(|next| {
             for (node, other) in next
                 .nodes
                 .values_mut()
@@ -102,9 +102,9 @@ mod tests {
                 *node = other;
             }
         });
-        let (mut known, seen) = (observed(&before), Observed::default());
+        let (mut known, facts) = (observed(&before), Observed::default());
         silence(&mut known, "3");
-        let updates = intermediate(&before, &wanted, &seen, &known);
+        let updates = intermediate(&before, &configured, &facts, &known);
         let moved: Vec<Vec<NodeKey>> = updates.iter().map(|update| before.moves(update)).collect();
         assert_eq!(moved, [vec![key("3")], vec![key("1"), key("3")]]);
     }

@@ -32,7 +32,7 @@ pub(crate) const TRANSITION: Transition = Transition {
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let desired = &with_former_health(renewing(desired, progress.seen), &progress.view.known);
+    let desired = &with_former_health(renewing(desired, progress.observed), &progress.view.known);
     let mut stages = vec![Stage::decide(change_version::stages, desired)];
     if !desired.change.replaced.is_empty() {
         stages.push(Stage::Perform(Task::VerifyCertificates(Box::new(
@@ -50,7 +50,7 @@ fn update_links(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>
     if desired
         .nodes
         .keys()
-        .any(|key| progress.seen.host(key).is_none())
+        .any(|key| progress.observed.host(key).is_none())
     {
         return Ok(Vec::new());
     }
@@ -58,11 +58,15 @@ fn update_links(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>
 }
 
 fn preview(view: &View<Desired>, forecast: &mut Forecast) {
-    let Preview { wanted, seen, path } = &match Preview::of(view) {
+    let Preview {
+        desired,
+        observed,
+        path,
+    } = &match Preview::of(view) {
         Ok(preview) => preview,
         Err(Refusal { why, hint }) => {
             let detail = format!("{why}. Nothing is changed until then.\nHint: {hint}");
-            let summary = format!("Cannot change to etcd {} now", view.wanted.version);
+            let summary = format!("Cannot change to etcd {} now", view.desired.version);
             forecast
                 .outlook
                 .refusal
@@ -71,22 +75,22 @@ fn preview(view: &View<Desired>, forecast: &mut Forecast) {
         }
     };
     let before = view.before.as_ref();
-    if let Some(growth) = before.and_then(|before| growth(before, wanted, seen)) {
+    if let Some(growth) = before.and_then(|before| growth(before, desired, observed)) {
         forecast.note(growth);
     }
-    let blockers = forecast.phases(&at_version(wanted, &path[0]), seen, Ca::Available);
+    let blockers = forecast.phases(&at_version(desired, &path[0]), observed, Ca::Available);
     forecast.report(&blockers);
     for version in &path[1..] {
-        announce_hop(&at_version(wanted, version), seen, forecast);
+        announce_hop(&at_version(desired, version), observed, forecast);
     }
-    if !wanted.change.replaced.is_empty() {
+    if !desired.change.replaced.is_empty() {
         forecast.note(VERIFICATION_STEP.to_owned());
     }
     if let Some(before) = before {
         forecast
             .outlook
             .blocked
-            .extend(before.not_applied(&view.wanted, &view.seen));
+            .extend(before.not_applied(&view.desired, &view.observed));
     }
 }
 
@@ -94,9 +98,9 @@ fn preview(view: &View<Desired>, forecast: &mut Forecast) {
 #[derive(Clone)]
 pub(crate) struct Preview {
     /// The desired cluster, with its former members and the certificates to replace.
-    pub(crate) wanted: Desired,
+    pub(crate) desired: Desired,
     /// The observation, without facts that change by themselves.
-    pub(crate) seen: Observed,
+    pub(crate) observed: Observed,
     /// The etcd versions that the change passes through; never empty.
     pub(crate) path: Vec<Version>,
 }
@@ -105,19 +109,24 @@ impl Preview {
     /// # Errors
     /// The desired version cannot be reached now.
     pub(crate) fn of(view: &View<Desired>) -> Result<Self, Refusal> {
-        let wanted = with_former_health(renewing(&view.wanted, &view.seen), &view.known);
-        let path = version_path(&wanted, &view.seen)?;
+        let desired = with_former_health(renewing(&view.desired, &view.observed), &view.known);
+        let path = version_path(&desired, &view.observed)?;
         // The leader can change at any time, and the plan must not depend on it.
-        let mut seen = view.seen.without_leader();
+        let mut observed = view.observed.without_leader();
         if let Some(before) = &view.before {
             // A host that is created in the same apply has nothing yet.
-            for key in joining(before, &view.wanted).nodes.keys() {
+            for key in joining(before, &view.desired).nodes.keys() {
                 if !view.joining.contains(key) {
-                    seen.hosts
+                    observed
+                        .hosts
                         .insert(key.clone(), Fact::Known(HostFacts::default()));
                 }
             }
         }
-        Ok(Self { wanted, seen, path })
+        Ok(Self {
+            desired,
+            observed,
+            path,
+        })
     }
 }

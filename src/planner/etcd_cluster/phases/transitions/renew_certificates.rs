@@ -63,20 +63,20 @@ mod tests {
     #[test]
     fn a_new_trigger_reissues_every_certificate_once_without_a_restart() {
         let before = desired(1);
-        let mut wanted = before.clone();
-        wanted.renew_trigger = Some("a key was seen".to_owned());
-        let wanted = wanted.succeeding(&before);
-        let mut seen = observed(&before);
-        let leaves = |seen: &mut Observed, end: &str| {
-            let certificates = host_mut(seen, "1").certificates.values_mut();
+        let mut configured = before.clone();
+        configured.renew_trigger = Some("a key was seen".to_owned());
+        let configured = configured.succeeding(&before);
+        let mut facts = observed(&before);
+        let leaves = |facts: &mut Observed, end: &str| {
+            let certificates = host_mut(facts, "1").certificates.values_mut();
             for fact in certificates.filter(|fact| !fact.common_name.is_empty()) {
                 fact.fingerprint = format!("{}{end}", fact.common_name);
             }
         };
-        leaves(&mut seen, "");
+        leaves(&mut facts, "");
         let view = View {
             before: Some(before),
-            ..View::of(wanted.clone(), seen.clone())
+            ..View::of(configured.clone(), facts.clone())
         };
         assert_eq!(
             Desired::outlook(&view).steps,
@@ -87,11 +87,11 @@ mod tests {
                 VERIFICATION_STEP
             ]
         );
-        let renewed = renewing(&wanted, &seen);
-        leaves(&mut seen, " anew");
-        assert_eq!(planned(&renewed, &seen), "");
+        let renewed = renewing(&configured, &facts);
+        leaves(&mut facts, " anew");
+        assert_eq!(planned(&renewed, &facts), "");
         // A trigger that is in the state has been applied.
-        let same = wanted.clone().succeeding(&wanted);
-        assert_eq!(renewing(&same, &seen).change.replaced.len(), 0);
+        let same = configured.clone().succeeding(&configured);
+        assert_eq!(renewing(&same, &facts).change.replaced.len(), 0);
     }
 }

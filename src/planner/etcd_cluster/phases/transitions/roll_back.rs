@@ -59,8 +59,8 @@ fn observe_then(decision: Decision, observed_as: &Desired, desired: &Desired) ->
 }
 
 fn remove_new_learner(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let steps =
-        roll_back_join(desired, progress.seen, &progress.view.joining).map_err(Halt::Refused)?;
+    let steps = roll_back_join(desired, progress.observed, &progress.view.joining)
+        .map_err(Halt::Refused)?;
     Ok(vec![Stage::Perform(Task::Run(
         Box::new(desired.clone()),
         steps,
@@ -69,7 +69,7 @@ fn remove_new_learner(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>, Halt> {
-    let Some(former) = rollback_version(hop, progress.seen) else {
+    let Some(former) = rollback_version(hop, progress.observed) else {
         return Ok(Vec::new());
     };
     // Options that were added with the version are reverted with it.
@@ -90,7 +90,7 @@ fn restore_version(progress: &Progress<'_>, hop: &Desired) -> Result<Vec<Stage>,
     let failed = desired
         .nodes
         .keys()
-        .filter(|key| !progress.seen.is_healthy(key));
+        .filter(|key| !progress.observed.is_healthy(key));
     let restarts = failed.flat_map(|key| {
         [Some(former.to_string()), None].map(|version| Step::RestartMember {
             node: key.clone(),

@@ -53,7 +53,7 @@ pub(crate) const TRANSITION: Transition = Transition {
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    let first = configurations(desired, progress.seen).swap_remove(0);
+    let first = configurations(desired, progress.observed).swap_remove(0);
     let mut stages = Vec::new();
     if let Some(overlap) = &first.change.overlap {
         // A client that trusts both CAs can query every member, and the remaining stages depend on the answers.
@@ -71,14 +71,14 @@ fn stages(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
 }
 
 fn refuse_cutting_off(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    check_unreachable_members(desired, progress.seen)
+    check_unreachable_members(desired, progress.observed)
         .map_or_else(|| Ok(Vec::new()), |refusal| Err(Halt::Refused(refusal)))
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is a `Decision`")]
 fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
     let mut stages = Vec::new();
-    for (index, next) in configurations(desired, progress.seen)
+    for (index, next) in configurations(desired, progress.observed)
         .into_iter()
         .enumerate()
     {
@@ -100,7 +100,7 @@ fn rotate(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt
 
 /// No member gets a certificate from the next CA while another one would reject it.
 fn require_both_roots(progress: &Progress<'_>, desired: &Desired) -> Result<Vec<Stage>, Halt> {
-    if configurations(desired, progress.seen)[0].is_leaving_its_ca() {
+    if configurations(desired, progress.observed)[0].is_leaving_its_ca() {
         return Err(Halt::Blocked(Box::new(Blocker::BothRootsNotTrusted)));
     }
     Ok(Vec::new())
@@ -119,14 +119,14 @@ pub(crate) fn clean_up(progress: &Progress<'_>, desired: &Desired) -> Result<Vec
     let answering = desired
         .nodes
         .keys()
-        .filter(|key| progress.seen.host(key).is_some());
+        .filter(|key| progress.observed.host(key).is_some());
     Ok(vec![Stage::Perform(Task::CleanUp(
         answering.map(items).collect(),
     ))])
 }
 
 fn preview(view: &View<Desired>, forecast: &mut Forecast) {
-    announce(&view.wanted, &view.seen.without_leader(), forecast);
+    announce(&view.desired, &view.observed.without_leader(), forecast);
 }
 
 pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Forecast) {
@@ -184,28 +184,28 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
 ///
 /// Unreachable or rejected members are skipped. A later plan repairs each one when it responds.
 pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desired> {
-    let wanted = desired.with(|next| next.change.former_issuer = None);
+    let configured = desired.with(|next| next.change.former_issuer = None);
     let Some(overlap) = overlap(desired).filter(|_| !desired.trusted_roots.is_set()) else {
-        return vec![wanted];
+        return vec![configured];
     };
     let silent: BTreeSet<NodeKey> = unreachable_nodes(desired, observed).cloned().collect();
     let is_together = needs_full_restart(desired, observed);
-    let wanted = wanted.with(|next| {
+    let configured = configured.with(|next| {
         next.change.exceptions = Some(QuorumExceptions {
             without: silent.clone(),
             is_together,
         });
     });
     if is_together || trusts_only_next(desired, observed) {
-        return vec![wanted];
+        return vec![configured];
     }
-    let issued = wanted.with(|next| next.change.overlap = Some(overlap.clone()));
+    let issued = configured.with(|next| next.change.overlap = Some(overlap.clone()));
     let mut without = silent;
     without.extend(stranded_nodes(desired, observed).cloned());
     let trusts_both = |key: &NodeKey| runs_with_both_roots(desired, observed, key);
     let mut others = desired.nodes.keys().filter(|key| !without.contains(*key));
     if desired.nodes.keys().any(trusts_both) && others.all(trusts_both) {
-        return vec![issued, wanted];
+        return vec![issued, configured];
     }
     let prepared = issued.with(|next| {
         next.issuer = overlap.former;
@@ -214,7 +214,7 @@ pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desi
             is_together: false,
         });
     });
-    vec![prepared, issued, wanted]
+    vec![prepared, issued, configured]
 }
 
 /// Both CAs, if the issuer changes.
@@ -294,12 +294,12 @@ fn announce_repairs(
 /// Whether quorum is impossible with the members' current certificates and trusted roots.
 fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
     let next = desired.issuer.root_path();
-    let (mut of_former, mut of_next, mut seen) = (0, 0, 0);
+    let (mut of_former, mut of_next, mut facts) = (0, 0, 0);
     for key in desired.nodes.keys() {
         let Some(host) = observed.host(key) else {
             continue;
         };
-        seen += 1;
+        facts += 1;
         let text = trusted(desired, observed, key);
         if lacks_certificate(desired, observed, key) {
             continue;
@@ -314,7 +314,7 @@ fn needs_full_restart(desired: &Desired, observed: &Observed) -> bool {
         }
     }
     let needed = Quorum::of(desired.nodes.len()).size();
-    seen > 0 && is_unavailable(desired, observed) && of_former.max(of_next) < needed
+    facts > 0 && is_unavailable(desired, observed) && of_former.max(of_next) < needed
 }
 
 /// Whether a member still runs with an earlier version of its files.

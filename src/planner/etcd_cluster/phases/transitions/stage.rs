@@ -35,7 +35,7 @@ pub(crate) type Rollback = fn(&Progress<'_>, &Target, Failure) -> Vec<Stage>;
 pub(crate) struct Progress<'a> {
     /// What was known when the apply began.
     pub(crate) view: &'a View<Desired>,
-    pub(crate) seen: &'a Observed,
+    pub(crate) observed: &'a Observed,
     pub(crate) is_creation: bool,
 }
 

@@ -8,10 +8,10 @@ use crate::{
 /// The attribute paths and summaries of the diagnostics for a configuration change.
 fn check(change: impl Fn(&mut Desired)) -> Vec<String> {
     let prior = desired(3);
-    let mut wanted = prior.clone();
-    change(&mut wanted);
+    let mut configured = prior.clone();
+    change(&mut configured);
     let mut problems = Problems::default();
-    refuse(&prior, &wanted, &mut problems);
+    refuse(&prior, &configured, &mut problems);
     let line = |problem: Problem| {
         let kind = if problem.is_error { "" } else { "warning " };
         format!("{kind}{}: {}", problem.place.join("."), problem.summary)
@@ -19,20 +19,20 @@ fn check(change: impl Fn(&mut Desired)) -> Vec<String> {
     problems.0.into_iter().map(line).collect()
 }
 
-fn node(wanted: &mut Desired) -> &mut Node {
-    wanted.nodes.get_mut(&key("2")).expect("a node")
+fn node(desired: &mut Desired) -> &mut Node {
+    desired.nodes.get_mut(&key("2")).expect("a node")
 }
 
 #[test]
 fn allows_changes_that_need_at_most_a_restart() {
-    let harmless = check(|wanted| {
-        wanted.options.set("snapshot-count", "1");
-        wanted.metrics_port = Some(2381);
-        wanted.server_sans.push("etcd.example".to_owned());
-        wanted.certificate_lifetime_s = 3600;
-        node(wanted).host = "db2.example".to_owned();
-        wanted.issuer.urls.clear();
-        wanted.issuer.fingerprint = None;
+    let harmless = check(|desired| {
+        desired.options.set("snapshot-count", "1");
+        desired.metrics_port = Some(2381);
+        desired.server_sans.push("etcd.example".to_owned());
+        desired.certificate_lifetime_s = 3600;
+        node(desired).host = "db2.example".to_owned();
+        desired.issuer.urls.clear();
+        desired.issuer.fingerprint = None;
     });
     assert_eq!(harmless, Vec::<String>::new());
 }
@@ -40,21 +40,21 @@ fn allows_changes_that_need_at_most_a_restart() {
 #[test]
 fn refuses_another_name() {
     let name = crate::name::Name::parse("other").expect("a name");
-    let renamed = check(|wanted| wanted.name = name.clone());
+    let renamed = check(|desired| desired.name = name.clone());
     assert_eq!(renamed, ["name: The name cannot change"]);
 }
 
 #[test]
 fn port_and_name_changes_require_a_separate_apply() {
     const CLIENTS: &str = "warning client_port: The client endpoints of cluster k8s will change";
-    assert_eq!(check(|wanted| wanted.client_port = 1), [CLIENTS]);
-    assert_eq!(check(|wanted| wanted.peer_port = 1), [""; 0]);
-    let named = check(|wanted| node(wanted).advertise = "db2.example".to_owned());
+    assert_eq!(check(|desired| desired.client_port = 1), [CLIENTS]);
+    assert_eq!(check(|desired| desired.peer_port = 1), [""; 0]);
+    let named = check(|desired| node(desired).advertise = "db2.example".to_owned());
     assert_eq!(named, [CLIENTS]);
-    let and_more = check(|wanted| {
-        wanted.peer_port = 1;
-        wanted.version.patch += 1;
-        wanted.nodes.remove(&key("3"));
+    let and_more = check(|desired| {
+        desired.peer_port = 1;
+        desired.version.patch += 1;
+        desired.nodes.remove(&key("3"));
     });
     assert_eq!(
         and_more,
@@ -67,9 +67,9 @@ fn port_and_name_changes_require_a_separate_apply() {
 
 #[test]
 fn refuses_swapping_advertised_names() {
-    let exchanged = check(|wanted| {
-        node(wanted).advertise = "10.0.1.13".to_owned();
-        let third = wanted.nodes.get_mut(&key("3")).expect("a node");
+    let exchanged = check(|desired| {
+        node(desired).advertise = "10.0.1.13".to_owned();
+        let third = desired.nodes.get_mut(&key("3")).expect("a node");
         third.advertise = "10.0.1.12".to_owned();
     });
     assert_eq!(
@@ -84,7 +84,7 @@ fn refuses_swapping_advertised_names() {
 #[test]
 fn refuses_another_ca() {
     let name = crate::name::Name::parse("other").expect("a name");
-    let other = check(|wanted| wanted.issuer.name = name.clone());
+    let other = check(|desired| desired.issuer.name = name.clone());
     assert_eq!(
         other,
         ["warning issuer: Cluster k8s will rotate its CA from main to other"]

@@ -23,50 +23,50 @@ const CONFIGURATION: &str = "/etc/etcd/etcd-k8s-1-conf.yaml";
 /// The changed configuration of a three-member cluster, and its hosts before the change.
 fn changed(change: impl Fn(&mut Desired)) -> (Desired, Observed) {
     let before = desired(3);
-    let mut wanted = before.clone();
-    change(&mut wanted);
-    (wanted.succeeding(&before), observed(&before))
+    let mut configured = before.clone();
+    change(&mut configured);
+    (configured.succeeding(&before), observed(&before))
 }
 
-fn other_ports(wanted: &mut Desired) {
-    (wanted.client_port, wanted.peer_port) = (2479, 2480);
+fn other_ports(desired: &mut Desired) {
+    (desired.client_port, desired.peer_port) = (2479, 2480);
 }
 
-fn renamed(wanted: &mut Desired) {
-    for (key, node) in &mut wanted.nodes {
+fn renamed(desired: &mut Desired) {
+    for (key, node) in &mut desired.nodes {
         node.advertise = format!("db{key}.example");
     }
 }
 
 /// Simulates that a member runs at its new address.
-fn arrive(wanted: &Desired, seen: &mut Observed, node: &str) {
-    let arrived = host(wanted, &key(node));
-    let etcd = host_mut(seen, node).etcd.take();
-    *host_mut(seen, node) = arrived;
-    host_mut(seen, node).etcd = etcd;
-    enter(wanted, seen, node);
+fn arrive(desired: &Desired, observed: &mut Observed, node: &str) {
+    let arrived = host(desired, &key(node));
+    let etcd = host_mut(observed, node).etcd.take();
+    *host_mut(observed, node) = arrived;
+    host_mut(observed, node).etcd = etcd;
+    enter(desired, observed, node);
 }
 
 /// Simulates that the member list has the member's new peer URL.
-fn enter(wanted: &Desired, seen: &mut Observed, node: &str) {
-    let url = wanted.peer_url(&wanted.nodes[&key(node)]);
-    relist(seen, |members| {
+fn enter(desired: &Desired, observed: &mut Observed, node: &str) {
+    let url = desired.peer_url(&desired.nodes[&key(node)]);
+    relist(observed, |members| {
         let mut members = members.iter_mut();
         let member = members.find(|member| member.id == id(&key(node)));
         member.expect("a member").peer_urls = vec![url.clone()];
     });
 }
 
-fn check(wanted: &Desired, seen: &Observed, expected: &Expect) {
-    expected.assert_eq(&planned(wanted, seen));
+fn check(desired: &Desired, observed: &Observed, expected: &Expect) {
+    expected.assert_eq(&planned(desired, observed));
 }
 
 #[test]
 fn members_change_ports_one_at_a_time() {
-    let (wanted, mut seen) = changed(other_ports);
+    let (desired, mut observed) = changed(other_ports);
     check(
-        &wanted,
-        &seen,
+        &desired,
+        &observed,
         &expect![[r#"
         prepare the host of 1
         prepare the host of 2
@@ -87,17 +87,17 @@ fn members_change_ports_one_at_a_time() {
     "#]],
     );
     for node in ["1", "2", "3"] {
-        arrive(&wanted, &mut seen, node);
+        arrive(&desired, &mut observed, node);
     }
-    check(&wanted, &seen, &expect![[""]]);
+    check(&desired, &observed, &expect![[""]]);
 }
 
 #[test]
 fn certificates_get_new_names_right_before_their_member_is_restarted() {
-    let (wanted, seen) = changed(renamed);
+    let (desired, observed) = changed(renamed);
     check(
-        &wanted,
-        &seen,
+        &desired,
+        &observed,
         &expect![[r#"
         issue the peer certificate of 2
         issue the server certificate of 2
@@ -126,36 +126,38 @@ fn certificates_get_new_names_right_before_their_member_is_restarted() {
 fn certificates_drop_old_names_after_the_restart() {
     let mut before = desired(3);
     renamed(&mut before);
-    let (wanted, mut seen) = (desired(3).succeeding(&before), observed(&before));
+    let (configured, mut facts) = (desired(3).succeeding(&before), observed(&before));
     // The member was restarted with certificates for both names.
-    arrive(&wanted, &mut seen, "1");
-    let certificates = &host_mut(&mut seen, "1").certificates;
+    arrive(&configured, &mut facts, "1");
+    let certificates = &host_mut(&mut facts, "1").certificates;
     let names = &certificates["/etc/etcd/ssl/etcd-k8s-1-peer.crt"].dns_names;
     assert!(names.contains(&"db1.example".to_owned()), "{names:?}");
-    let first = crate::etcd_cluster::plan(&wanted, &seen).steps.remove(0);
+    let first = crate::etcd_cluster::plan(&configured, &facts)
+        .steps
+        .remove(0);
     assert_eq!(first.to_string(), "issue the peer certificate of node 1");
 }
 
 #[test]
 fn member_is_not_readdressed_without_permission_to_update_it() {
-    let (wanted, mut seen) = changed(other_ports);
-    "permission denied".clone_into(&mut etcd_mut(&mut seen, "2").denied);
-    let plan = crate::etcd_cluster::plan(&wanted, &seen);
+    let (desired, mut observed) = changed(other_ports);
+    "permission denied".clone_into(&mut etcd_mut(&mut observed, "2").denied);
+    let plan = crate::etcd_cluster::plan(&desired, &observed);
     let restarts = plan.steps.iter().filter(|step| step.disrupts());
     assert_eq!((restarts.count(), plan.blocked.len()), (0, 3), "{plan:?}");
 }
 
 #[test]
 fn interrupted_change_is_resumed_or_rolled_back() {
-    let (wanted, mut seen) = changed(other_ports);
-    enter(&wanted, &mut seen, "2");
+    let (configured, mut observed) = changed(other_ports);
+    enter(&configured, &mut observed, "2");
     // The new configuration is written, but the member still runs at its old address.
-    let file = file_mut(&mut seen, "2", "/etc/etcd/etcd-k8s-2-conf.yaml");
-    let arrived = host(&wanted, &key("2"));
+    let file = file_mut(&mut observed, "2", "/etc/etcd/etcd-k8s-2-conf.yaml");
+    let arrived = host(&configured, &key("2"));
     *file = arrived.files["/etc/etcd/etcd-k8s-2-conf.yaml"].clone();
     check(
-        &wanted,
-        &seen,
+        &configured,
+        &observed,
         &expect![[r#"
         prepare the host of 1
         prepare the host of 2
@@ -175,7 +177,7 @@ fn interrupted_change_is_resumed_or_rolled_back() {
     );
     check(
         &desired(3),
-        &seen,
+        &observed,
         &expect![[r#"
         enter https://10.0.1.12:2380 as the peer URL of 2
         write configuration and units on 2
@@ -187,19 +189,19 @@ fn interrupted_change_is_resumed_or_rolled_back() {
 
 #[test]
 fn stopped_member_is_recognized_by_its_old_or_new_peer_url() {
-    let (wanted, mut seen) = changed(other_ports);
-    stop(&mut seen, "3");
-    assert_eq!(stands(&wanted, &seen, "3"), "voter");
-    arrive(&wanted, &mut seen, "3");
-    stop(&mut seen, "3");
+    let (configured, mut observed) = changed(other_ports);
+    stop(&mut observed, "3");
+    assert_eq!(stands(&configured, &observed, "3"), "voter");
+    arrive(&configured, &mut observed, "3");
+    stop(&mut observed, "3");
     // The configuration is reverted.
-    assert_eq!(stands(&desired(3), &seen, "3"), "voter");
+    assert_eq!(stands(&desired(3), &observed, "3"), "voter");
     // A host cannot pass its member off as another one.
-    let text = file_mut(&mut seen, "1", CONFIGURATION).content.as_mut();
+    let text = file_mut(&mut observed, "1", CONFIGURATION).content.as_mut();
     let text = text.expect("a text");
     *text = text.replace("10.0.1.11:2380", "10.0.1.12:2380");
-    silence(&mut seen, "1");
-    let standing = standing(&desired(3), &seen, &key("1"));
+    silence(&mut observed, "1");
+    let standing = standing(&desired(3), &observed, &key("1"));
     assert!(
         matches!(standing, Standing::Voter(member) if member.id == id(&key("1"))),
         "{standing:?}"
@@ -208,16 +210,20 @@ fn stopped_member_is_recognized_by_its_old_or_new_peer_url() {
 
 #[test]
 fn joining_member_uses_the_current_peer_urls() {
-    let (wanted, mut seen) = changed(other_ports);
-    arrive(&wanted, &mut seen, "1");
-    enter(&wanted, &mut seen, "3");
-    lose_data(&wanted, &mut seen, "3");
-    relist(&mut seen, |members| {
+    let (desired, mut observed) = changed(other_ports);
+    arrive(&desired, &mut observed, "1");
+    enter(&desired, &mut observed, "3");
+    lose_data(&desired, &mut observed, "3");
+    relist(&mut observed, |members| {
         members[2].is_learner = true;
         members[2].name.clear();
     });
-    let files =
-        crate::etcd_cluster::files_to_join(&wanted, &seen, &key("3"), &wanted.nodes[&key("3")]);
+    let files = crate::etcd_cluster::files_to_join(
+        &desired,
+        &observed,
+        &key("3"),
+        &desired.nodes[&key("3")],
+    );
     let line = files[0].content.lines().nth(1);
     assert_eq!(
         line,
@@ -232,9 +238,9 @@ fn joining_member_uses_the_current_peer_urls() {
 fn refuses_ports_in_use_and_missing_addresses() {
     let diagnostics = |change: &dyn Fn(&mut Desired), see: &dyn Fn(&mut Observed)| {
         let before = desired(3);
-        let (wanted, mut seen) = changed(change);
-        see(&mut seen);
-        let mut view = preflight::View::of(wanted, seen);
+        let (configured, mut observed) = changed(change);
+        see(&mut observed);
+        let mut view = preflight::View::of(configured, observed);
         view.before = Some(before);
         let problems = preflight::check(Stage::Change, &view).0.into_iter();
         problems
@@ -243,27 +249,27 @@ fn refuses_ports_in_use_and_missing_addresses() {
             .collect::<Vec<_>>()
     };
     assert_eq!(diagnostics(&other_ports, &|_| {}), [""; 0]);
-    let taken = |seen: &mut Observed| {
+    let taken = |observed: &mut Observed| {
         let fact = PortFact {
             claimed_by: "etcd_cluster/events".to_owned(),
             ..PortFact::default()
         };
-        host_mut(seen, "2").ports.insert(2479, fact);
+        host_mut(observed, "2").ports.insert(2479, fact);
     };
     assert_eq!(
         diagnostics(&other_ports, &taken),
         ["Port 2479 on 10.0.1.12 belongs to etcd_cluster/events"]
     );
-    let moved = |wanted: &mut Desired| {
-        let node = wanted.nodes.get_mut(&key("3")).expect("a node");
+    let moved = |configured: &mut Desired| {
+        let node = configured.nodes.get_mut(&key("3")).expect("a node");
         node.address = [10, 0, 9, 9].into();
     };
     assert_eq!(
         diagnostics(&moved, &|_| {}),
         ["Host 10.0.1.13 has no address 10.0.9.9"]
     );
-    let shut = |seen: &mut Observed| {
-        let cut_off = &mut host_mut(seen, "1").cut_off;
+    let shut = |observed: &mut Observed| {
+        let cut_off = &mut host_mut(observed, "1").cut_off;
         cut_off.insert("10.0.1.12:2480".to_owned(), "no answer".to_owned());
     };
     assert_eq!(
@@ -274,14 +280,14 @@ fn refuses_ports_in_use_and_missing_addresses() {
 
 #[test]
 fn leader_transfers_leadership_before_it_is_readdressed() {
-    let (wanted, mut seen) = changed(other_ports);
+    let (desired, mut observed) = changed(other_ports);
     for node in ["2", "3"] {
-        arrive(&wanted, &mut seen, node);
-        etcd_mut(&mut seen, node).leader_id = id(&key("1"));
+        arrive(&desired, &mut observed, node);
+        etcd_mut(&mut observed, node).leader_id = id(&key("1"));
     }
     check(
-        &wanted,
-        &seen,
+        &desired,
+        &observed,
         &expect![[r#"
         prepare the host of 1
         enter https://10.0.1.11:2480 as the peer URL of 1
@@ -294,10 +300,10 @@ fn leader_transfers_leadership_before_it_is_readdressed() {
 }
 
 /// Records on the first host that `node` is about to get its new peer URL.
-fn note(wanted: &Desired, seen: &mut Observed, node: &str) {
-    let step = update(wanted, seen, &key(node)).expect("a step");
-    let (_, manifest) = notes_before(&step, wanted, seen, |_| false).swap_remove(0);
-    host_mut(seen, "1")
+fn note(desired: &Desired, observed: &mut Observed, node: &str) {
+    let step = update(desired, observed, &key(node)).expect("a step");
+    let (_, manifest) = notes_before(&step, desired, observed, |_| false).swap_remove(0);
+    host_mut(observed, "1")
         .owner
         .as_mut()
         .expect("an owner")
@@ -306,23 +312,23 @@ fn note(wanted: &Desired, seen: &mut Observed, node: &str) {
 
 #[test]
 fn peer_url_of_a_reverted_change_is_recognized_without_its_host() {
-    let (wanted, mut seen) = changed(other_ports);
-    note(&wanted, &mut seen, "2");
-    enter(&wanted, &mut seen, "2");
-    *host_mut(&mut seen, "2") = bare(&wanted, &key("2"));
-    assert_eq!(stands(&desired(3), &seen, "2"), "voter");
+    let (configured, mut observed) = changed(other_ports);
+    note(&configured, &mut observed, "2");
+    enter(&configured, &mut observed, "2");
+    *host_mut(&mut observed, "2") = bare(&configured, &key("2"));
+    assert_eq!(stands(&desired(3), &observed, "2"), "voter");
 }
 
 #[test]
 fn without_quorum_a_member_starts_at_its_listed_peer_url() {
     let writes = |is_entered: bool| {
-        let (wanted, mut seen) = changed(other_ports);
+        let (desired, mut observed) = changed(other_ports);
         if is_entered {
-            note(&wanted, &mut seen, "2");
+            note(&desired, &mut observed, "2");
         }
-        stop(&mut seen, "2");
-        without_quorum(&mut seen);
-        let steps = planned(&wanted, &seen);
+        stop(&mut observed, "2");
+        without_quorum(&mut observed);
+        let steps = planned(&desired, &observed);
         let (before, _) = steps.split_once("start node 2\n").expect("it is started");
         before.contains("write configuration and units on node 2")
     };
@@ -331,13 +337,16 @@ fn without_quorum_a_member_starts_at_its_listed_peer_url() {
 
 #[test]
 fn member_with_a_new_port_is_not_mistaken_for_its_replacement() {
-    let (before, mut seen) = changed(other_ports);
-    note(&before, &mut seen, "2");
-    enter(&before, &mut seen, "2");
-    let mut wanted = before.clone();
-    wanted
+    let (before, mut observed) = changed(other_ports);
+    note(&before, &mut observed, "2");
+    enter(&before, &mut observed, "2");
+    let mut configured = before.clone();
+    configured
         .nodes
         .insert(key("2"), desired(4).nodes[&key("4")].clone());
-    *host_mut(&mut seen, "2") = bare(&wanted, &key("2"));
-    assert_eq!(stands(&wanted.succeeding(&before), &seen, "2"), "absent");
+    *host_mut(&mut observed, "2") = bare(&configured, &key("2"));
+    assert_eq!(
+        stands(&configured.succeeding(&before), &observed, "2"),
+        "absent"
+    );
 }

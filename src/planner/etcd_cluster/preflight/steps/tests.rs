@@ -15,20 +15,20 @@ use crate::{
 };
 
 /// A change of the configuration of a cluster, after `fault` has happened to it.
-fn view(before: &Desired, wanted: Desired, fault: impl Fn(&mut Observed)) -> View {
-    let mut seen = observed(before);
-    fault(&mut seen);
+fn view(before: &Desired, desired: Desired, fault: impl Fn(&mut Observed)) -> View {
+    let mut facts = observed(before);
+    fault(&mut facts);
     View {
         before: Some(before.clone()),
-        known: seen.clone(),
-        ..View::of(wanted.succeeding(before), seen)
+        known: facts.clone(),
+        ..View::of(desired.succeeding(before), facts)
     }
 }
 
 fn tuned(members: usize) -> Desired {
-    let mut wanted = desired(members);
-    wanted.options.set("snapshot-count", "20000");
-    wanted
+    let mut configured = desired(members);
+    configured.options.set("snapshot-count", "20000");
+    configured
 }
 
 /// The diagnostics of the plan, one line each.
@@ -49,7 +49,7 @@ fn announces(view: &View, sentence: &str) {
 
 #[test]
 fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
-    let degraded = view(&desired(5), tuned(5), |seen| lose(seen, "5"));
+    let degraded = view(&desired(5), tuned(5), |observed| lose(observed, "5"));
     announces(
         &degraded,
         "restart node 1; 0 further failures tolerated meanwhile",
@@ -58,7 +58,7 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
         reported(&degraded),
         ["warning: Cluster k8s is degraded and tolerates no further failure during this change"]
     );
-    let larger = view(&desired(7), tuned(7), |seen| lose(seen, "5"));
+    let larger = view(&desired(7), tuned(7), |observed| lose(observed, "5"));
     announces(
         &larger,
         "restart node 1; 1 further failure tolerated meanwhile",
@@ -68,7 +68,7 @@ fn an_unreachable_member_lowers_the_tolerance_and_zero_is_a_warning() {
 
 #[test]
 fn a_member_that_the_apply_starts_first_counts_as_healthy() {
-    let repaired = view(&desired(5), tuned(5), |seen| stop(seen, "5"));
+    let repaired = view(&desired(5), tuned(5), |observed| stop(observed, "5"));
     announces(
         &repaired,
         "restart node 1; 1 further failure tolerated meanwhile",
@@ -80,11 +80,11 @@ fn a_member_that_the_apply_starts_first_counts_as_healthy() {
 #[test]
 fn membership_changes_count_an_unreachable_member() {
     announces(
-        &view(&desired(5), desired(4), |seen| lose(seen, "2")),
+        &view(&desired(5), desired(4), |observed| lose(observed, "2")),
         "remove node 5 (10.0.1.15) from the cluster, which then has 4 members and tolerates no failure",
     );
     announces(
-        &view(&desired(5), desired(7), |seen| lose(seen, "2")),
+        &view(&desired(5), desired(7), |observed| lose(observed, "2")),
         "grow to 7 voters, one at a time; failures tolerated: 1 of 5, then 1 of 6, then 2 of 7",
     );
 }
@@ -93,13 +93,13 @@ fn membership_changes_count_an_unreachable_member() {
 fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
     let next = |announced: usize, fault: &dyn Fn(&mut Observed)| {
         // The files are written, so the restart of 2 is the next step.
-        let wanted = desired(5);
-        let mut seen = observed(&wanted);
-        let mut manifest = seen.manifest(&key("2")).expect("a manifest");
+        let configured = desired(5);
+        let mut facts = observed(&configured);
+        let mut manifest = facts.manifest(&key("2")).expect("a manifest");
         manifest.started_with.clear();
-        let owner = host_mut(&mut seen, "2").owner.as_mut().expect("an owner");
+        let owner = host_mut(&mut facts, "2").owner.as_mut().expect("an owner");
         owner.manifest = manifest.to_json();
-        fault(&mut seen);
+        fault(&mut facts);
         let restart = Step::RestartMember {
             node: key("2"),
             tolerance: Some(announced),
@@ -110,14 +110,14 @@ fn an_apply_runs_with_more_tolerance_than_announced_but_not_with_less() {
             machines: Observed::default(),
             announced: Some(restart.grant().into_iter().collect()),
         };
-        run.next(&wanted, &seen, false).expect("a plan")
+        run.next(&configured, &facts, false).expect("a plan")
     };
     let recovered = next(0, &|_| {});
     assert_eq!(
         recovered.steps[0].to_string(),
         "restart node 2; 1 further failure tolerated meanwhile"
     );
-    let degraded = next(1, &|seen| lose(seen, "5"));
+    let degraded = next(1, &|facts| lose(facts, "5"));
     assert_eq!(degraded.steps, []);
     assert!(
         degraded.blocked[0]
@@ -134,17 +134,17 @@ fn running(members: usize, version: &str) -> Desired {
 #[test]
 fn adding_a_member_fails_at_plan_while_too_many_are_down() {
     let grow = |members: usize, version: &str, fault: &dyn Fn(&mut Observed)| {
-        let (before, wanted) = (running(members, version), running(members + 1, version));
-        reported(&view(&before, wanted, fault))
+        let (before, desired) = (running(members, version), running(members + 1, version));
+        reported(&view(&before, desired, fault))
     };
     assert_eq!(
-        grow(3, "3.5.35", &|seen| lose(seen, "3")),
+        grow(3, "3.5.35", &|observed| lose(observed, "3")),
         ["error: Cluster k8s: too many members are down to add 4 (10.0.1.14)"]
     );
     assert_eq!(grow(1, "3.5.35", &|_| {}), [""; 0]);
-    assert_eq!(grow(3, "3.5.35", &|seen| stop(seen, "3")), [""; 0]);
+    assert_eq!(grow(3, "3.5.35", &|observed| stop(observed, "3")), [""; 0]);
     for (version, errors) in [("3.5.29", 1), ("3.5.30", 0), ("3.6.10", 1), ("3.6.11", 0)] {
-        let found = grow(5, version, &|seen| lose(seen, "3"));
+        let found = grow(5, version, &|observed| lose(observed, "3"));
         assert_eq!(found.len(), errors, "{version}: {found:?}");
     }
 }
@@ -152,15 +152,15 @@ fn adding_a_member_fails_at_plan_while_too_many_are_down() {
 #[test]
 fn replacing_dead_members_passes_because_they_leave_first() {
     let before = running(3, "3.5.21");
-    let mut wanted = running(4, "3.5.21");
-    wanted.nodes.remove(&key("3"));
-    let replaced = view(&before, wanted, |seen| lose(seen, "3"));
+    let mut desired = running(4, "3.5.21");
+    desired.nodes.remove(&key("3"));
+    let replaced = view(&before, desired, |observed| lose(observed, "3"));
     announces(&replaced, "add node 4 as a learner");
     assert_eq!(reported(&replaced), [""; 0]);
     let five = running(5, "3.5.21");
-    let wiped = view(&five, five.clone(), |seen| {
-        lose_data(&five, seen, "4");
-        lose_data(&five, seen, "5");
+    let wiped = view(&five, five.clone(), |observed| {
+        lose_data(&five, observed, "4");
+        lose_data(&five, observed, "5");
     });
     announces(&wiped, "add node 5 as a learner");
     assert_eq!(reported(&wiped), [""; 0]);
@@ -168,21 +168,21 @@ fn replacing_dead_members_passes_because_they_leave_first() {
 
 const NEEDS_ROLE: &str = "Cluster k8s: this change needs the etcd role root";
 
-fn deny(seen: &mut Observed) {
-    etcd_mut(seen, "1").denied = "etcdserver: user name not found".to_owned();
+fn deny(observed: &mut Observed) {
+    etcd_mut(observed, "1").denied = "etcdserver: user name not found".to_owned();
 }
 
 #[test]
 fn a_missing_role_fails_only_plans_that_need_it() {
     let before = running(3, "3.6.16");
-    let found = |wanted: Desired| reported(&view(&before, wanted, deny));
-    for wanted in [
+    let found = |configured: Desired| reported(&view(&before, configured, deny));
+    for configured in [
         running(4, "3.6.16"),
         running(2, "3.6.16"),
         running(3, "3.6.15"),
         running(3, "3.7.3"),
     ] {
-        assert_eq!(found(wanted), [format!("error: {NEEDS_ROLE}")]);
+        assert_eq!(found(configured), [format!("error: {NEEDS_ROLE}")]);
     }
     assert_eq!(found(before.clone()), [""; 0]);
     assert_eq!(reported(&view(&desired(3), tuned(3), deny)), [""; 0]);
@@ -191,27 +191,27 @@ fn a_missing_role_fails_only_plans_that_need_it() {
 #[test]
 fn a_missing_role_prevents_neither_a_destroy_nor_the_return_of_quorum() {
     let cluster = desired(3);
-    let mut wiped = view(&cluster, cluster.clone(), |seen| {
-        lose_data(&cluster, seen, "3");
-        deny(seen);
+    let mut wiped = view(&cluster, cluster.clone(), |observed| {
+        lose_data(&cluster, observed, "3");
+        deny(observed);
     });
     assert_eq!(reported(&wiped), [format!("error: {NEEDS_ROLE}")]);
-    wiped.is_forgiving = true;
+    wiped.stores_settings_only = true;
     assert_eq!(reported(&wiped), [format!("warning: {NEEDS_ROLE}")]);
-    let stopped = view(&cluster, cluster.clone(), |seen| {
-        lose_data(&cluster, seen, "3");
-        stop(seen, "2");
-        without_quorum(seen);
-        deny(seen);
+    let stopped = view(&cluster, cluster.clone(), |observed| {
+        lose_data(&cluster, observed, "3");
+        stop(observed, "2");
+        without_quorum(observed);
+        deny(observed);
     });
     assert_eq!(reported(&stopped), [""; 0]);
 }
 
 #[test]
 fn a_restart_fails_at_plan_where_health_is_reported_only_to_root() {
-    let hide = |seen: &mut Observed| {
-        silence(seen, "1");
-        deny(seen);
+    let hide = |observed: &mut Observed| {
+        silence(observed, "1");
+        deny(observed);
     };
     assert_eq!(
         reported(&view(&desired(1), tuned(1), hide)),
@@ -229,11 +229,11 @@ fn force_new_cluster_on_a_faulty_release_is_a_warning_that_an_upgrade_resolves()
             gone: vec!["2".to_owned(), "3".to_owned()],
             ..Restore::default()
         };
-        let wanted = running(3, version).with(|next| next.restore = Some(restore));
-        view(&running(3, "3.5.21"), wanted, |seen| {
-            without_quorum(seen);
-            lose(seen, "2");
-            lose(seen, "3");
+        let desired = running(3, version).with(|next| next.restore = Some(restore));
+        view(&running(3, "3.5.21"), desired, |observed| {
+            without_quorum(observed);
+            lose(observed, "2");
+            lose(observed, "3");
         })
     };
     assert_eq!(

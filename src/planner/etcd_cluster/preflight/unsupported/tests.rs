@@ -26,15 +26,15 @@ fn reported(problem: &Problem) -> String {
 /// The diagnostics for a new cluster. Also asserts that an existing cluster gets the same ones as
 /// warnings.
 fn check(version: &str, extra: &[(&str, &str)]) -> Vec<String> {
-    let wanted = with(version, extra);
+    let configured = with(version, extra);
     let mut new = Problems::default();
-    check_settings(None, &wanted, &mut new);
+    check_settings(None, &configured, &mut new);
     assert!(new.0.iter().all(|problem| problem.is_error), "{new:?}");
     let mut changed = Problems::default();
-    check_settings(Some(&desired(3)), &wanted, &mut changed);
+    check_settings(Some(&desired(3)), &configured, &mut changed);
     assert_eq!(new.0, changed.0);
     let mut standing = Problems::default();
-    check_settings(Some(&wanted), &wanted, &mut standing);
+    check_settings(Some(&configured), &configured, &mut standing);
     assert_eq!(standing.0.len(), new.0.len());
     assert!(!standing.has_errors(), "{standing:?}");
     new.0.iter().map(reported).collect()
@@ -132,8 +132,8 @@ fn refuses_cbc_as_the_only_suite_for_the_keys_of_members() {
 #[test]
 fn refuses_a_token_whose_keys_etcd_cannot_read() {
     let token = ("auth-token", "jwt,sign-method=RS256,priv-key=/etc/jwt.pem");
-    let wanted = with("3.5.35", &[token]);
-    let mut seen = observed(&wanted);
+    let desired = with("3.5.35", &[token]);
+    let mut facts = observed(&desired);
     for (node, user, mode) in [("1", "etcd", 0o400), ("2", "root", 0o640)] {
         let file = FileFact {
             user: user.to_owned(),
@@ -141,35 +141,35 @@ fn refuses_a_token_whose_keys_etcd_cannot_read() {
             mode,
             ..FileFact::default()
         };
-        let files = &mut host_mut(&mut seen, node).files;
+        let files = &mut host_mut(&mut facts, node).files;
         files.insert("/etc/jwt.pem".to_owned(), file);
     }
-    let check = |seen: &Observed| {
+    let check = |facts: &Observed| {
         let mut problems = Problems::default();
-        check_token_files(&wanted, seen, &mut problems);
+        check_token_files(&desired, facts, &mut problems);
         problems.0.iter().map(reported).collect::<Vec<_>>()
     };
     assert_eq!(
-        check(&seen),
+        check(&facts),
         [
             "error extra_options.auth-token: etcd cannot read /etc/jwt.pem on 2 (10.0.1.12), 3 (10.0.1.13)"
         ]
     );
-    lose(&mut seen, "2");
-    lose(&mut seen, "3");
-    assert_eq!(check(&seen), [""; 0]);
+    lose(&mut facts, "2");
+    lose(&mut facts, "3");
+    assert_eq!(check(&facts), [""; 0]);
 }
 
 #[test]
 fn take_over_stays_until_members_can_read_allowed_hostname() {
     let is_refused = |version: &str| {
-        let wanted = with(version, &[]);
-        let before = wanted.with(|next| next.trust = Trust::Kept);
+        let desired = with(version, &[]);
+        let before = desired.with(|next| next.trust = Trust::Kept);
         let mut unchanged = Problems::default();
         check_settings(Some(&before), &before, &mut unchanged);
         assert!(!unchanged.has_errors(), "{unchanged:?}");
         let mut problems = Problems::default();
-        check_settings(Some(&before), &wanted, &mut problems);
+        check_settings(Some(&before), &desired, &mut problems);
         problems.has_errors()
     };
     assert_eq!(

@@ -138,11 +138,11 @@ fn the_fingerprint_excludes_bootstrap_options() {
 #[test]
 fn initial_cluster_of_a_joining_member_matches_the_member_list() {
     let desired = desired(5);
-    let mut seen = observed(&desired);
-    unlist(&mut seen, "4");
+    let mut facts = observed(&desired);
+    unlist(&mut facts, "4");
     let key = key("2");
     let initial = |files: &[RenderedFile]| parse(&files[0].content)["initial-cluster"].clone();
-    let joins = files_to_join(&desired, &seen, &key, &desired.nodes[&key]);
+    let joins = files_to_join(&desired, &facts, &key, &desired.nodes[&key]);
     assert!(!initial(&joins).contains("etcd-k8s-4="), "{joins:?}");
     assert!(initial(&joins).contains("etcd-k8s-5="), "{joins:?}");
     let all = files(&desired, &key, &desired.nodes[&key], InitialState::Existing);

@@ -19,13 +19,13 @@ use crate::{
 /// Three members that run as `etcd`, and a configuration with a dedicated user.
 fn moved() -> (Desired, Observed) {
     let former = desired(3);
-    let wanted = former.with(|next| next.user = "etcd-k8s".to_owned());
-    (wanted, observed(&former))
+    let configured = former.with(|next| next.user = "etcd-k8s".to_owned());
+    (configured, observed(&former))
 }
 
 #[test]
 fn members_move_to_another_user_one_at_a_time() {
-    let (wanted, mut seen) = moved();
+    let (wanted, mut observed) = moved();
     expect![[r#"
         restart 2 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
         wait until 2 is healthy
@@ -35,9 +35,9 @@ fn members_move_to_another_user_one_at_a_time() {
         restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
         wait until 1 is healthy
     "#]]
-    .assert_eq(&planned(&wanted, &seen));
+    .assert_eq(&planned(&wanted, &observed));
     // The next member changes user only while all are healthy.
-    stop(&mut seen, "2");
+    stop(&mut observed, "2");
     expect![[r#"
         prepare the host of 2
         issue the peer certificate of 2
@@ -52,13 +52,13 @@ fn members_move_to_another_user_one_at_a_time() {
         restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
         wait until 1 is healthy
     "#]]
-    .assert_eq(&planned(&wanted, &seen));
+    .assert_eq(&planned(&wanted, &observed));
 }
 
 #[test]
 fn repairs_before_the_restart_keep_the_previous_user() {
-    let (wanted, mut seen) = moved();
-    data_mut(&mut seen, "2").mode = 0o755;
+    let (wanted, mut observed) = moved();
+    data_mut(&mut observed, "2").mode = 0o755;
     expect![[r#"
         prepare the host of 2
         restart 2 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
@@ -69,24 +69,24 @@ fn repairs_before_the_restart_keep_the_previous_user() {
         restart 1 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
         wait until 1 is healthy
     "#]]
-    .assert_eq(&planned(&wanted, &seen));
-    let user = |node: &str| as_it_runs(&wanted, &seen, &key(node)).user.clone();
+    .assert_eq(&planned(&wanted, &observed));
+    let user = |node: &str| as_it_runs(&wanted, &observed, &key(node)).user.clone();
     assert_eq!(
         (user("1"), user("2")),
         ("etcd".to_owned(), "etcd".to_owned())
     );
     // A member whose data has already changed owner does not keep its previous user.
-    data_mut(&mut seen, "1").user = "etcd-k8s".to_owned();
-    assert_eq!(as_it_runs(&wanted, &seen, &key("1")).user, "etcd-k8s");
+    data_mut(&mut observed, "1").user = "etcd-k8s".to_owned();
+    assert_eq!(as_it_runs(&wanted, &observed, &key("1")).user, "etcd-k8s");
 }
 
 #[test]
 fn reports_and_completes_an_interrupted_user_change() {
-    let (wanted, mut seen) = moved();
-    *host_mut(&mut seen, "1") = host(&wanted, &key("1"));
+    let (wanted, mut observed) = moved();
+    *host_mut(&mut observed, "1") = host(&wanted, &key("1"));
     // Stopped, with only some of its files transferred.
-    stop(&mut seen, "2");
-    data_mut(&mut seen, "2").user = "etcd-k8s".to_owned();
+    stop(&mut observed, "2");
+    data_mut(&mut observed, "2").user = "etcd-k8s".to_owned();
     expect![[r#"
         prepare the host of 2
         issue the peer certificate of 2
@@ -98,10 +98,10 @@ fn reports_and_completes_an_interrupted_user_change() {
         restart 3 as user etcd-k8s, which gets its data and keys; 0 further failures tolerated meanwhile
         wait until 3 is healthy
     "#]]
-    .assert_eq(&planned(&wanted, &seen));
+    .assert_eq(&planned(&wanted, &observed));
     // The state has the former user until an apply succeeds.
     let state = desired(3);
-    let messages = drift(&state, &seen);
+    let messages = drift(&state, &observed);
     assert!(
         messages
             .contains(&"node 1 (10.0.1.11): etcd-k8s-1 runs as etcd-k8s, expected etcd".to_owned()),
@@ -112,18 +112,18 @@ fn reports_and_completes_an_interrupted_user_change() {
 #[test]
 fn an_edited_unit_does_not_change_the_user() {
     let state = desired(3);
-    let mut seen = observed(&state);
+    let mut facts = observed(&state);
     let path = "/etc/systemd/system/etcd-k8s-2.service";
-    let file = file_mut(&mut seen, "2", path);
+    let file = file_mut(&mut facts, "2", path);
     file.content = file
         .content
         .take()
         .map(|text| text.replace("User=etcd", "User=eve"));
     file.sha256 = "other".to_owned();
-    let unit = unit_mut(&mut seen, "2");
+    let unit = unit_mut(&mut facts, "2");
     "eve".clone_into(&mut unit.user);
     "eve".clone_into(&mut unit.runs_as);
-    let steps = plan(&state, &seen).steps;
+    let steps = plan(&state, &facts).steps;
     assert!(
         !steps.iter().any(crate::etcd_cluster::Step::disrupts),
         "{steps:?}"
@@ -132,17 +132,17 @@ fn an_edited_unit_does_not_change_the_user() {
 
 #[test]
 fn rejects_a_user_that_belongs_to_another_owner() {
-    let wanted = |user: &str| {
+    let configured = |user: &str| {
         let mut problems = Problems::default();
         system_user::check(user, &mut problems);
-        let mut wanted = desired(3);
-        user.clone_into(&mut wanted.user);
-        let mut seen = observed(&wanted);
+        let mut configured = desired(3);
+        user.clone_into(&mut configured.user);
+        let mut facts = observed(&configured);
         let account = |uid, owners: &[&str]| AccountFact {
             uid,
             owners: owners.iter().map(|owner| (*owner).to_owned()).collect(),
         };
-        host_mut(&mut seen, "3").accounts = [
+        host_mut(&mut facts, "3").accounts = [
             ("toor", account(0, &[])),
             (
                 "etcd",
@@ -154,7 +154,7 @@ fn rejects_a_user_that_belongs_to_another_owner() {
         ]
         .map(|(name, account)| (name.to_owned(), account))
         .into();
-        check_user(&wanted, &seen, &mut problems);
+        check_user(&configured, &facts, &mut problems);
         let messages = problems.0.into_iter().map(|problem| problem.summary);
         messages.collect::<Vec<_>>().join("; ")
     };

@@ -26,18 +26,18 @@ fn errors(change: impl Fn(&Desired, &mut Observed)) -> Vec<String> {
 fn accepts_members_on_their_own_machines() {
     assert_eq!(errors(|_, _| {}), [""; 0]);
     // Missing facts cause no error.
-    let silent = errors(|_, seen| {
-        lose(seen, "1");
-        host_mut(seen, "2").machine_id.clear();
-        host_mut(seen, "2").addresses.clear();
+    let silent = errors(|_, observed| {
+        lose(observed, "1");
+        host_mut(observed, "2").machine_id.clear();
+        host_mut(observed, "2").addresses.clear();
     });
     assert_eq!(silent, [""; 0]);
 }
 
 /// The user exchanged the hosts of two nodes and left their addresses.
-fn swap(desired: &Desired, seen: &mut Observed) {
-    *host_mut(seen, "2") = host(desired, &key("3"));
-    *host_mut(seen, "3") = host(desired, &key("2"));
+fn swap(desired: &Desired, observed: &mut Observed) {
+    *host_mut(observed, "2") = host(desired, &key("3"));
+    *host_mut(observed, "3") = host(desired, &key("2"));
 }
 
 #[test]
@@ -47,29 +47,29 @@ fn rejects_swapped_hosts() {
     let line = "nodes.2.host: It has the member of node \"3\". ";
     assert!(lines[0].starts_with(line), "{lines:?}");
     let desired = desired(3);
-    let mut seen = observed(&desired);
-    swap(&desired, &mut seen);
-    assert_eq!(plan(&desired, &seen).steps, []);
+    let mut facts = observed(&desired);
+    swap(&desired, &mut facts);
+    assert_eq!(plan(&desired, &facts).steps, []);
     expect_test::expect![[r#"
         blocked: 2 (10.0.1.12): not the machine of this node: it has the member of node "3"
         blocked: 3 (10.0.1.13): not the machine of this node: it has the member of node "2"
     "#]]
-    .assert_eq(&planned(&desired, &seen));
+    .assert_eq(&planned(&desired, &facts));
     // Drift reports only this, and not the files that the wrong machine lacks.
     expect_test::expect![[r#"
         2 (10.0.1.12): not the machine of this node: it has the member of node "3"
         3 (10.0.1.13): not the machine of this node: it has the member of node "2""#]]
-    .assert_eq(&drift(&desired, &seen).join("\n"));
+    .assert_eq(&drift(&desired, &facts).join("\n"));
 }
 
 #[test]
 fn rejects_two_nodes_on_one_machine() {
-    let twins = |desired: &Desired, seen: &mut Observed| {
-        *host_mut(seen, "3") = host(desired, &key("2"));
+    let twins = |desired: &Desired, facts: &mut Observed| {
+        *host_mut(facts, "3") = host(desired, &key("2"));
         // A machine without a manifest.
-        host_mut(seen, "3").owner = None;
+        host_mut(facts, "3").owner = None;
         for node in ["2", "3"] {
-            host_mut(seen, node).addresses = vec!["10.0.1.12".to_owned(), "10.0.1.13".to_owned()];
+            host_mut(facts, node).addresses = vec!["10.0.1.12".to_owned(), "10.0.1.13".to_owned()];
         }
     };
     let lines = errors(twins);
@@ -77,22 +77,22 @@ fn rejects_two_nodes_on_one_machine() {
     let line = "nodes.3.host: It is also the machine of node \"2\" (machine id machine-2)";
     assert!(lines[0].starts_with(line), "{lines:?}");
     let desired = desired(3);
-    let mut seen = observed(&desired);
-    twins(&desired, &mut seen);
-    assert_eq!(plan(&desired, &seen).steps, []);
+    let mut facts = observed(&desired);
+    twins(&desired, &mut facts);
+    assert_eq!(plan(&desired, &facts).steps, []);
 }
 
 #[test]
 fn rejects_clones_with_the_command_to_regenerate_the_id() {
-    let cloned = |_: &Desired, seen: &mut Observed| {
-        host_mut(seen, "3").machine_id = "machine-2".to_owned();
-        host_mut(seen, "3").owner = None;
+    let cloned = |_: &Desired, facts: &mut Observed| {
+        host_mut(facts, "3").machine_id = "machine-2".to_owned();
+        host_mut(facts, "3").owner = None;
     };
     let desired = desired(3);
-    let mut seen = observed(&desired);
-    cloned(&desired, &mut seen);
+    let mut facts = observed(&desired);
+    cloned(&desired, &mut facts);
     let mut problems = Problems::default();
-    check_machines(&desired, &seen, &observed(&desired), &mut problems);
+    check_machines(&desired, &facts, &observed(&desired), &mut problems);
     let reported = problems.0.pop().expect("a problem");
     expect_test::expect![[r#"
         Hosts 10.0.1.12 and 10.0.1.13 have the same machine id
@@ -101,19 +101,19 @@ fn rejects_clones_with_the_command_to_regenerate_the_id() {
     assert_eq!(problems.0, []);
     expect_test::expect![[r#"
         blocked: 3 (10.0.1.13): not the machine of this node: it is a clone of the machine of node "2", with the same /etc/machine-id
-    "#]].assert_eq(&planned(&desired, &seen));
+    "#]].assert_eq(&planned(&desired, &facts));
 }
 
 #[test]
 fn rejects_a_changed_machine() {
-    let lines = errors(|_, seen| {
-        host_mut(seen, "2").machine_id = "machine-9".to_owned();
-        host_mut(seen, "2").owner = None;
+    let lines = errors(|_, observed| {
+        host_mut(observed, "2").machine_id = "machine-9".to_owned();
+        host_mut(observed, "2").owner = None;
     });
     let line = "nodes.2.host: Its machine id is machine-9, but the node's machine had machine-2,";
     assert!(lines.len() == 1 && lines[0].starts_with(line), "{lines:?}");
     // The node's manifest takes precedence over the machine ID.
-    let renewed = errors(|_, seen| host_mut(seen, "2").machine_id = "machine-9".to_owned());
+    let renewed = errors(|_, observed| host_mut(observed, "2").machine_id = "machine-9".to_owned());
     assert_eq!(renewed, [""; 0]);
 }
 
@@ -137,15 +137,15 @@ fn remembers_the_machine_of_an_unreachable_host() {
     check_machines(&desired, &other, &stored, &mut problems);
     assert_eq!(problems.0.len(), 1, "{problems:?}");
     // A refresh that observes the host accepts it as the node's machine.
-    let seen = other.clone().remembering(&stored);
-    assert_eq!(seen.machine(&key("2")), Some("machine-9"));
+    let facts = other.clone().remembering(&stored);
+    assert_eq!(facts.machine(&key("2")), Some("machine-9"));
 }
 
 #[test]
 fn rejects_a_host_without_the_address_of_its_member() {
-    let lines = errors(|_, seen| {
-        host_mut(seen, "2").owner = None;
-        host_mut(seen, "2").addresses = vec!["10.0.1.14".to_owned()];
+    let lines = errors(|_, observed| {
+        host_mut(observed, "2").owner = None;
+        host_mut(observed, "2").addresses = vec!["10.0.1.14".to_owned()];
     });
     let line = "nodes.2.host: It has no address 10.0.1.12 (it has 10.0.1.14).";
     assert!(lines.len() == 1 && lines[0].starts_with(line), "{lines:?}");
@@ -153,29 +153,29 @@ fn rejects_a_host_without_the_address_of_its_member() {
 
 #[test]
 fn a_lost_address_or_a_copied_machine_id_does_not_block_repairs() {
-    let change = |_: &Desired, seen: &mut Observed| {
-        host_mut(seen, "3").addresses = vec!["10.0.1.14".to_owned()];
-        host_mut(seen, "3").etcd = None;
-        host_mut(seen, "1").machine_id = "machine-2".to_owned();
-        unit_mut(seen, "2").active_state = "inactive".to_owned();
+    let change = |_: &Desired, facts: &mut Observed| {
+        host_mut(facts, "3").addresses = vec!["10.0.1.14".to_owned()];
+        host_mut(facts, "3").etcd = None;
+        host_mut(facts, "1").machine_id = "machine-2".to_owned();
+        unit_mut(facts, "2").active_state = "inactive".to_owned();
     };
     let desired = desired(3);
-    let mut seen = observed(&desired);
-    change(&desired, &mut seen);
+    let mut facts = observed(&desired);
+    change(&desired, &mut facts);
     let mut problems = Problems::default();
-    check_machines(&desired, &seen, &seen.clone(), &mut problems);
+    check_machines(&desired, &facts, &facts.clone(), &mut problems);
     assert!(problems.0.is_empty(), "{problems:?}");
-    let steps = plan(&desired, &seen).sentences();
+    let steps = plan(&desired, &facts).sentences();
     assert!(steps.contains(&"start node 2".to_owned()), "{steps:?}");
 }
 
 #[test]
 fn explains_how_to_clear_the_files_of_a_reverted_node() {
     let is_told = |other: &str| {
-        let (wanted, before) = (desired(4), observed(&desired(3)));
-        let (mut now, mut problems) = (observed(&wanted), Problems::default());
+        let (configured, before) = (desired(4), observed(&desired(3)));
+        let (mut now, mut problems) = (observed(&configured), Problems::default());
         *host_mut(&mut now, "4") = host(&desired(5), &key(other));
-        check_machines(&wanted, &now, &before, &mut problems);
+        check_machines(&configured, &now, &before, &mut problems);
         problems.0[0].detail.contains("leave etcd_cluster/k8s")
     };
     assert!(is_told("5"));

@@ -40,9 +40,9 @@ fn the_others_must_be_a_quorum() {
         (5, &["2", "3"], "no quorum"),
     ] {
         for take in [lose, stop, silence] {
-            let take_all = |seen: &mut Observed| {
+            let take_all = |observed: &mut Observed| {
                 for node in down {
-                    take(seen, node);
+                    take(observed, node);
                 }
             };
             let verdicts = check(members, take_all);
@@ -53,40 +53,40 @@ fn the_others_must_be_a_quorum() {
 
 #[test]
 fn an_unobserved_member_is_not_healthy() {
-    let unlook = |seen: &mut Observed| drop(seen.hosts.remove(&key("3")));
+    let unlook = |observed: &mut Observed| drop(observed.hosts.remove(&key("3")));
     assert_eq!(check(3, unlook), "no quorum");
-    let unasked = |seen: &mut Observed| host_mut(seen, "3").etcd = None;
+    let unasked = |observed: &mut Observed| host_mut(observed, "3").etcd = None;
     assert_eq!(check(3, unasked), "no quorum");
 }
 
 #[test]
 fn a_member_that_answers_for_two_nodes_counts_once() {
-    let twins = |seen: &mut Observed| etcd_mut(seen, "3").member_id = id(&key("2"));
+    let twins = |observed: &mut Observed| etcd_mut(observed, "3").member_id = id(&key("2"));
     assert_eq!(check(3, twins), "no quorum");
-    let own = |seen: &mut Observed| etcd_mut(seen, "3").member_id = id(&key("1"));
+    let own = |observed: &mut Observed| etcd_mut(observed, "3").member_id = id(&key("1"));
     assert_eq!(check(3, own), "no quorum");
 }
 
 #[test]
 fn learners_have_no_vote() {
-    let learner = |seen: &mut Observed| {
-        etcd_mut(seen, "3").is_learner = true;
-        relist(seen, |members| members[2].is_learner = true);
+    let learner = |observed: &mut Observed| {
+        etcd_mut(observed, "3").is_learner = true;
+        relist(observed, |members| members[2].is_learner = true);
     };
     // With two voters, the other one alone is not a quorum.
     assert_eq!(check(3, learner), "no quorum");
-    let learners = |seen: &mut Observed| {
-        learner(seen);
-        etcd_mut(seen, "2").is_learner = true;
-        relist(seen, |members| members[1].is_learner = true);
+    let learners = |observed: &mut Observed| {
+        learner(observed);
+        etcd_mut(observed, "2").is_learner = true;
+        relist(observed, |members| members[1].is_learner = true);
     };
     assert_eq!(check(3, learners), "yes");
 }
 
 #[test]
 fn unmanaged_voters_count_towards_the_quorum_size() {
-    let unmanaged = |seen: &mut Observed| {
-        relist(seen, |members| {
+    let unmanaged = |observed: &mut Observed| {
+        relist(observed, |members| {
             for index in [7, 8] {
                 let mut unmanaged = members[0].clone();
                 unmanaged.id = index;
@@ -97,34 +97,43 @@ fn unmanaged_voters_count_towards_the_quorum_size() {
     };
     // Five voters need a quorum of three, and only two others are known to be healthy.
     assert_eq!(check(3, unmanaged), "no quorum");
-    assert_eq!(check(3, |seen| unlist(seen, "1")), "yes");
+    assert_eq!(check(3, |observed| unlist(observed, "1")), "yes");
 }
 
 #[test]
 fn all_must_see_one_cluster_and_one_leader() {
-    assert_eq!(check(3, |seen| etcd_mut(seen, "3").cluster_id = 8), "split");
-    assert_eq!(check(3, |seen| etcd_mut(seen, "3").leader_id = 8), "split");
-    assert_eq!(check(3, |seen| etcd_mut(seen, "1").cluster_id = 8), "split");
+    assert_eq!(
+        check(3, |observed| etcd_mut(observed, "3").cluster_id = 8),
+        "split"
+    );
+    assert_eq!(
+        check(3, |observed| etcd_mut(observed, "3").leader_id = 8),
+        "split"
+    );
+    assert_eq!(
+        check(3, |observed| etcd_mut(observed, "1").cluster_id = 8),
+        "split"
+    );
 }
 
 #[test]
 fn requires_a_member_list_from_some_member() {
-    let mute = |seen: &mut Observed| {
-        relist(seen, Vec::clear);
+    let mute = |observed: &mut Observed| {
+        relist(observed, Vec::clear);
         for node in ["1", "2", "3"] {
-            "member list: permission denied".clone_into(&mut etcd_mut(seen, node).error);
+            "member list: permission denied".clone_into(&mut etcd_mut(observed, node).error);
         }
     };
     assert_eq!(check(3, mute), "unanswered");
-    let alarms = |seen: &mut Observed| {
+    let alarms = |observed: &mut Observed| {
         for node in ["1", "2", "3"] {
-            "alarms: timed out".clone_into(&mut etcd_mut(seen, node).error);
+            "alarms: timed out".clone_into(&mut etcd_mut(observed, node).error);
         }
     };
     assert_eq!(check(3, alarms), "unanswered");
-    let one = |seen: &mut Observed| {
-        alarms(seen);
-        etcd_mut(seen, "2").error.clear();
+    let one = |observed: &mut Observed| {
+        alarms(observed);
+        etcd_mut(observed, "2").error.clear();
     };
     assert_eq!(check(3, one), "yes");
 }
@@ -132,8 +141,8 @@ fn requires_a_member_list_from_some_member() {
 #[test]
 fn corrupt_data_stops_everything() {
     let alarm = |kind: &'static str| {
-        move |seen: &mut Observed| {
-            let alarms = &mut etcd_mut(seen, "2").alarms;
+        move |observed: &mut Observed| {
+            let alarms = &mut etcd_mut(observed, "2").alarms;
             alarms.push((id(&key("3")), kind.to_owned()));
         }
     };

@@ -22,17 +22,17 @@ fn moving() -> Desired {
 }
 
 fn moving_with(members: usize) -> Desired {
-    let mut wanted = desired(members);
-    wanted.change.former_issuer = Some(wanted.issuer.clone());
-    wanted.issuer.name = Name::parse("next").expect("a name");
-    wanted.issuer.fingerprint = Some("f00d".to_owned());
-    wanted
+    let mut configured = desired(members);
+    configured.change.former_issuer = Some(configured.issuer.clone());
+    configured.issuer.name = Name::parse("next").expect("a name");
+    configured.issuer.fingerprint = Some("f00d".to_owned());
+    configured
 }
 
 #[test]
 fn members_trust_both_before_the_first_certificate_changes() {
-    let wanted = moving();
-    let seen = observed(&desired(3));
+    let configured = moving();
+    let facts = observed(&desired(3));
     expect![[r#"
         let all members trust next beside main
         restart 2, 3, 1 one at a time, the leader last
@@ -51,27 +51,27 @@ fn members_trust_both_before_the_first_certificate_changes() {
         restart 1; 0 further failures tolerated meanwhile
         restart 2; 0 further failures tolerated meanwhile
         restart 3; 0 further failures tolerated meanwhile"#]]
-    .assert_eq(&announced(&wanted, &seen));
+    .assert_eq(&announced(&configured, &facts));
     let roots = "/etc/etcd/ssl/main-next-roots.crt";
-    let [prepared, issued, last] = &configurations(&wanted, &seen)[..] else {
+    let [prepared, issued, last] = &configurations(&configured, &facts)[..] else {
         panic!("three stages");
     };
     assert_eq!(prepared.trusted_path(), roots);
     assert!(prepared.is_leaving_its_ca() && !issued.is_leaving_its_ca());
     assert_eq!(issued.trusted_path(), roots);
-    assert_eq!(issued.issuer, wanted.issuer);
+    assert_eq!(issued.issuer, configured.issuer);
     assert_eq!(last.trusted_path(), "/etc/etcd/ssl/next-root_ca.crt");
 }
 
 #[test]
 fn an_interrupted_rotation_resumes() {
-    let wanted = moving();
-    let mut seen = observed(&desired(3));
+    let configured = moving();
+    let mut facts = observed(&desired(3));
     let mut trust = |node: &str, from: &str, to: &str| {
         let file = format!("/etc/etcd/etcd-k8s-{node}-conf.yaml");
         let path = |name: &str| format!("/etc/etcd/ssl/{name}");
-        edit(&mut seen, node, &file, &path(from), &path(to));
-        configurations(&wanted, &seen).len()
+        edit(&mut facts, node, &file, &path(from), &path(to));
+        configurations(&configured, &facts).len()
     };
     let (main, both, next) = (
         "main-root_ca.crt",
@@ -85,8 +85,8 @@ fn an_interrupted_rotation_resumes() {
 }
 
 /// The announced steps, and a line for each blocker.
-fn announced(wanted: &Desired, seen: &Observed) -> String {
-    let outlook = forecast(announce, wanted, seen);
+fn announced(desired: &Desired, observed: &Observed) -> String {
+    let outlook = forecast(announce, desired, observed);
     let blocked = outlook.blocked.into_iter();
     let blocked = blocked.map(|reason| format!("blocked: {reason}"));
     outlook
@@ -98,9 +98,9 @@ fn announced(wanted: &Desired, seen: &Observed) -> String {
 }
 
 /// The warnings of a plan, abbreviated.
-fn warned(wanted: &Desired, seen: &Observed) -> Vec<String> {
+fn warned(desired: &Desired, observed: &Observed) -> Vec<String> {
     let mut problems = Problems::default();
-    warn(wanted, seen, &mut problems);
+    warn(desired, observed, &mut problems);
     problems
         .0
         .into_iter()
@@ -109,8 +109,8 @@ fn warned(wanted: &Desired, seen: &Observed) -> Vec<String> {
 }
 
 /// Expires all certificates of a member, so that it rejects every connection.
-fn expire(seen: &mut Observed, node: &str) {
-    let host = host_mut(seen, node);
+fn expire(observed: &mut Observed, node: &str) {
+    let host = host_mut(observed, node);
     for fact in host
         .certificates
         .values_mut()
@@ -118,13 +118,13 @@ fn expire(seen: &mut Observed, node: &str) {
     {
         fact.not_after_ms = host.now_ms - 1;
     }
-    silence(seen, node);
+    silence(observed, node);
 }
 
 #[test]
 fn a_rotation_skips_a_lost_host() {
-    let (wanted, mut seen) = (moving(), observed(&desired(3)));
-    lose(&mut seen, "3");
+    let (configured, mut facts) = (moving(), observed(&desired(3)));
+    lose(&mut facts, "3");
     expect![[r#"
         go on without 3 (10.0.1.13), which does not answer: it gets certificates from next when it is back
         let all members trust next beside main
@@ -140,28 +140,28 @@ fn a_rotation_skips_a_lost_host() {
         let all members trust next alone
         restart 1; the cluster stops meanwhile
         restart 2; the cluster stops meanwhile"#]]
-    .assert_eq(&announced(&wanted, &seen));
+    .assert_eq(&announced(&configured, &facts));
     assert_eq!(
-        warned(&wanted, &seen),
+        warned(&configured, &facts),
         ["Cluster k8s will be unavailable for a few seconds at each restart"]
     );
-    let stages = configurations(&wanted, &seen);
-    let plan = plan_without_ca(&stages[0], &seen);
+    let stages = configurations(&configured, &facts);
+    let plan = plan_without_ca(&stages[0], &facts);
     assert_eq!(
-        lint(&stages[0], &seen, &plan),
+        lint(&stages[0], &facts, &plan),
         [],
         "it is safe as announced"
     );
     // With five members, the others keep quorum throughout.
-    let (wanted, mut seen) = (moving_with(5), observed(&desired(5)));
-    lose(&mut seen, "3");
-    assert_eq!(warned(&wanted, &seen), [""; 0]);
-    assert_eq!(forecast(announce, &wanted, &seen).blocked, [""; 0]);
+    let (configured, mut facts) = (moving_with(5), observed(&desired(5)));
+    lose(&mut facts, "3");
+    assert_eq!(warned(&configured, &facts), [""; 0]);
+    assert_eq!(forecast(announce, &configured, &facts).blocked, [""; 0]);
 }
 
 #[test]
 fn a_two_member_cluster_rotates_with_brief_outages() {
-    let (wanted, seen) = (moving_with(2), observed(&desired(2)));
+    let (configured, facts) = (moving_with(2), observed(&desired(2)));
     expect![[r#"
         let all members trust next beside main
         restart 2, 1 one at a time, the leader last
@@ -176,24 +176,24 @@ fn a_two_member_cluster_rotates_with_brief_outages() {
         let all members trust next alone
         restart 1; the cluster stops meanwhile
         restart 2; the cluster stops meanwhile"#]]
-    .assert_eq(&announced(&wanted, &seen));
-    assert_eq!(warned(&wanted, &seen).len(), 1);
+    .assert_eq(&announced(&configured, &facts));
+    assert_eq!(warned(&configured, &facts).len(), 1);
     // A member restarts only while the other one is serving.
-    let mut seen = seen;
-    silence(&mut seen, "2");
-    let stage = &configurations(&wanted, &seen)[0];
-    let plan = plan_without_ca(stage, &seen);
-    assert_eq!(lint(stage, &seen, &plan), []);
+    let mut facts = facts;
+    silence(&mut facts, "2");
+    let stage = &configurations(&configured, &facts)[0];
+    let plan = plan_without_ca(stage, &facts);
+    assert_eq!(lint(stage, &facts, &plan), []);
     assert_eq!(plan.steps[0].node(), Some(&key("2")), "{plan:?}");
 }
 
 #[test]
 fn members_with_expired_certificates_restart_together() {
-    let (wanted, mut seen) = (moving(), observed(&desired(3)));
+    let (configured, mut facts) = (moving(), observed(&desired(3)));
     for node in ["1", "2"] {
-        expire(&mut seen, node);
+        expire(&mut facts, node);
     }
-    lose(&mut seen, "3");
+    lose(&mut facts, "3");
     expect![[r#"
         go on without 3 (10.0.1.13), which does not answer: it gets certificates from next when it is back
         prepare the host of 1
@@ -208,8 +208,8 @@ fn members_with_expired_certificates_restart_together() {
         write configuration and units on 2
         restart all members together with new certificates: no quorum lets each other in with the former ones
         wait until 1, 2 are healthy"#]]
-    .assert_eq(&announced(&wanted, &seen));
-    let [stage] = &configurations(&wanted, &seen)[..] else {
+    .assert_eq(&announced(&configured, &facts));
+    let [stage] = &configurations(&configured, &facts)[..] else {
         panic!("there is nothing to keep up");
     };
     expect![[r#"
@@ -226,9 +226,9 @@ fn members_with_expired_certificates_restart_together() {
         restart all members together with new certificates: no quorum lets each other in with the former ones
         wait until 1, 2 are healthy
     "#]]
-    .assert_eq(&lines(stage, &seen, &plan(stage, &seen)));
+    .assert_eq(&lines(stage, &facts, &plan(stage, &facts)));
     // The apply was interrupted after the first member got its new certificates.
-    let host = host_mut(&mut seen, "1");
+    let host = host_mut(&mut facts, "1");
     for fact in host
         .certificates
         .values_mut()
@@ -237,12 +237,12 @@ fn members_with_expired_certificates_restart_together() {
         fact.not_after_ms = host.now_ms + 1;
         "not signed by main".clone_into(&mut fact.chain_error);
     }
-    assert_eq!(configurations(&wanted, &seen).len(), 1);
+    assert_eq!(configurations(&configured, &facts).len(), 1);
     // If only one member's certificates have expired, the others keep serving.
-    let mut seen = observed(&desired(3));
-    expire(&mut seen, "1");
-    assert_eq!(configurations(&wanted, &seen).len(), 3);
-    let plan = plan_without_ca(&configurations(&wanted, &seen)[0], &seen);
+    let mut facts = observed(&desired(3));
+    expire(&mut facts, "1");
+    assert_eq!(configurations(&configured, &facts).len(), 3);
+    let plan = plan_without_ca(&configurations(&configured, &facts)[0], &facts);
     let restarts = plan
         .steps
         .iter()
@@ -252,11 +252,11 @@ fn members_with_expired_certificates_restart_together() {
 
 #[test]
 fn a_member_that_serves_is_not_left_behind() {
-    let (wanted, mut seen) = (moving(), observed(&desired(3)));
-    lose(&mut seen, "3");
-    assert_eq!(check_unreachable_members(&wanted, &seen), None);
-    host_mut(&mut seen, "1").heard.insert(id(&key("3")));
-    let refusal = check_unreachable_members(&wanted, &seen).expect("the others hear it");
+    let (configured, mut facts) = (moving(), observed(&desired(3)));
+    lose(&mut facts, "3");
+    assert_eq!(check_unreachable_members(&configured, &facts), None);
+    host_mut(&mut facts, "1").heard.insert(id(&key("3")));
+    let refusal = check_unreachable_members(&configured, &facts).expect("the others hear it");
     assert!(
         refusal
             .why
@@ -267,36 +267,48 @@ fn a_member_that_serves_is_not_left_behind() {
 
 #[test]
 fn a_member_returning_with_the_old_ca_is_repaired_without_reverting_the_others() {
-    let mut wanted = moving();
-    wanted.change.former_issuer = None;
-    let mut seen = observed(&wanted);
+    let mut desired = moving();
+    desired.change.former_issuer = None;
+    let mut facts = observed(&desired);
     let (next, main) = ("next-root_ca.crt", "main-root_ca.crt");
-    edit(&mut seen, "3", "/etc/etcd/etcd-k8s-3-conf.yaml", next, main);
-    let recorded = |seen: &mut Observed, node: &str| {
+    edit(
+        &mut facts,
+        "3",
+        "/etc/etcd/etcd-k8s-3-conf.yaml",
+        next,
+        main,
+    );
+    let recorded = |facts: &mut Observed, node: &str| {
         let path = format!("/etc/etcd/etcd-k8s-{node}-conf.yaml");
-        let file = host_mut(seen, node).files.get_mut(&path).expect("a file");
+        let file = host_mut(facts, node).files.get_mut(&path).expect("a file");
         file.recorded_sha256.clone_from(&file.sha256);
     };
-    recorded(&mut seen, "3");
-    assert!(!is_ahead(&wanted, &seen));
-    edit(&mut seen, "2", "/etc/etcd/etcd-k8s-2-conf.yaml", next, main);
-    recorded(&mut seen, "2");
-    assert!(is_ahead(&wanted, &seen), "most trust the other one");
+    recorded(&mut facts, "3");
+    assert!(!is_ahead(&desired, &facts));
+    edit(
+        &mut facts,
+        "2",
+        "/etc/etcd/etcd-k8s-2-conf.yaml",
+        next,
+        main,
+    );
+    recorded(&mut facts, "2");
+    assert!(is_ahead(&desired, &facts), "most trust the other one");
 }
 
 #[test]
 fn a_lost_ca_is_asked_for_nothing() {
-    let mut wanted = moving();
-    let mut seen = observed(&desired(3));
+    let mut configured = moving();
+    let mut facts = observed(&desired(3));
     // The certificates must be reissued, and the lost CA cannot sign them.
-    wanted.certificate_lifetime_s = 3600;
-    let stage = &configurations(&wanted, &seen)[0];
-    for fact in seen.hosts.values_mut() {
+    configured.certificate_lifetime_s = 3600;
+    let stage = &configurations(&configured, &facts)[0];
+    for fact in facts.hosts.values_mut() {
         if let Fact::Known(host) = fact {
             host.ca_error = "connection refused".to_owned();
         }
     }
-    let steps = plan_without_ca(stage, &seen).steps;
+    let steps = plan_without_ca(stage, &facts).steps;
     assert!(!steps.is_empty());
     let asks = |step: &&Step| matches!(step, Step::IssueCertificate { .. });
     assert_eq!(steps.iter().find(asks), None);
@@ -304,21 +316,21 @@ fn a_lost_ca_is_asked_for_nothing() {
 
 #[test]
 fn members_that_trust_both_roots_rotate_without_a_restart() {
-    let (mut before, mut wanted) = (desired(3), moving());
+    let (mut before, mut configured) = (desired(3), moving());
     before
         .trusted_roots
         .0
         .insert("f00d".to_owned(), "root".to_owned());
-    wanted.trusted_roots = before.trusted_roots.clone();
-    let is_refused = |seen: &Observed| {
+    configured.trusted_roots = before.trusted_roots.clone();
+    let is_refused = |facts: &Observed| {
         let mut problems = Problems::default();
-        check_roots(&wanted, seen, &mut problems);
+        check_roots(&configured, facts, &mut problems);
         problems.has_errors()
     };
     assert!(is_refused(&observed(&desired(3))), "they trust one root");
-    let seen = observed(&before);
-    assert!(!is_refused(&seen));
-    let steps = announced(&wanted, &seen);
+    let facts = observed(&before);
+    assert!(!is_refused(&facts));
+    let steps = announced(&configured, &facts);
     assert!(
         steps.contains("reissue all certificates from next") && !steps.contains("restart"),
         "{steps}"
@@ -331,43 +343,43 @@ fn members_that_trust_both_roots_rotate_without_a_restart() {
 
 #[test]
 fn trusted_roots_do_not_block_recovery_from_a_lost_ca() {
-    let (mut before, mut wanted) = (desired(3), moving());
+    let (mut before, mut configured) = (desired(3), moving());
     before
         .trusted_roots
         .0
         .insert("beef".to_owned(), "root".to_owned());
-    wanted.change.has_new_roots = true;
-    let (mut seen, mut problems) = (observed(&before), Problems::default());
-    lose(&mut seen, "3");
-    check_roots(&wanted, &seen, &mut problems);
+    configured.change.has_new_roots = true;
+    let (mut facts, mut problems) = (observed(&before), Problems::default());
+    lose(&mut facts, "3");
+    check_roots(&configured, &facts, &mut problems);
     assert_eq!(problems.0, []);
     assert_eq!(
-        configurations(&wanted, &seen)[0].checking_path(),
+        configurations(&configured, &facts)[0].checking_path(),
         "/etc/etcd/ssl/main-next-roots.crt"
     );
 }
 
 #[test]
 fn a_ca_is_free_only_when_no_member_has_a_certificate_from_it() {
-    let (registered, mut seen) = (moving(), observed(&desired(3)));
+    let (registered, mut facts) = (moving(), observed(&desired(3)));
     for node in ["1", "2", "3"] {
-        assert!(!has_left(&registered, &seen));
-        for fact in host_mut(&mut seen, node).certificates.values_mut() {
+        assert!(!has_left(&registered, &facts));
+        for fact in host_mut(&mut facts, node).certificates.values_mut() {
             "not signed by next".clone_into(&mut fact.chain_error);
         }
     }
-    assert!(has_left(&registered, &seen));
-    assert!(!has_left(&desired(3), &seen), "it is still their issuer");
-    lose(&mut seen, "3");
-    assert!(!has_left(&registered, &seen));
+    assert!(has_left(&registered, &facts));
+    assert!(!has_left(&desired(3), &facts), "it is still their issuer");
+    lose(&mut facts, "3");
+    assert!(!has_left(&registered, &facts));
 }
 
 /// An apply has written the configuration of `stage` for a member, and has not restarted it.
-fn owe_restart(stage: &Desired, seen: &mut Observed, node: &str) {
+fn owe_restart(stage: &Desired, observed: &mut Observed, node: &str) {
     let mut notes = Notes::default();
-    notes.take(seen);
+    notes.take(observed);
     let manifest = notes.manifest(stage, &key(node), Note::OwesRestart);
-    host_mut(seen, node)
+    host_mut(observed, node)
         .owner
         .as_mut()
         .expect("an owner")
@@ -375,12 +387,12 @@ fn owe_restart(stage: &Desired, seen: &mut Observed, node: &str) {
 }
 
 fn certificate<'a>(
-    seen: &'a mut Observed,
+    observed: &'a mut Observed,
     node: &str,
     role: Role,
 ) -> &'a mut crate::observation::facts::CertificateFact {
     let stem = names::certificate_stem(&desired(1).name, &key(node), role.as_str());
-    let certificates = &mut host_mut(seen, node).certificates;
+    let certificates = &mut host_mut(observed, node).certificates;
     certificates
         .get_mut(&format!("{stem}.crt"))
         .expect("a certificate")
@@ -398,36 +410,36 @@ fn restarted(steps: &[Step]) -> Vec<&str> {
 
 #[test]
 fn first_stage_is_resumed_while_a_member_owes_its_restart() {
-    let wanted = moving();
-    let prepared = configurations(&wanted, &observed(&desired(3))).swap_remove(0);
-    let mut seen = observed(&prepared);
-    assert_eq!(configurations(&wanted, &seen).len(), 2);
-    owe_restart(&prepared, &mut seen, "3");
-    let first = &configurations(&wanted, &seen)[0];
+    let configured = moving();
+    let prepared = configurations(&configured, &observed(&desired(3))).swap_remove(0);
+    let mut facts = observed(&prepared);
+    assert_eq!(configurations(&configured, &facts).len(), 2);
+    owe_restart(&prepared, &mut facts, "3");
+    let first = &configurations(&configured, &facts)[0];
     assert!(first.is_leaving_its_ca());
-    assert_eq!(restarted(&plan_without_ca(first, &seen).steps), ["3"]);
+    assert_eq!(restarted(&plan_without_ca(first, &facts).steps), ["3"]);
 }
 
 #[test]
 fn peer_certificates_are_reissued_only_after_the_last_restart() {
     let issued = configurations(&moving(), &observed(&desired(3))).swap_remove(1);
-    let mut seen = observed(&issued);
+    let mut facts = observed(&issued);
     for node in ["1", "2", "3"] {
-        "not signed by next".clone_into(&mut certificate(&mut seen, node, Role::Peer).chain_error);
+        "not signed by next".clone_into(&mut certificate(&mut facts, node, Role::Peer).chain_error);
     }
-    let reissued = |seen: &Observed| {
-        let steps = plan(&issued, seen).steps.into_iter();
+    let reissued = |facts: &Observed| {
+        let steps = plan(&issued, facts).steps.into_iter();
         steps
             .filter(|step| matches!(step, Step::IssueCertificate { .. }))
             .count()
     };
-    assert_eq!(reissued(&seen), 3);
-    owe_restart(&issued, &mut seen, "3");
-    assert_eq!(reissued(&seen), 0);
-    assert_eq!(restarted(&plan(&issued, &seen).steps), ["3"]);
-    certificate(&mut seen, "3", Role::Peer).key_matches = false;
+    assert_eq!(reissued(&facts), 3);
+    owe_restart(&issued, &mut facts, "3");
+    assert_eq!(reissued(&facts), 0);
+    assert_eq!(restarted(&plan(&issued, &facts).steps), ["3"]);
+    certificate(&mut facts, "3", Role::Peer).key_matches = false;
     assert_eq!(
-        reissued(&seen),
+        reissued(&facts),
         1,
         "it cannot start with a damaged certificate"
     );
@@ -435,33 +447,33 @@ fn peer_certificates_are_reissued_only_after_the_last_restart() {
 
 #[test]
 fn member_with_a_damaged_certificate_is_left_to_the_second_stage() {
-    let (wanted, mut seen) = (moving_with(5), observed(&desired(5)));
-    "not PEM".clone_into(&mut certificate(&mut seen, "2", Role::Client).error);
-    silence(&mut seen, "2");
-    let prepared = configurations(&wanted, &seen).swap_remove(0);
-    let first = plan_without_ca(&prepared, &seen);
+    let (configured, mut facts) = (moving_with(5), observed(&desired(5)));
+    "not PEM".clone_into(&mut certificate(&mut facts, "2", Role::Client).error);
+    silence(&mut facts, "2");
+    let prepared = configurations(&configured, &facts).swap_remove(0);
+    let first = plan_without_ca(&prepared, &facts);
     assert_eq!(first.blocked, []);
     assert_eq!(restarted(&first.steps), ["3", "4", "5", "1"]);
 
-    let damaged = host_mut(&mut seen, "2").clone();
-    let mut seen = observed(&prepared);
-    *host_mut(&mut seen, "2") = damaged;
-    let issued = configurations(&wanted, &seen).swap_remove(0);
+    let damaged = host_mut(&mut facts, "2").clone();
+    let mut facts = observed(&prepared);
+    *host_mut(&mut facts, "2") = damaged;
+    let issued = configurations(&configured, &facts).swap_remove(0);
     assert!(!issued.is_leaving_its_ca());
-    assert_eq!(restarted(&plan(&issued, &seen).steps), ["2"]);
+    assert_eq!(restarted(&plan(&issued, &facts).steps), ["2"]);
 
     // The apply is interrupted between the new certificate and the restart.
-    let client = certificate(&mut seen, "2", Role::Client);
+    let client = certificate(&mut facts, "2", Role::Client);
     client.error.clear();
     "not signed by main".clone_into(&mut client.chain_error);
-    assert_eq!(configurations(&wanted, &seen).len(), 2);
+    assert_eq!(configurations(&configured, &facts).len(), 2);
 }
 
 #[test]
 fn rejoin_of_a_wiped_host_is_announced() {
-    let (wanted, mut seen) = (moving(), observed(&desired(3)));
-    *host_mut(&mut seen, "3") = bare(&wanted, &key("3"));
-    let outlook = forecast(announce, &wanted, &seen);
+    let (configured, mut facts) = (moving(), observed(&desired(3)));
+    *host_mut(&mut facts, "3") = bare(&configured, &key("3"));
+    let outlook = forecast(announce, &configured, &facts);
     assert_eq!(outlook.blocked, [""; 0]);
     let join = Step::AddLearner { node: key("3") };
     let needed = join.grant().expect("a disruption").disruption;
@@ -470,5 +482,9 @@ fn rejoin_of_a_wiped_host_is_announced() {
         "{:?}",
         outlook.steps
     );
-    assert_eq!(warned(&wanted, &seen).len(), 1, "the outage is announced");
+    assert_eq!(
+        warned(&configured, &facts).len(),
+        1,
+        "the outage is announced"
+    );
 }
