@@ -77,7 +77,7 @@ pub(crate) fn check(desired: &Desired, observed: &Observed, problems: &mut Probl
         let refusal = match Origin::find(desired, key, host) {
             Ok(origin) => path_conflict(desired, key, host)
                 .or_else(|| unit_conflict(desired, key, host, &origin))
-                .or_else(|| obstacle(desired, key, host, &origin)),
+                .or_else(|| obstacle(desired, host, &origin)),
             Err(Refusal { why, hint }) => Some((why, hint)),
         };
         if let Some((why, hint)) = refusal {
@@ -150,7 +150,7 @@ pub(crate) fn check_change(
             observed.member(key).is_none() && !stale_copies(desired, observed, key).is_empty();
         let refusal = refusal.or_else(|| unit_conflict(desired, key, host, &origin));
         let refusal =
-            refusal.or_else(|| obstacle(desired, key, host, &origin).filter(|_| !awaits_copies));
+            refusal.or_else(|| obstacle(desired, host, &origin).filter(|_| !awaits_copies));
         if let Some((why, hint)) = refusal {
             report_refusal(desired, key, &why, &hint, problems);
         }
@@ -248,16 +248,11 @@ pub(crate) fn why_unfit(desired: &Desired, observed: &Observed, key: &NodeKey) -
         .host(key)
         .zip(observed.origin(key))
         .filter(|_| is_known)?;
-    obstacle(desired, key, host, &origin).map(|(why, _)| why)
+    obstacle(desired, host, &origin).map(|(why, _)| why)
 }
 
 /// The reason why a member cannot be taken over in its current state, and a hint.
-fn obstacle(
-    desired: &Desired,
-    key: &NodeKey,
-    host: &HostFacts,
-    origin: &Origin,
-) -> Option<(String, String)> {
+fn obstacle(desired: &Desired, host: &HostFacts, origin: &Origin) -> Option<(String, String)> {
     let Some(etcd) = host.etcd.as_ref().filter(|etcd| etcd.reachable) else {
         let why = host
             .etcd
