@@ -186,20 +186,23 @@ mod tests {
         );
         let cluster = BTreeMap::from([("amd64".to_owned(), other.clone())]);
         let file = format!("# mine\n\n{own} *archives/{}\n", etcd.file_name());
-        let desired = |archives: Archives| {
+        let checksum = |archives: Archives| {
             let desired = archives.of_cluster(cluster.clone()).wanted(&etcd);
             desired.map(|desired| (desired.sha256, desired.origin))
         };
         let trusting = |file: &str| Archives::trusting(file).expect("checksums");
         assert_eq!(
-            wanted(trusting(&file)),
+            checksum(trusting(&file)),
             Some((own.to_lowercase(), "download.sha256sums"))
         );
         assert_eq!(
-            wanted(trusting("")),
+            checksum(trusting("")),
             Some((NEWEST.to_owned(), "the table of this provider"))
         );
-        assert_eq!(wanted(Archives::default()), Some((other, "release_sha256")));
+        assert_eq!(
+            checksum(Archives::default()),
+            Some((other, "release_sha256"))
+        );
     }
 
     #[test]

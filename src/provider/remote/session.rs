@@ -389,13 +389,13 @@ mod tests {
             Fact::Known(host)
         };
         let nothing = InState::default();
-        let observed = |origin: &str, hosts| {
+        let found = |origin: &str, hosts| {
             let mut facts = facts(hosts);
             drop_finished(&mut facts, origin, "w", &nothing);
             id(&facts).map(str::to_owned)
         };
-        assert_eq!(seen("ops", [made(), made(), made()]).as_deref(), Some("1"));
-        assert_eq!(seen("another", [made(), made(), made()]), None);
+        assert_eq!(found("ops", [made(), made(), made()]).as_deref(), Some("1"));
+        assert_eq!(found("another", [made(), made(), made()]), None);
         let mut other = facts([made(), made(), made()]);
         drop_finished(&mut other, "ops", "another", &nothing);
         assert_eq!(id(&other), None);
@@ -408,7 +408,7 @@ mod tests {
         assert_eq!(id(&known), None);
         // Deleted while one host was away, and that one has its entry still.
         assert_eq!(
-            seen("ops", [host(None, None), host(None, None), made()]),
+            found("ops", [host(None, None), host(None, None), made()]),
             None
         );
         let late = || {
@@ -418,15 +418,15 @@ mod tests {
             host.now_ms += LOST_MS;
             Fact::Known(host)
         };
-        assert_eq!(seen("ops", [late(), late(), late()]), None);
+        assert_eq!(found("ops", [late(), late(), late()]), None);
         // One host could not be told that it came to its end.
         let in_progress = || host(Some("1"), Some("1"));
         assert_eq!(
-            seen("another", [in_progress(), made(), in_progress()]),
+            found("another", [in_progress(), made(), in_progress()]),
             None
         );
         assert_eq!(
-            seen("another", [in_progress(), in_progress(), in_progress()]).as_deref(),
+            found("another", [in_progress(), in_progress(), in_progress()]).as_deref(),
             Some("1")
         );
     }

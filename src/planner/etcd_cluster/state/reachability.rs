@@ -88,18 +88,18 @@ pub fn cut_off(desired: &Desired, observed: &Observed, nodes: &[&NodeKey]) -> Ve
 type BlockedConnections<'a> = BTreeMap<&'a NodeKey, (String, Vec<(&'a NodeKey, &'a str)>)>;
 
 fn blocked_connections<'a>(desired: &'a Desired, observed: &'a Observed) -> BlockedConnections<'a> {
-    let facts = || {
+    let observed_nodes = || {
         desired
             .nodes
             .iter()
             .filter(|(key, _)| observed.host(key).is_some())
     };
     let mut blocked_connections = BlockedConnections::new();
-    for (key, node) in seen() {
+    for (key, node) in observed_nodes() {
         let Some(port) = peer_port(desired, node) else {
             continue;
         };
-        let callers = seen().filter(|(caller, _)| *caller != key);
+        let callers = observed_nodes().filter(|(caller, _)| *caller != key);
         let callers = callers.filter_map(|(caller, _)| {
             if is_rejected(desired, observed, caller, key) {
                 return Some((caller, REJECTED));

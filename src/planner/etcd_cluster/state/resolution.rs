@@ -30,13 +30,13 @@ impl Desired {
         observed: &Observed,
         about: Option<&NodeKey>,
     ) -> Vec<String> {
-        let facts = || {
+        let observed_nodes = || {
             self.nodes
                 .iter()
                 .filter(|(key, _)| observed.host(key).is_some())
         };
-        let sentences = seen().filter_map(|(key, node)| {
-            let failing = seen().filter(|(other, _)| {
+        let sentences = observed_nodes().filter_map(|(key, node)| {
+            let failing = observed_nodes().filter(|(other, _)| {
                 *other != key
                     && about.is_none_or(|about| about == key || about == *other)
                     && observed

@@ -132,7 +132,7 @@ fn an_edited_unit_does_not_change_the_user() {
 
 #[test]
 fn rejects_a_user_that_belongs_to_another_owner() {
-    let configured = |user: &str| {
+    let errors = |user: &str| {
         let mut problems = Problems::default();
         system_user::check(user, &mut problems);
         let mut configured = desired(3);
@@ -159,16 +159,16 @@ fn rejects_a_user_that_belongs_to_another_owner() {
         messages.collect::<Vec<_>>().join("; ")
     };
     for good in ["etcd", "etcd-k8s", "ldap-user", "new", "_etcd"] {
-        assert_eq!(wanted(good), "", "{good}");
+        assert_eq!(errors(good), "", "{good}");
     }
-    assert_eq!(wanted("root"), "Members do not run as root");
-    assert_eq!(wanted("toor"), "toor is root on 10.0.1.13");
+    assert_eq!(errors("root"), "Members do not run as root");
+    assert_eq!(errors("toor"), "toor is root on 10.0.1.13");
     assert_eq!(
-        wanted("etcd-events"),
+        errors("etcd-events"),
         "etcd_cluster/events on 10.0.1.13 runs as etcd-events"
     );
     for bad in ["", "a b", "-o", "Etcd", "a\nUser=root", &"a".repeat(33)] {
-        assert_eq!(wanted(bad), "Invalid user", "{bad}");
+        assert_eq!(errors(bad), "Invalid user", "{bad}");
     }
 }
 
