@@ -238,6 +238,15 @@ impl Sent for proto::InstallHeader {
         self.directory.make_printable();
         self.archive_sha256.make_printable();
         self.programs.make_printable();
+        self.download_url.make_printable();
+        self.peer.make_printable();
+        self.share_on.make_printable();
+    }
+}
+impl Sent for proto::SharedArchive {
+    fn make_printable(&mut self) {
+        self.address.make_printable();
+        self.token.make_printable();
     }
 }
 impl Sent for proto::InstallProgram {
@@ -250,6 +259,8 @@ impl Sent for proto::InstallProgram {
 impl Sent for proto::InstallResponse {
     fn make_printable(&mut self) {
         self.programs.make_printable();
+        self.transfer_error.make_printable();
+        self.shared.make_printable();
     }
 }
 impl Sent for proto::InstalledProgram {
