@@ -9,6 +9,7 @@ mod links;
 mod modules;
 mod named;
 mod trees;
+mod troubleshooting;
 
 use std::{
     fs,
