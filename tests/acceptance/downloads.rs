@@ -183,7 +183,7 @@ fn archives_are_fetched_once_by_http_and_sent_once_to_a_host() -> Outcome {
         (
             "step-ca_linux",
             Fault::Unavailable,
-            format!("fetching {url} was answered with status 503"),
+            format!("fetching {url} returned status 503"),
         ),
         (
             "step-ca_linux",

@@ -49,14 +49,14 @@ pub(crate) enum Error {
     Fetch {
         /// URL.
         place: String,
-        /// What the HTTP client says.
+        /// The HTTP error.
         source: reqwest::Error,
     },
     /// Nothing can be fetched at all.
     #[error(transparent)]
     Client(http::Error),
     /// The source answers with something else than the file.
-    #[error("fetching {place} was answered with status {status}")]
+    #[error("fetching {place} returned status {status}")]
     Status {
         /// URL.
         place: String,
@@ -72,7 +72,7 @@ pub(crate) enum Error {
         file: String,
     },
     /// Nothing but the mirror itself would say what the archive must be, and an interceptor could.
-    #[error("what {file} must hash to is not known, and {place} is read over plain HTTP")]
+    #[error("the SHA-256 of {file} is unknown, and {place} uses plain HTTP")]
     Unverified {
         /// Name of the archive.
         file: String,
@@ -80,15 +80,15 @@ pub(crate) enum Error {
         place: String,
     },
     /// There is more of it than of any release.
-    #[error("{place} has more than {limit_mib} MiB, and no release is so large")]
+    #[error("{place} has more than {limit_mib} MiB, which is larger than any release")]
     TooLarge {
         /// URL.
         place: String,
         /// What is read at most.
         limit_mib: usize,
     },
-    /// The bytes are not those that were wanted.
-    #[error("SHA-256 of {place} is {found}, wanted {wanted} ({origin})")]
+    /// The archive has another checksum than expected.
+    #[error("SHA-256 of {place} is {found}, expected {desired} ({origin})")]
     Checksum {
         /// Path or URL of the archive.
         place: String,
@@ -104,7 +104,7 @@ pub(crate) enum Error {
     File {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The I/O error.
         source: std::io::Error,
     },
     /// No directory to keep archives in is known.
@@ -117,11 +117,11 @@ impl Error {
     pub(crate) fn hint(&self) -> String {
         match self {
             Self::NoSuchRelease { .. } => {
-                "see that the version exists. `terraform-provider-etcd mirror DIRECTORY VERSION` fills a mirror with it."
+                "check that the version exists. `terraform-provider-etcd mirror DIRECTORY VERSION` adds it to a mirror."
                     .to_owned()
             }
             Self::Fetch { .. } | Self::Status { .. } => {
-                "see that this machine reaches it, or set download { mirror = … } to a copy."
+                "check that this machine can reach it, or set download { mirror = … }."
                     .to_owned()
             }
             Self::NoChecksum { .. } => {
@@ -131,9 +131,9 @@ impl Error {
                 "use https://, or put a line with the SHA-256 that the project publishes and {file} into a file, and \
                  set download {{ sha256sums = … }} to it."
             ),
-            Self::TooLarge { .. } => "see what the mirror serves there.".to_owned(),
+            Self::TooLarge { .. } => "check what the mirror serves at that URL.".to_owned(),
             Self::Checksum { place, .. } => format!(
-                "fetch {place} anew. If it stays so, do not use it, unless it is a build of your own: then put a line \
+                "download {place} again. If the mismatch persists, do not use it. For your own build, put a line \
                  with its SHA-256 and its name into a file, and set download {{ sha256sums = … }} to it."
             ),
             Self::File { .. } | Self::Client(_) => String::new(),
