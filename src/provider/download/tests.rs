@@ -180,8 +180,8 @@ async fn fetches_once_and_keeps_for_all_processes() {
 async fn faults_of_a_mirror_are_named_and_leave_nothing() {
     for (status, short, says, attempts) in [
         (404, 0, "does not exist", 1),
-        (403, 0, "was answered with status 403", 1),
-        (503, 0, "was answered with status 503", 4),
+        (403, 0, "returned status 403", 1),
+        (503, 0, "returned status 503", 4),
         (200, 3, "failed", 4),
     ] {
         let cache = tempfile::tempdir().expect("a temporary directory");
