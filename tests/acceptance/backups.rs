@@ -426,7 +426,7 @@ fn restores_a_cluster_in_place_and_on_new_hosts() -> Outcome {
         let refused = site.apply()?;
         refused.expect_says("Nothing was changed. Choose another backup");
         let mut titles = refused.text.lines().filter(|line| line.contains("Error: "));
-        assert!(titles.all(|title| !title.contains("is lost")), "{refused}");
+        assert!(titles.all(|title| !title.contains("lost")), "{refused}");
         assert_eq!(pid("demo")?, pids.0);
     }
     fs::write(&backup, sealed)?;

@@ -166,7 +166,7 @@ fn manual_changes_are_reported_and_repaired() -> Outcome {
         second.root_text(&["sh", "-ec", script])?;
         let plan = site.plan()?;
         assert_eq!(plan.code, 2, "after `{script}`: {plan}");
-        plan.expect_says("2 (");
+        plan.expect_says("node 2 (");
         for words in says {
             plan.expect_says(words);
         }
@@ -322,7 +322,7 @@ fn manual_changes_to_a_ca_are_reported_and_repaired() -> Outcome {
     site.write("main.tf", &changed)?;
     let apply = site.run(&["apply", "-refresh=false", "-auto-approve", "-no-color"])?;
     assert_eq!(apply.code, 1, "{apply}");
-    apply.expect_says("The CA main on");
+    apply.expect_says(&format!("CA main on {}", host.address()));
     host.root_text(&["mv", "/root/link", "/opt/bin/step-ca"])?;
     site.write("main.tf", &good)?;
     site.apply()?.expect_ok();
