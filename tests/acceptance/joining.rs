@@ -78,6 +78,6 @@ fn a_missing_archive_or_an_unsuitable_new_host_fails_at_plan() -> Outcome {
         "/etc/step-ca on {} is not empty",
         second.address()
     ));
-    client.expect_says(&format!("app on {}", second.address()));
+    client.expect_says(&format!("User app does not exist on {}", second.address()));
     site.down()
 }

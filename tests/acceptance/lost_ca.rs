@@ -378,7 +378,7 @@ mod soak {
             })
         })?;
         let plan = site.plan()?;
-        plan.expect_says("which does not answer: it gets certificates from next when it is back");
+        plan.expect_says("which is unreachable: it gets certificates from next when it is back");
         plan.expect_says("restart node 2; the cluster is unavailable meanwhile");
         site.apply()?.expect_ok();
         assert!(ask(&site, 1, &["get", "key"])?.contains("kept"));

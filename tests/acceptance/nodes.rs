@@ -146,7 +146,7 @@ mod soak {
         // A shorter list of machines is refused too.
         on(&site, &[1])?;
         site.plan()?
-            .expect_says("may replace or destroy the machines of the nodes 2, 3");
+            .expect_says("may replace or destroy the machines of nodes 2, 3");
 
         // Members move to existing machines one at a time, once the user has released the old ones.
         let let_go = || -> Outcome {
@@ -179,7 +179,7 @@ mod soak {
         on(&site, &[1, 2, 6])?;
         site.run(&machines)?.expect_ok();
         site.plan()?
-            .expect_says("may replace or destroy the machines of the nodes 1, 2, 3");
+            .expect_says("may replace or destroy the machines of nodes 1, 2, 3");
         on(&site, &[4, 5, 3])?;
         let_go()?;
         on(&site, &[1, 2, 6])?;
