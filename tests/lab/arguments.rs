@@ -8,7 +8,7 @@ use lab::platform::Architecture;
 use lab::spec::DEFAULT_LAB;
 use lab::{Access, HostSpec, Release};
 
-/// Real hosts and real programs for tests, demo and bench.
+/// Runs local hosts and upstream binaries for tests, the demo and benchmarks.
 #[derive(Debug, Parser)]
 #[command(
     name = "cargo lab",
@@ -22,22 +22,22 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
-    /// Builds everything, makes a healthy cluster on three hosts and shows it.
+    /// Builds everything, creates a cluster on three hosts and prints its health.
     Demo {
-        /// Removes the cluster, the hosts and the demo's directory instead.
+        /// Destroy the cluster, the hosts and the demo's directory instead.
         #[arg(long)]
         destroy: bool,
     },
-    /// Measures the provider beside the floor of this machine and writes docs/performance.md.
+    /// Benchmarks the provider against this machine's baseline, and writes docs/performance.md.
     Bench {
-        /// How often everything is measured.
+        /// Number of runs of each benchmark.
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
         runs: u8,
-        /// What is measured; with less than everything, nothing is written.
+        /// Benchmarks to run. The page is written only if all of them run.
         #[arg(value_enum)]
         parts: Vec<Part>,
     },
-    /// Builds and installs the provider; prints where as JSON.
+    /// Builds and installs the provider, and prints its paths as JSON.
     Provider,
     /// Builds the provider, with the helper for this machine's architecture, and installs it for this user's CLIs.
     Install,
@@ -46,56 +46,56 @@ pub(crate) enum Action {
         #[command(subcommand)]
         step: Option<ReleaseStep>,
     },
-    /// Runs the stages format, build, lint, tests, real and acceptance.
+    /// Runs the format, build, lint, tests, real and acceptance stages.
     Test {
         /// Stages, or parts of test names such as `acceptance::drift`. A single test shows its output.
         names: Vec<String>,
     },
-    /// Runs the long tests that `test` leaves out.
+    /// Runs the long tests that `test` skips.
     Soak {
         /// `seeds` (the simulation), `scenarios` (real hosts and programs), or parts of test names.
         names: Vec<String>,
     },
     /// Runs OpenTofu with the built provider installed, in the current directory.
     Tofu {
-        /// Its arguments.
+        /// Arguments to pass to the command.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
     /// Runs Terraform with the built provider installed, in the current directory.
     Terraform {
-        /// Its arguments.
+        /// Arguments to pass to the command.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
     /// Runs Terragrunt with OpenTofu and all providers of the examples installed, in the current directory.
     Terragrunt {
-        /// Its arguments.
+        /// Arguments to pass to the command.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Brings hosts up and shows them.
+    /// Starts hosts and lists them.
     Up(Up),
-    /// Ends a lab's hosts and removes all that was made for it.
+    /// Stops a lab's hosts and removes all of its resources.
     Down {
         /// Name of the lab.
         #[arg(long, default_value = DEFAULT_LAB)]
         lab: String,
-        /// All labs.
+        /// Remove all labs.
         #[arg(long, conflicts_with = "lab")]
         all: bool,
     },
-    /// Builds the real programs and packs their release archives.
+    /// Builds the upstream binaries and packs their release archives.
     Programs {
-        /// Only these programs, and no archives.
+        /// Build only these binaries, and skip the archives.
         names: Vec<String>,
     },
-    /// Shows labs and hosts.
+    /// Lists labs and their hosts.
     Status {
-        /// Only this lab.
+        /// List only this lab.
         #[arg(long)]
         lab: Option<String>,
-        /// As JSON.
+        /// Print JSON.
         #[arg(long)]
         json: bool,
     },
@@ -103,7 +103,7 @@ pub(crate) enum Action {
     Ssh {
         #[command(flatten)]
         target: Target,
-        /// Command, joined by spaces as ssh does.
+        /// Command to run. Its arguments are joined with spaces, as in ssh.
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         command: Vec<String>,
     },
@@ -115,40 +115,40 @@ pub(crate) enum Action {
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
         command: Vec<String>,
     },
-    /// Ends a host as a power failure does.
+    /// Stops a host abruptly, to simulate a power failure.
     PowerOff {
         #[command(flatten)]
         target: Target,
     },
-    /// Starts a host that is off.
+    /// Starts a stopped host.
     Boot {
         #[command(flatten)]
         target: Target,
     },
-    /// Restarts a host in order.
+    /// Reboots a host gracefully.
     Reboot {
         #[command(flatten)]
         target: Target,
     },
-    /// Cuts a host's network.
+    /// Disconnects a host from the network.
     Cut {
         #[command(flatten)]
         target: Target,
     },
-    /// Joins a host's network again.
+    /// Reconnects a host to the network.
     Join {
         #[command(flatten)]
         target: Target,
     },
-    /// Fills a host's own disk.
+    /// Fills a host's dedicated disk (see `up --disk`).
     Fill {
         #[command(flatten)]
         target: Target,
-        /// Space that is left, such as 1M.
+        /// Space to leave free, such as 1M.
         #[arg(long, default_value = "0", value_parser = size)]
         free: u64,
     },
-    /// Frees a host's disk again.
+    /// Frees the disk space that `fill` used.
     Free {
         #[command(flatten)]
         target: Target,
@@ -161,7 +161,7 @@ pub(crate) struct Target {
     /// Name of the lab.
     #[arg(long, default_value = DEFAULT_LAB)]
     pub(crate) lab: String,
-    /// Name of the host: its number.
+    /// Name of the host, which is its number.
     pub(crate) host: String,
 }
 
@@ -177,37 +177,37 @@ pub(crate) struct Up {
     /// Number of hosts.
     #[arg(long, default_value_t = 3)]
     hosts: usize,
-    /// Debian release of the hosts; several, separated by commas, are given out in turn.
+    /// Debian release of the hosts. A comma-separated list is assigned round-robin.
     #[arg(long, default_value = "bookworm", value_delimiter = ',')]
     release: Vec<ReleaseName>,
-    /// IPv6 addresses only.
+    /// Assign only IPv6 addresses.
     #[arg(long)]
     ipv6: bool,
-    /// A user other than root, who may run everything by sudo.
+    /// Log in as this non-root user, who has full sudo access.
     #[arg(long)]
     user: Option<String>,
-    /// The user's sudo asks for a password.
+    /// Require a password for sudo.
     #[arg(long, requires = "user", conflicts_with = "no_sudo")]
     sudo_password: bool,
-    /// The user has no sudo.
+    /// Deny the user sudo access.
     #[arg(long, requires = "user")]
     no_sudo: bool,
-    /// A disk of its own for each host's /var, such as 512M.
+    /// Size of a dedicated disk for each host's /var, such as 512M.
     #[arg(long, value_parser = size)]
     disk: Option<u64>,
-    /// /tmp, /var/tmp and /home are mounted noexec.
+    /// Mount /tmp, /var/tmp and /home with noexec.
     #[arg(long)]
     noexec: bool,
-    /// /usr is mounted read-only.
+    /// Mount /usr read-only.
     #[arg(long)]
     read_only_usr: bool,
-    /// Packages that the hosts do not have.
+    /// Packages to omit from the hosts.
     #[arg(long, value_delimiter = ',')]
     without: Vec<String>,
-    /// Packages that the hosts have more than usual.
+    /// Additional packages to install on the hosts.
     #[arg(long, value_delimiter = ',')]
     with: Vec<String>,
-    /// Shows the lab as JSON.
+    /// Print the lab as JSON.
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -231,7 +231,7 @@ pub(crate) enum ReleaseStep {
         /// The GPG key that signs the checksums. Both registries require the signature.
         #[arg(long, value_name = "KEY", required_unless_present = "unsigned", value_parser = NonEmptyStringValueParser::new())]
         sign: Option<String>,
-        /// Packs a trial that cannot be published: unsigned, and only for the platforms that were built.
+        /// Pack an unsigned test build, only for the platforms that were built. It cannot be published.
         #[arg(long, conflicts_with = "sign")]
         unsigned: bool,
     },
@@ -255,7 +255,7 @@ impl From<ReleaseName> for Release {
 }
 
 impl Up {
-    /// The hosts that are asked for.
+    /// The specifications of the requested hosts.
     pub(crate) fn specs(&self) -> Vec<HostSpec> {
         let access = match &self.user {
             None => Access::Root,
@@ -282,7 +282,7 @@ impl Up {
     }
 }
 
-/// Bytes, with K, M or G for powers of 1024.
+/// Parses a size in bytes. The suffixes K, M and G are powers of 1024.
 fn size(text: &str) -> Result<u64, String> {
     let (digits, factor) = match text.chars().last() {
         Some('K') => (&text[..text.len() - 1], 1 << 10),
@@ -292,10 +292,10 @@ fn size(text: &str) -> Result<u64, String> {
     };
     let number: u64 = digits
         .parse()
-        .map_err(|_| "a number, with K, M or G".to_owned())?;
+        .map_err(|_| "expected a number with an optional suffix K, M or G".to_owned())?;
     number
         .checked_mul(factor)
-        .ok_or_else(|| "too large".to_owned())
+        .ok_or_else(|| "the size is too large".to_owned())
 }
 
 #[cfg(test)]
