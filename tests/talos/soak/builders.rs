@@ -83,13 +83,16 @@ fn reports_build_failures_and_leaves_nothing() -> Outcome {
         format!("  kernel_args = [\"a=b\"]\n  timeouts {{\n    update = \"20s\"\n  }}\n{image}");
     shop.artifact(desk, &lines)?;
     let plan = shop.scene.changes()?;
-    plan.expect_says("Warning");
-    plan.expect_says("is not ready");
-    plan.expect_says(&shop.host().address().to_string());
+    // The list of steps is a warning too.
+    let address = shop.host().address().to_string();
+    let is_host_warning = |line: &str| {
+        line.contains("Warning: ") && line.contains(&address) && line.contains("is not ready")
+    };
+    assert!(plan.text.lines().any(is_host_warning), "{plan}");
     let apply = desk.apply()?;
     assert_eq!(apply.code, 1, "{apply}");
     apply.expect_says("could not build the ISO for nocloud");
-    apply.expect_says(&shop.host().address().to_string());
+    apply.expect_says(&address);
     apply.expect_says("Hint:");
     shop.host().join_network()?;
     desk.apply()?.expect_ok();

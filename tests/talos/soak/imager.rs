@@ -75,7 +75,7 @@ fn an_image_in_a_registry_is_built_once_for_all() -> Outcome {
     fs::remove_dir_all(scene.desk.directory().join("cache"))?;
     let plan = scene.changes()?;
     plan.expect_says(&format!("pve02: {LOCAL}:iso/{name} is missing"));
-    assert!(!plan.text.contains("+ \"build the"), "{plan}");
+    assert!(!plan.text.contains(". build the "), "{plan}");
     assert!(
         !plan.text.contains("~ sha256"),
         "the bytes are known: {plan}"

@@ -86,7 +86,7 @@ fn the_host_lost_power_and_came_back_under_another_name(scene: &Scene) -> Outcom
 fn the_directory_of_backups_is_a_link(scene: &Scene) -> Outcome {
     scene.on(1, "mkdir /mnt/backups; ln -s /mnt/backups /srv/linked")?;
     schedule(scene, "/srv/linked")?;
-    scene.refuses("", &["/srv/linked", "a link"])
+    scene.refuses("", &["/srv/linked", "a symbolic link"])
 }
 
 fn authentication_forbids_the_backup(scene: &Scene) -> Outcome {

@@ -24,7 +24,7 @@ fn the_snapshot_is_a_part_of_one(scene: &Scene) -> Outcome {
         1,
         "cd /root; etcdctl snapshot save part.db; truncate -s 12288 part.db",
     )?;
-    scene.refuses(&scene.restore("part.db")?, &["damaged"])?;
+    scene.refuses(&scene.restore("part.db")?, &["the snapshot is corrupt"])?;
     scene.serves(1)
 }
 
@@ -33,7 +33,7 @@ fn the_snapshot_is_compressed(scene: &Scene) -> Outcome {
         1,
         "cd /root; etcdctl snapshot save packed.db; gzip packed.db",
     )?;
-    scene.refuses(&scene.restore("packed.db.gz")?, &["unpack"])?;
+    scene.refuses(&scene.restore("packed.db.gz")?, &["decompress it"])?;
     scene.serves(1)
 }
 
