@@ -5,7 +5,7 @@ use tests::{
     client::{errors, every_call, read},
 };
 
-use crate::provider::{artifact, ca, cluster, copy, running};
+use crate::provider::{artifact, ca, ca_with_short_timeout, cluster, copy, running};
 
 #[tokio::test]
 async fn invalid_requests_return_diagnostics_instead_of_grpc_errors() -> Outcome {
@@ -33,7 +33,7 @@ async fn invalid_requests_return_diagnostics_instead_of_grpc_errors() -> Outcome
 async fn a_creation_that_reaches_no_host_leaves_no_object() -> Outcome {
     let plugin = running().await?;
     for ((mut life, config), words) in [
-        (ca(&plugin).await?, "127.0.0.1"),
+        (ca_with_short_timeout(&plugin).await?, "127.0.0.1"),
         (artifact(&plugin).await?, "127.0.0.1"),
         (copy(&plugin).await?, "no proxmox block"),
     ] {

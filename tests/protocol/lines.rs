@@ -3,7 +3,7 @@
 use tests::{Outcome, client::Trust};
 use tf_plugin::Value;
 
-use crate::provider::{ca, configure, start};
+use crate::provider::{ca, ca_with_short_timeout, configure, start};
 
 const SECRETS: [&str; 4] = ["private_key", "passphrase", "password", "sudo_password"];
 
@@ -15,7 +15,7 @@ async fn no_secret_is_in_a_line_a_plan_a_state_or_an_error() -> Outcome {
         .await?;
     let secrets = SECRETS.map(|name| (name, Value::string(format!("planted-{name}"))));
     configure(&plugin, secrets).await?;
-    let (mut life, config) = ca(&plugin).await?;
+    let (mut life, config) = ca_with_short_timeout(&plugin).await?;
     let planned = life.plan(&config).await?;
     let applied = life.ask_apply(&config, &planned).await?;
     life.stored.state = crate::plan::pretend_made(&planned.state);

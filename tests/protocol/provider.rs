@@ -98,6 +98,19 @@ pub(crate) fn closed_port() -> Result<Value, Failure> {
     Ok(Value::integer(listener.local_addr()?.port()))
 }
 
+/// Like [`ca`], for tests that apply: a creation waits for its hosts until `timeouts.create`.
+pub(crate) async fn ca_with_short_timeout(plugin: &Plugin) -> Result<(Life, Value), Failure> {
+    let (life, mut config) = ca(plugin).await?;
+    let timeouts = Value::object([
+        ("create", Value::string("3s")),
+        ("read", Value::Null),
+        ("update", Value::Null),
+        ("delete", Value::Null),
+    ]);
+    config.set("timeouts", timeouts);
+    Ok((life, config))
+}
+
 /// A CA on a host that refuses connections.
 pub(crate) async fn ca(plugin: &Plugin) -> Result<(Life, Value), Failure> {
     let life = Life::new(plugin, "etcd_step_ca").await?;
