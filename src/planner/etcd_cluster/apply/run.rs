@@ -1,7 +1,7 @@
 //! Plans the next wave of an apply, and checks that it may run.
 
 use crate::{
-    consent::Consent,
+    consent::{Consent, Disruption},
     etcd_cluster::{
         blocker::{Blocker, sentences},
         change::Desired,
@@ -42,6 +42,7 @@ impl Run {
         is_ca_unavailable: bool,
     ) -> Result<Plan, Refusal> {
         self.check_hosts(desired, observed)?;
+        let observed = &self.without_ungranted_history(observed);
         let rest = is_ca_unavailable.then(|| plan_without_ca(desired, observed));
         let rest = rest.filter(|plan| !plan.steps.is_empty());
         let mut plan = match rest {
@@ -56,6 +57,28 @@ impl Run {
         }
         check_safety(desired, observed, &plan)?;
         self.check_consent(desired, observed, plan)
+    }
+
+    /// The guards for the rest of an apply that has compacted the history, which it does at most once.
+    #[must_use]
+    pub fn after_compaction(&self) -> Self {
+        let mut run = self.clone();
+        if let Some(announced) = &mut run.announced {
+            announced.revoke(&Disruption::Compact);
+        }
+        run
+    }
+
+    /// Hides the history unless it may be compacted. Every deletion adds history, which must not stop other repairs.
+    fn without_ungranted_history(&self, observed: &Observed) -> Observed {
+        let announced = self.announced.as_ref();
+        let is_granted =
+            announced.is_some_and(|consent| consent.grant(&Disruption::Compact).is_some());
+        let mut observed = observed.clone();
+        for etcd in observed.answers_mut() {
+            etcd.has_history &= is_granted;
+        }
+        observed
     }
 
     /// Checks that the hosts are those that the change started on, and that they still hold this cluster.
@@ -304,6 +327,26 @@ mod tests {
         assert_eq!(trigger("3", Note::Nothing), None);
         for node in ["2", "3"] {
             assert_eq!(trigger(node, Note::Started).as_deref(), Some("new"));
+        }
+    }
+
+    #[test]
+    fn compacts_only_with_a_grant_and_only_once() {
+        let desired = desired(3);
+        let mut facts = observed(&desired);
+        stop(&mut facts, "3");
+        for etcd in facts.answers_mut().filter(|etcd| etcd.reachable) {
+            etcd.alarms = vec![(etcd.member_id, "NOSPACE".to_owned())];
+            (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
+            etcd.has_history = true;
+        }
+        let first = |run: &Run| run.next(&desired, &facts, false).expect("a plan").wave();
+        let compact = Step::Compact { node: key("1") };
+        let granted = run(Some(&[&compact]));
+        assert_eq!(first(&granted), [compact]);
+        for guards in [run(Some(&[])), granted.after_compaction()] {
+            let nodes = vec![key("3")];
+            assert!(first(&guards).contains(&Step::StartMembers { nodes }));
         }
     }
 }

@@ -52,6 +52,7 @@ impl ClusterWork<'_> {
                 client.compact(request).await
             })
             .await?;
+        *held(&self.has_compacted) = true;
         Ok(ensured(response.outcome()))
     }
 

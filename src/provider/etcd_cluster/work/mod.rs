@@ -86,6 +86,8 @@ struct ClusterWork<'a> {
     changed: Mutex<Option<Instant>>,
     /// Signing failed, so it is retried only when no other step is left.
     signs_last: Mutex<bool>,
+    /// This apply has compacted the history.
+    has_compacted: Mutex<bool>,
     /// The version that all members must reach before any step runs.
     awaits: Mutex<Option<Version>>,
     root: OnceCell<String>,
@@ -108,6 +110,7 @@ impl<'a> ClusterWork<'a> {
             waiting: Mutex::default(),
             changed: Mutex::default(),
             signs_last: Mutex::default(),
+            has_compacted: Mutex::default(),
             root: OnceCell::new(),
         };
         work.take(observed.clone());
@@ -198,7 +201,13 @@ impl Work for ClusterWork<'_> {
             return Err(HostError::NotYet("no host responds".to_owned()));
         }
         let is_ca_unreachable = *held(&self.signs_last);
-        let plan = self.run.next(self.desired, &observed, is_ca_unreachable)?;
+        let plan = if *held(&self.has_compacted) {
+            self.run
+                .after_compaction()
+                .next(self.desired, &observed, is_ca_unreachable)?
+        } else {
+            self.run.next(self.desired, &observed, is_ca_unreachable)?
+        };
         let wave = plan.wave();
         if wave.is_empty()
             && !plan.blocked.is_empty()

@@ -68,6 +68,7 @@ struct Apply<'a, 'b> {
     /// What the latest steps were based on. The state stores it.
     converged: Observed,
     exists: bool,
+    has_compacted: bool,
     /// The checksums of the installed archives, by version and architecture.
     archives: BTreeMap<Version, BTreeMap<String, String>>,
 }
@@ -81,6 +82,7 @@ impl<'a, 'b> Apply<'a, 'b> {
             observed: job.view.observed.clone(),
             converged: job.view.observed.clone(),
             exists: job.announced.is_some(),
+            has_compacted: false,
             archives: BTreeMap::new(),
         }
     }
@@ -124,12 +126,14 @@ impl<'a, 'b> Apply<'a, 'b> {
     async fn converge(&mut self, target: &Target, guards: Run) -> Result<(), Error> {
         let work = ClusterWork::new(self.job, &target.desired, guards, &self.observed);
         held(&work.awaits).clone_from(&target.awaits);
+        *held(&work.has_compacted) = self.has_compacted;
         let limits = Limits {
             timeout: self.limits.timeout.saturating_sub(self.started.elapsed()),
             ..self.limits.clone()
         };
         let result = on_hosts::run(&work, limits).await;
         self.exists |= work.exists();
+        self.has_compacted = *held(&work.has_compacted);
         let archives = self
             .archives
             .entry(target.desired.version.clone())
