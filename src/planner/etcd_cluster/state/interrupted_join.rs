@@ -2,6 +2,7 @@
 //!
 //! Before a new node joins, the other hosts record its peer URL, which distinguishes its member from one that an
 //! operator added. They do the same before a peer URL changes, because the state does not have the new URL either.
+//! Removals are recorded too, which distinguishes an interrupted scale-down from a split brain.
 
 use crate::{
     etcd_cluster::{
@@ -13,34 +14,56 @@ use crate::{
     observation::{facts::MemberFact, observed::Observed},
 };
 
-/// The manifests that healthy members' hosts record before `step`, if it adds a node that `is_new` or changes a peer
-/// URL.
+/// The manifests that healthy members' hosts record before `step`, if it adds a node that `is_new`, changes a peer URL,
+/// removes a node, or adds a removed node again.
 pub fn notes_before<'a>(
     step: &Step,
     desired: &'a Desired,
     observed: &Observed,
     is_new: impl Fn(&NodeKey) -> bool,
 ) -> Vec<(&'a NodeKey, Manifest)> {
-    let node = match step {
+    let entering = match step {
         Step::AddLearner { node }
             if is_new(node) || desired.change.former_places.contains_key(node) =>
         {
-            node
+            Some(node)
         }
-        Step::UpdateMember { node, .. } => node,
+        Step::UpdateMember { node, .. } => Some(node),
+        Step::AddLearner { .. } | Step::RetireMember { .. } => None,
         _ => return Vec::new(),
     };
     let listed = observed.members().unwrap_or_default();
+    let is_listed = |url: &String| listed.iter().any(|member| member.peer_urls.contains(url));
     let extended = |key| {
         let mut manifest = observed.manifest(key)?;
-        let urls = if is_new(node) {
-            &mut manifest.added
-        } else {
-            &mut manifest.entered
-        };
-        urls.retain(|url, _| listed.iter().any(|member| member.peer_urls.contains(url)));
-        urls.insert(desired.peer_url(&desired.nodes[node]), node.clone());
-        Some((key, manifest))
+        let before = manifest.removed.clone();
+        manifest.removed.retain(|url| !is_listed(url));
+        match step {
+            Step::RetireMember {
+                node, member_id, ..
+            } if !desired.nodes.contains_key(node) => {
+                let leaving = listed.iter().filter(|member| member.id == *member_id);
+                manifest
+                    .removed
+                    .extend(leaving.flat_map(|member| member.peer_urls.clone()));
+            }
+            Step::AddLearner { node } => {
+                manifest
+                    .removed
+                    .remove(&desired.peer_url(&desired.nodes[node]));
+            }
+            _ => {}
+        }
+        if let Some(node) = entering {
+            let urls = if is_new(node) {
+                &mut manifest.added
+            } else {
+                &mut manifest.entered
+            };
+            urls.retain(|url, _| is_listed(url));
+            urls.insert(desired.peer_url(&desired.nodes[node]), node.clone());
+        }
+        (entering.is_some() || manifest.removed != before).then_some((key, manifest))
     };
     let healthy = desired.nodes.keys().filter(|key| observed.is_healthy(key));
     healthy.filter_map(extended).collect()

@@ -1,6 +1,6 @@
 //! The record about its member that an apply stores in each host's ledger.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -61,6 +61,9 @@ pub struct Manifest {
     /// Nodes whose peer URL an apply has changed, by the new URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub entered: BTreeMap<String, NodeKey>,
+    /// The peer URLs of nodes that applies have removed, until they join again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub removed: BTreeSet<String>,
     /// The `restart_trigger` that was configured when an apply last started the member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restart_trigger: Option<String>,
@@ -90,6 +93,8 @@ pub(crate) struct Noted {
     pub(crate) added: BTreeMap<String, NodeKey>,
     /// As [`Manifest::entered`].
     pub(crate) entered: BTreeMap<String, NodeKey>,
+    /// As [`Manifest::removed`].
+    pub(crate) removed: BTreeSet<String>,
 }
 
 impl Manifest {
@@ -104,6 +109,7 @@ impl Manifest {
             former_origin: self.former_origin.clone(),
             added: self.added.clone(),
             entered: self.entered.clone(),
+            removed: self.removed.clone(),
         }
     }
 
@@ -135,6 +141,7 @@ impl Manifest {
             former_origin: noted.former_origin.clone(),
             added: noted.added.clone(),
             entered: noted.entered.clone(),
+            removed: noted.removed.clone(),
             fingerprint: desired.fingerprint(),
             certificate_scope: desired.certificate_scope.clone(),
             record: desired.record.clone(),

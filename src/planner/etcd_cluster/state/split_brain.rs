@@ -97,6 +97,16 @@ pub(crate) fn excluded_majority(desired: &Desired, observed: &Observed) -> Optio
         .filter(|key| observed.host(key).is_none())
         .count();
     outside.retain(|key| observed.has_data(desired, key));
+    // An apply removed these members, and was interrupted before it cleaned up their hosts.
+    let was_removed = |key: &&NodeKey| {
+        let url = desired.peer_url(&desired.nodes[*key]);
+        observed
+            .manifest(serving)
+            .is_some_and(|manifest| manifest.removed.contains(&url))
+    };
+    if outside.iter().all(was_removed) {
+        return None;
+    }
     // The provider itself shrinks a cluster to one voter only from two nodes, or while it removes nodes.
     let is_alone = voters == 1 && quorum.voters() > 2 && desired.change.former.is_empty();
     let first = outside.first()?;
@@ -299,5 +309,39 @@ mod tests {
     fn data_left_by_a_failed_scale_up_is_no_split_brain() {
         let growing = desired(3).with(|next| next.change.new_nodes = vec![key("2"), key("3")]);
         assert_eq!(excluded_majority(&growing, &forced()), None);
+    }
+
+    #[test]
+    fn a_reverted_scale_down_is_no_split_brain() {
+        use crate::etcd_cluster::{fixture::id, notes_before};
+
+        let record = |step: &Step, target: &Desired, facts: &mut Observed| {
+            for (node, manifest) in notes_before(step, target, facts, |_| false) {
+                let owner = host_mut(facts, node.as_str()).owner.as_mut();
+                owner.expect("an owner").manifest = manifest.to_json();
+            }
+        };
+        let (cluster, mut facts) = (desired(3), observed(&desired(3)));
+        for node in ["3", "2"] {
+            let retire = Step::RetireMember {
+                node: key(node),
+                host: cluster.nodes[&key(node)].host.clone(),
+                member_id: id(&key(node)),
+                members: 1,
+                tolerance: 0,
+            };
+            record(&retire, &desired(1), &mut facts);
+            assert_eq!(cluster.drift(&facts).is_empty(), node == "3");
+            stop(&mut facts, node);
+            unlist(&mut facts, node);
+        }
+        assert_eq!(excluded_majority(&cluster, &facts), None);
+        let join = Step::AddLearner { node: key("2") };
+        let plan = crate::etcd_cluster::plan(&cluster, &facts);
+        assert_eq!(plan.blocked, []);
+        assert!(plan.steps.contains(&join), "{plan:?}");
+        // The data that a node gets after it joins again is protected.
+        record(&join, &cluster, &mut facts);
+        assert!(excluded_majority(&cluster, &facts).is_some());
     }
 }

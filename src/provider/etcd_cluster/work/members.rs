@@ -418,7 +418,7 @@ impl ClusterWork<'_> {
         Ok(ensured(response.outcome()))
     }
 
-    /// Records on the hosts the peer URL that this step adds. One host is enough.
+    /// Records on the hosts the peer URL that this step adds or removes. One host is enough.
     pub(super) async fn note_before(&self, step: &cluster::Step) -> Result<(), HostError> {
         let is_new = |key: &NodeKey| self.joining.contains(key);
         let notes = cluster::notes_before(step, self.desired, &held(&self.last), is_new);
