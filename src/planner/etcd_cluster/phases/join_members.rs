@@ -104,6 +104,15 @@ pub(crate) fn can_run(state: &ClusterState<'_>, key: &NodeKey) -> bool {
     state.has_data(key) && is_welcome
 }
 
+/// Whether the join of a node is completed by a promotion, without starting its member.
+pub(crate) fn is_only_promoted(state: &ClusterState<'_>, key: &NodeKey) -> bool {
+    let host = state.observed.host(key);
+    matches!(need(state, key), Need::FinishJoin(_) | Need::Promote(_))
+        && host.is_some_and(|host| {
+            is_up(state.desired, key, host) && !has_stale_initial_cluster(state, key, host)
+        })
+}
+
 /// Plans the joins and rejoins.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     let mut needs: Vec<(Need, &NodeKey, &HostFacts)> = plan

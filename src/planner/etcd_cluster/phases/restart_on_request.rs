@@ -1,9 +1,13 @@
 //! Restarts all members when `restart_trigger` changes.
 
-use crate::etcd_cluster::{findings::Remedy, phases::draft::Draft, state::cluster::ClusterState};
+use crate::etcd_cluster::{
+    findings::Remedy,
+    phases::{draft::Draft, join_members::is_only_promoted},
+    state::cluster::ClusterState,
+};
 
 /// Each host records the trigger when its member starts, so an interrupted apply continues with the remaining members.
-/// A member that is stopped or has to rejoin is started anyway.
+/// A member that is stopped or has to rejoin is started anyway, unless it only needs a promotion.
 pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
     if !state.desired.change.is_restart_requested {
         return;
@@ -13,7 +17,9 @@ pub(crate) fn plan(state: &ClusterState<'_>, plan: &mut Draft<'_>) {
         let manifest = state.observed.manifest(key);
         let is_due = manifest
             .is_some_and(|manifest| manifest.restart_trigger != state.desired.restart_trigger);
-        if is_due && !findings.has(key, Remedy::Start) && !findings.has(key, Remedy::Rejoin) {
+        let is_started = findings.has(key, Remedy::Start)
+            || (findings.has(key, Remedy::Rejoin) && !is_only_promoted(state, key));
+        if is_due && !is_started {
             plan.request(key, Remedy::Restart);
         }
     }
@@ -75,5 +81,22 @@ mod tests {
             plan.lines().all(|line| line.starts_with("blocked: ")),
             "{plan}"
         );
+    }
+
+    #[test]
+    fn restarts_a_running_learner_but_not_a_stopped_one() {
+        use crate::etcd_cluster::fixture::{relist, stop};
+
+        let mut facts = observed(&desired(3));
+        relist(&mut facts, |members| members[2].is_learner = true);
+        let restarts = |facts: &_| {
+            let steps = crate::etcd_cluster::plan(&triggered(), facts).steps;
+            steps
+                .iter()
+                .any(|step| step.to_string().starts_with("restart node 3"))
+        };
+        assert!(restarts(&facts));
+        stop(&mut facts, "3");
+        assert!(!restarts(&facts));
     }
 }
