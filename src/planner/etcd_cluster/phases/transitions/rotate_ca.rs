@@ -204,7 +204,10 @@ pub(crate) fn configurations(desired: &Desired, observed: &Observed) -> Vec<Desi
     without.extend(stranded_nodes(desired, observed).cloned());
     let trusts_both = |key: &NodeKey| runs_with_both_roots(desired, observed, key);
     let mut others = desired.nodes.keys().filter(|key| !without.contains(*key));
-    if desired.nodes.keys().any(trusts_both) && others.all(trusts_both) {
+    // The first stage cannot restart a stranded member, and a single one has no peer that could reject it.
+    let is_stranded_alone =
+        desired.nodes.len() == 1 && stranded_nodes(desired, observed).next().is_some();
+    if is_stranded_alone || (desired.nodes.keys().any(trusts_both) && others.all(trusts_both)) {
         return vec![issued, configured];
     }
     let prepared = issued.with(|next| {

@@ -488,3 +488,12 @@ fn rejoin_of_a_wiped_host_is_announced() {
         "the outage is announced"
     );
 }
+
+#[test]
+fn single_member_without_its_peer_certificate_skips_the_first_stage() {
+    let (configured, mut facts) = (moving_with(1), observed(&desired(1)));
+    certificate(&mut facts, "1", Role::Peer).present = false;
+    let issued = configurations(&configured, &facts).swap_remove(0);
+    assert!(!issued.is_leaving_its_ca());
+    assert_eq!(restarted(&plan(&issued, &facts).steps), ["1"]);
+}
