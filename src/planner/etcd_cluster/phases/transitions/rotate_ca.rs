@@ -34,6 +34,7 @@ use crate::{
             safety::is_unavailable,
             voters::later_restart,
         },
+        step::Step,
     },
     host::item::Item,
     lifecycle::on_hosts::View,
@@ -138,7 +139,7 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
             "skip node {called}, which is unreachable: it gets certificates from {next} when it is back"
         ));
     }
-    for stage in &configurations(desired, observed) {
+    for (index, stage) in configurations(desired, observed).iter().enumerate() {
         match &stage.change.overlap {
             Some(overlap) if stage.is_leaving_its_ca() => {
                 let former = &overlap.former.name;
@@ -149,7 +150,11 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
                 forecast.report(&blockers);
             }
             Some(_) => {
-                announce_repairs(desired, stage, observed, forecast);
+                if index == 0 {
+                    forecast.phases(stage, observed, Ca::Available);
+                } else {
+                    announce_repairs(desired, stage, observed, forecast);
+                }
                 forecast.note(format!(
                     "reissue all certificates from {next}, without a restart"
                 ));
@@ -172,7 +177,14 @@ pub(crate) fn announce(desired: &Desired, observed: &Observed, forecast: &mut Fo
                 if !is_together || trusts_only_next(desired, observed) {
                     forecast.note(format!("configure all members to trust only {next}"));
                     let others = stage.nodes.keys().filter(|key| !unreachable.contains(key));
-                    forecast.announce(others.map(|key| later_restart(stage, observed, key, None)));
+                    let mut restarts: Vec<Step> = others
+                        .map(|key| later_restart(stage, observed, key, None))
+                        .collect();
+                    if index == 0 && !is_together {
+                        forecast.phases(stage, observed, Ca::Available);
+                        restarts.retain(|step| !forecast.permits(step));
+                    }
+                    forecast.announce(restarts);
                 }
             }
         }

@@ -138,6 +138,14 @@ impl Forecast {
         self.outlook.blocked.extend(sentences(blockers));
     }
 
+    /// Whether a step was announced already, with no more than its fault tolerance.
+    pub(crate) fn permits(&self, step: &Step) -> bool {
+        step.grant().is_some_and(|needed| {
+            let granted = self.outlook.consent.grant(&needed.disruption);
+            granted.is_some_and(|granted| granted.tolerance <= needed.tolerance)
+        })
+    }
+
     fn permit(&mut self, steps: &[Step]) {
         self.outlook
             .consent

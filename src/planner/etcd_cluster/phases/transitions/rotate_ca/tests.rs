@@ -10,7 +10,6 @@ use crate::{
         lint::lint,
         phases::plan::{plan, plan_without_ca},
         preflight::ca_rotation::{check_roots, is_ahead, warn},
-        step::Step,
     },
     name::Name,
     problem::Problems,
@@ -496,4 +495,22 @@ fn single_member_without_its_peer_certificate_skips_the_first_stage() {
     let issued = configurations(&configured, &facts).swap_remove(0);
     assert!(!issued.is_leaving_its_ca());
     assert_eq!(restarted(&plan(&issued, &facts).steps), ["1"]);
+}
+
+#[test]
+fn resumed_rotation_announces_other_repairs() {
+    let configured = moving();
+    let stages = configurations(&configured, &observed(&desired(3)));
+    for (reached, remaining) in [(&stages[0], 2), (&stages[2], 1)] {
+        let mut facts = observed(reached);
+        for etcd in facts.answers_mut() {
+            etcd.alarms = vec![(id(&key("2")), "NOSPACE".to_owned())];
+            (etcd.database_size_bytes, etcd.database_used_bytes) = (2040 << 20, 2040 << 20);
+            etcd.has_history = true;
+        }
+        assert_eq!(configurations(&configured, &facts).len(), remaining);
+        let outlook = forecast(announce, &configured, &facts);
+        let grant = outlook.consent.grant(&crate::consent::Disruption::Compact);
+        assert!(grant.is_some(), "{:?}", outlook.steps);
+    }
 }
