@@ -15,15 +15,28 @@ pub struct FirstUse(Arc<Mutex<State>>);
 struct State {
     /// More than one if resources disagree. No host matches them all, so none is trusted.
     keys: Vec<HostKey>,
+    /// The host's name and key, if a login was trusted before any pin was known.
+    learned: Option<(String, russh::keys::PublicKey)>,
     mismatch: Option<HostKeyError>,
 }
 
 impl FirstUse {
-    /// Requires the host to present `key` from now on.
+    /// Requires the host to present `key` from now on. It is a mismatch if an earlier login has learned another key.
     pub fn pin(&self, key: HostKey) {
-        let mut state = self.state();
-        if !state.keys.contains(&key) {
-            state.keys.push(key);
+        let learned = {
+            let mut state = self.state();
+            if state.keys.contains(&key) {
+                return;
+            }
+            // Stored pins go before the learned key, which is always the last.
+            let index = state.keys.len() - usize::from(state.learned.is_some());
+            state.keys.insert(index, key);
+            state.learned.clone()
+        };
+        if let Some((host, presented)) = learned
+            && let Err(error) = self.verify(&host, &presented)
+        {
+            tracing::warn!(%error, "an earlier login trusted a key that is not the pinned one");
         }
     }
 
@@ -67,6 +80,7 @@ impl FirstUse {
                 let fingerprint = crate::host_key::fingerprint(presented);
                 tracing::info!(host, fingerprint, "pinned the host key on first use");
                 state.keys.push(HostKey::Key(Box::new(presented.clone())));
+                state.learned = Some((host.to_owned(), presented.clone()));
             }
         }
         self.verify(host, presented)

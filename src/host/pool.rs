@@ -18,7 +18,7 @@ use tokio::{
 use tracing::{debug, info};
 
 use crate::{
-    Dial, Error, HelperSource, Node, Target,
+    Dial, Error, FirstUse, HelperSource, Node, Target,
     launch::{CACHE, Launch, Trust},
     node::Operator,
     resolve::Resolver,
@@ -144,6 +144,11 @@ impl Connect for Connections {
                 && *when >= asked
             {
                 return Err(error.clone());
+            }
+            // A pin that became known after the login may contradict it. A new handshake reports that.
+            let first_use = target.profile.first_use.as_ref();
+            if first_use.and_then(FirstUse::mismatch).is_some() {
+                state.node = None;
             }
             if let Some(node) = &state.node {
                 if node.is_alive().await {

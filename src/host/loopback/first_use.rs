@@ -76,6 +76,21 @@ async fn enforces_a_pinned_key_of_any_type() {
 }
 
 #[tokio::test]
+async fn a_later_pin_rejects_the_pooled_connection() {
+    let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
+    let (target, connections) = (trusting(&sshd, &first_use, String::new()), pool(&sshd));
+    connections.node(&target).await.expect("a first login");
+    let stored: crate::HostKey = keygen("ed25519", &sshd.path().join("other"), "")
+        .parse()
+        .expect("a key");
+    first_use.pin(stored.clone());
+    assert!(first_use.mismatch().is_some());
+    assert_eq!(first_use.key(), Some(stored));
+    let error = connections.node(&target).await.expect_err("another key");
+    assert!(matches!(error, Error::HostKey(_)), "{error}");
+}
+
+#[tokio::test]
 async fn rejects_a_key_that_known_hosts_contradict_or_revoke() {
     let (sshd, first_use) = (Sshd::start().await, FirstUse::default());
     let other = keygen("ed25519", &sshd.path().join("other"), "");

@@ -59,6 +59,19 @@ pub(super) fn current(logins: &Logins, values: &Value) -> Value {
     }))
 }
 
+/// The keys after a refresh, which adds missing pins and never changes one in `stored`.
+pub(super) fn refreshed(logins: &Logins, stored: &Value, values: &Value) -> Value {
+    let mut pins = current(logins, values);
+    if let Value::Map(entries) = &mut pins {
+        for (key, pin) in entries {
+            if let Some(kept) = stored.get(NAME).get(key).as_str() {
+                *pin = Value::string(kept);
+            }
+        }
+    }
+    pins
+}
+
 /// Keeps the key of each node that stays on its machine; the others are known after apply. `logins` is `None` while the
 /// provider's configuration is unknown.
 pub(super) fn plan(logins: Option<&Logins>, prior: &Value, planned: &Value) -> Value {
@@ -127,6 +140,9 @@ fn map_of(entries: impl Iterator<Item = (String, Value)>) -> Value {
 mod tests {
     use super::*;
 
+    const KEY: &str =
+        "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILM+rvN+ot98qgEN796jTiQfZfG1KaT0PtFDJ/XFSqti";
+
     fn logins(trusts: bool) -> Logins {
         let ssh = Value::object([("trust_on_first_use", Value::Bool(trusts))]);
         Logins::read(&Value::object([("ssh", ssh)]), &mut Diagnostics::new())
@@ -166,6 +182,20 @@ mod tests {
         assert_eq!(planned(&[a], &[a, x]), reset);
         assert_eq!(planned(&[a], &[b]), reset);
         assert_eq!(planned(&[a], &[a, ("host_key", "given")]), Value::Null);
+    }
+
+    #[test]
+    fn a_refresh_keeps_a_stored_pin() {
+        let (logins, mut stored) = (logins(true), with_node(&[("host", "a")]));
+        enforce(
+            &logins,
+            &nodes_of(&stored).entries["1"],
+            &Value::string(KEY),
+        );
+        let pin = |stored: &Value| refreshed(&logins, stored, stored).get("1").clone();
+        assert_eq!(pin(&stored), Value::string(KEY));
+        stored.set(NAME, Value::object([("1", Value::string("pinned"))]));
+        assert_eq!(pin(&stored), Value::string("pinned"));
     }
 
     #[test]

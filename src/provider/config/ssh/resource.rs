@@ -195,7 +195,7 @@ impl Resource for WithSsh {
         let mut outcome = self.inner.read(self.enter(current)).await;
         match self.context() {
             Some(context) => {
-                let pins = host_keys::current(&context.logins, &outcome.state);
+                let pins = host_keys::refreshed(&context.logins, &stored, &outcome.state);
                 let source = if self.role == Role::Cluster {
                     &Value::Null
                 } else {
