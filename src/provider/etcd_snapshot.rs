@@ -67,7 +67,7 @@ impl EtcdSnapshot {
         if diagnostics.has_errors() {
             return Err(diagnostics);
         }
-        let hosts = Hosts::new(&context, &nodes.entries)?;
+        let hosts = Hosts::known(&context, &nodes.entries)?;
         let taken = match to {
             Place::Host(node, encryption) => {
                 snapshot::take_on(&hosts, handle, &node, encryption).await

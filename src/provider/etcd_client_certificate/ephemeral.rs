@@ -127,7 +127,7 @@ impl EphemeralCertificate {
             is_short_lived: true,
             ..SignRequest::default()
         };
-        let ca = Hosts::new(&ready(&self.0.get())?, &handle.nodes)?;
+        let ca = Hosts::known(&ready(&self.0.get())?, &handle.nodes)?;
         let signed = issuance::sign(&ca, &issuer.name, request)
             .await
             .map_err(|error| {

@@ -46,7 +46,7 @@ impl HostAccess {
         let context = Arc::clone(context);
         Self {
             pool: context.pool.clone(),
-            route: Box::new(move |node| context.target(node)),
+            route: Box::new(move |node| context.logins.known_target(node)),
             timeout: DATA_SOURCE_TIMEOUT,
         }
     }

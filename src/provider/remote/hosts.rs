@@ -20,7 +20,7 @@ use tf_plugin::{Diagnostic, Diagnostics, Path};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    context::Context,
+    context::{BadTarget, Context},
     lifecycle::{diagnostics::HostError, executor::Retry},
     remote::facts::{self, Facts},
 };
@@ -67,6 +67,22 @@ impl Hosts {
         context: &Arc<Context>,
         nodes: &BTreeMap<String, NodeConfig>,
     ) -> Result<Self, Diagnostics> {
+        Self::resolve(context, nodes, |node| context.target(node))
+    }
+
+    /// Like [`Self::new`], for callers that store no pin: each host needs `host_key`, known hosts or an existing pin.
+    pub(crate) fn known(
+        context: &Arc<Context>,
+        nodes: &BTreeMap<String, NodeConfig>,
+    ) -> Result<Self, Diagnostics> {
+        Self::resolve(context, nodes, |node| context.logins.known_target(node))
+    }
+
+    fn resolve(
+        context: &Arc<Context>,
+        nodes: &BTreeMap<String, NodeConfig>,
+        route: impl Fn(&NodeConfig) -> Result<Target, BadTarget>,
+    ) -> Result<Self, Diagnostics> {
         let mut diagnostics = Diagnostics::new();
         let (mut targets, mut managed) = (BTreeMap::new(), BTreeSet::new());
         for (key, config) in nodes {
@@ -76,7 +92,7 @@ impl Hosts {
             if config.machine.is_some() {
                 managed.insert(parsed.clone());
             }
-            match context.target(config) {
+            match route(config) {
                 Ok(target) => {
                     targets.insert(parsed, target);
                 }

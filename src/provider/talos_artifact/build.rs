@@ -40,7 +40,7 @@ impl Builder {
     pub(super) fn new(context: &Arc<Context>, host: BuildHost) -> Result<Self, Diagnostics> {
         let name = "builder";
         let nodes = BTreeMap::from([(name.to_owned(), host.node)]);
-        let hosts = Hosts::new(context, &nodes).map_err(|found| {
+        let hosts = Hosts::known(context, &nodes).map_err(|found| {
             let mut diagnostics = Diagnostics::new();
             for diagnostic in found.iter() {
                 let host = Place::attribute("builder").member("host");

@@ -199,6 +199,17 @@ mod tests {
     }
 
     #[test]
+    fn callers_without_state_use_only_existing_pins() {
+        let logins = logins(true);
+        let node = |members: &[(&str, &str)]| nodes_of(&with_node(members)).entries["1"].clone();
+        assert!(logins.existing_pin(&node(&[("host", "a")])).is_none());
+        let managed = node(&[("host", "a"), ("machine", "x")]);
+        enforce(&logins, &managed, &Value::string(KEY));
+        assert!(logins.existing_pin(&node(&[("host", "a")])).is_some());
+        assert!(logins.existing_pin(&node(&[("host", "b")])).is_none());
+    }
+
+    #[test]
     fn nothing_is_planned_without_opting_in() {
         let unknown = Value::object([("nodes", Value::unknown())]);
         for planned in [with_node(&[("host", "a")]), unknown] {

@@ -68,6 +68,36 @@ impl Logins {
         Ok(target)
     }
 
+    /// Like [`Self::target`], for callers that store no pin and therefore must not trust a key on first use.
+    pub(crate) fn known_target(&self, node: &NodeConfig) -> Result<Target, BadTarget> {
+        let mut target = self.settings(node)?.target(node)?;
+        Arc::make_mut(&mut target.profile).first_use = self.existing_pin(node);
+        Ok(target)
+    }
+
+    /// The key that a resource has pinned for this host. Data sources do not know `machine`, so a pin under any value of
+    /// it counts, unless such pins differ.
+    fn existing_pin(&self, node: &NodeConfig) -> Option<FirstUse> {
+        let own = self.first_use(node)?;
+        if own.key().is_some() {
+            return Some(own);
+        }
+        let pins: Vec<FirstUse> = held(&self.pins)
+            .iter()
+            .filter(|((host, port, profile, _), pin)| {
+                *host == node.host
+                    && *port == node.port
+                    && *profile == node.ssh_profile
+                    && pin.key().is_some()
+            })
+            .map(|(_, pin)| pin.clone())
+            .collect();
+        let first = pins.first()?;
+        pins.iter()
+            .all(|pin| pin.key() == first.key())
+            .then(|| first.clone())
+    }
+
     fn settings(&self, node: &NodeConfig) -> Result<&Settings, BadTarget> {
         let Some(name) = &node.ssh_profile else {
             return Ok(&self.default);
