@@ -146,7 +146,7 @@ pub(super) fn nodes(handle: &Value) -> Value {
 pub(super) fn plan(prior: &Value, config: &Value) -> Value {
     let (old, new) = (prior.get("cluster"), config.get("cluster"));
     let mut entries = new.get(SSH).as_map().into_iter().flatten();
-    let has_pins = entries.any(|(_, entry)| entry.get(PINNED).as_str().is_some());
+    let has_pins = entries.any(|(_, entry)| !entry.get(PINNED).is_null());
     let stored = prior.get("nodes");
     let keeps_nodes = !config.get("nodes").is_null()
         || stored.is_null()
@@ -215,6 +215,10 @@ mod tests {
         let planned = |handle: &Value| plan(&prior, &Value::object([("cluster", handle.clone())]));
         let mut new = handle(true);
         assert_eq!(planned(&new), handle(false));
+        let mut pending = new.clone();
+        let entry = Value::object([(PINNED, Value::unknown())]);
+        pending.set(SSH, Value::object([("1", entry)]));
+        assert_eq!(planned(&pending), pending);
         new.set("client_port", Value::integer(2381));
         assert_eq!(planned(&new), new);
     }
