@@ -94,8 +94,10 @@ impl ConfigFile {
         let (host, path) = (&query.host, self.path.display().to_string());
         // `discover` takes names from remote ledgers, and `Match exec` passes them to a shell.
         let is_plain = |text: &str| {
-            text.chars()
-                .all(|c| c.is_ascii_alphanumeric() || "._-:@".contains(c))
+            !text.starts_with('-')
+                && text
+                    .chars()
+                    .all(|c| c.is_ascii_alphanumeric() || "._-:@".contains(c))
         };
         if !is_plain(host) {
             return Err(format!("{host:?} is not a host name or an IP address."));

@@ -118,6 +118,7 @@ fn reports_a_bad_openssh_config() {
     );
     assert!(error(b"Host a\n ProxyJump b\nHost b\n ProxyJump a\n", "a").contains("loop"));
     assert!(error(b"", "a;b").contains("not a host name"));
+    assert!(error(b"", "-v").contains("not a host name"));
 }
 
 #[test]
